@@ -75,6 +75,8 @@ internal sealed class StateStore(IServiceProvider services, string provider)
     /// <summary>The kinds that have states, of one grain type or of all, in the order of their keys.</summary>
     public async Task<IEnumerable<StateKind>> FindKindsAsync(string? type, CancellationToken cancellationToken)
     {
+        MoveHost.RequireWhole(services, provider);
+
         // Without the two bytes that give the length of the state name.
         var prefix = type is null ? [] : new StateKind(this, type, "").KeyOf("")[..^2];
         var (owners, found) = (await _router.OwnersAsync(cancellationToken), new List<List<StateKind>>());

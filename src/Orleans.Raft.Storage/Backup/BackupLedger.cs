@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
@@ -16,7 +17,7 @@ internal sealed class BackupLedger(LocalRaft raft, IOptions<RaftBackupOptions> o
     private const int MaxAttempts = 20;
 
     private readonly bool _waitsForRestore = options.Value.WaitForRestore;
-    private volatile Parsed _parsed = new("", BackupNotes.None);
+    private volatile Parsed _parsed = new("", [], BackupNotes.None);
 
     /// <summary>The notes as this silo knows them.</summary>
     /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
@@ -25,11 +26,12 @@ internal sealed class BackupLedger(LocalRaft raft, IOptions<RaftBackupOptions> o
         get
         {
             // After a renewal of its directory, the silo serves grains for a moment without a catalog.
-            var parsed = _parsed;
-            var text = raft.Opened.Catalog.Current?.BackupNotes ?? parsed.Text;
-            return ReferenceEquals(text, parsed.Text)
+            var (parsed, catalog) = (_parsed, raft.Opened.Catalog.Current);
+            return
+                catalog is null
+                || (ReferenceEquals(catalog.BackupNotes, parsed.Text) && catalog.Dropped == parsed.Dropped)
                 ? parsed.Notes
-                : (_parsed = new(text, BackupNotes.Parse(text))).Notes;
+                : (_parsed = new(catalog.BackupNotes, catalog.Dropped, NotesOf(catalog))).Notes;
         }
     }
 
@@ -64,6 +66,15 @@ internal sealed class BackupLedger(LocalRaft raft, IOptions<RaftBackupOptions> o
             throw new RaftUnavailableException(reason);
         }
     }
+
+    /// <summary>The first note of a family's move.</summary>
+    /// <exception cref="RaftUnavailableException">The family's groups do not exist yet.</exception>
+    public MoveNote BeginMove(string family, RaftMovePhase phase, long turn, bool isOutward) =>
+        new(phase, turn, turn, isOutward)
+        {
+            Incarnation = raft.Opened.Catalog.Current?.FamilyOf(family)?.Incarnation
+                ?? throw new RaftUnavailableException($"The groups of '{family}' do not exist yet. Try again."),
+        };
 
     /// <summary>The notes as decided by now.</summary>
     public async Task<BackupNotes> ReadAsync(CancellationToken cancellationToken) =>
@@ -111,11 +122,23 @@ internal sealed class BackupLedger(LocalRaft raft, IOptions<RaftBackupOptions> o
         }
     }
 
+    // A later family of the same name must not inherit the move of a dropped one.
+    private static BackupNotes NotesOf(Catalog catalog)
+    {
+        var notes = BackupNotes.Parse(catalog.BackupNotes);
+        return notes with
+        {
+            Moves = notes
+                .Moves?.Where(move => !CatalogDrops.Has(catalog.Dropped, new(move.Key, move.Value.Incarnation, 0)))
+                .ToDictionary(),
+        };
+    }
+
     private BackupNotes Learn(Catalog catalog)
     {
         raft.Opened.Catalog.Take(catalog);
-        return BackupNotes.Parse(catalog.BackupNotes);
+        return NotesOf(catalog);
     }
 
-    private sealed record Parsed(string Text, BackupNotes Notes);
+    private sealed record Parsed(string Text, ImmutableArray<DroppedFamily> Dropped, BackupNotes Notes);
 }

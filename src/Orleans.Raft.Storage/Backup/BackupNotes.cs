@@ -50,6 +50,10 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
     [JsonIgnore]
     public CheckNotes CheckOrNone => Check ?? CheckNotes.None;
 
+    /// <summary>The moves of states, by Raft provider; null if there has never been one.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyDictionary<string, MoveNote>? Moves { get; init; }
+
     /// <summary>Marks that the schedule has completed, and that the silos' places must have.</summary>
     [JsonIgnore]
     public IEnumerable<(string Name, DateTimeOffset Time)> Marks =>
@@ -83,6 +87,14 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
                 ? $"the backup '{restore.Name}' was restored"
                 : null
         );
+
+    public MoveNote? MoveOf(string provider) => Moves?.GetValueOrDefault(provider);
+
+    public BackupNotes WithMove(string provider, MoveNote move) =>
+        this with
+        {
+            Moves = new Dictionary<string, MoveNote>(Moves ?? new Dictionary<string, MoveNote>()) { [provider] = move },
+        };
 
     public RaftBackupOrigin? OriginOf(Guid cluster) => Lineage?.Cluster == cluster ? Lineage.Origin : null;
 

@@ -114,6 +114,7 @@ internal sealed class BackupRun(
     {
         var catalog = await silo.RequireLevelAsync(cancellationToken);
         RequireNoRestore(silo.Ledger.Known.Restore);
+        RequireNoMove();
         RaftBackupPart[] parts = [.. silo.Families.Select(PartOf)];
         await RequireUnusedAsync(name, parts, cancellationToken);
         _groups = await _owners.ListAsync(cancellationToken);
@@ -230,6 +231,7 @@ internal sealed class BackupRun(
             }
 
             (moment, failure) = await _barrier.TryAsync(_groups, silo.Options.MaxHold);
+            RequireNoMove();
             failure ??= await _owners.WhyIncompleteAsync(_groups, moment!.Mark, cancellationToken);
             if (step is not null && failure is null)
             {
@@ -383,6 +385,17 @@ internal sealed class BackupRun(
 
     private static RaftException Deleted(RaftBackup backup) =>
         new($"The backup '{backup.Name}' was deleted while it was being written.");
+
+    private void RequireNoMove()
+    {
+        if (silo.Ledger.Known.Moves?.FirstOrDefault(static move => move.Value.IsPartial).Key is { } provider)
+        {
+            throw new RaftException(
+                $"No backup was taken, because the states of '{provider}' are moving, and it would have only some of them. "
+                    + "Finish the move, or go back. Until then, back up the other grain storage."
+            );
+        }
+    }
 
     private static void RequireNoRestore(RestoreNote? restore)
     {

@@ -323,6 +323,7 @@ internal sealed class RestoreRun(
                     {
                         Chain = notes.Chain?.End() is { } ended ? new(ended.Round, ended.Kept) : null,
                         Lineage = new(silo.Cluster, origin),
+                        Moves = notes.Moves,
                     },
             cancellationToken
         );

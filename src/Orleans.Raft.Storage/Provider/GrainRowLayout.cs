@@ -9,7 +9,8 @@ internal sealed class GrainRowLayout(string serviceId, GroupOrigin origin) : IRo
 {
     /// <inheritdoc/>
     public int SlotOf(ReadOnlySpan<byte> key) =>
-        !RecordRow.IsRecord(key) ? IndexKeys.SlotOf(key) ?? OutboxKeys.SlotOf(key)
+        key is [StoredTags.StateRows.MoveGate] ? IRowLayout.Shared
+        : !MoveRows.IsOfStates(key[0]) ? IndexKeys.SlotOf(key) ?? OutboxKeys.SlotOf(key)
         : !RecordKey.TryParse(key[1..], out var grain, out var state) ? IRowLayout.Stays
         : key[1..].SequenceEqual(FamilyNotes.UnmarkedKey) ? IRowLayout.Shared
         : GrainSlot.Of(origin.SlotRule, serviceId, origin.Id.Name, grain, state);

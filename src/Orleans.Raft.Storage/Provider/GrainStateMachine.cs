@@ -17,6 +17,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
 {
     private readonly StoredFacts _facts = new(origin);
     private readonly IndexRows _indexes = new();
+    private readonly MoveRows _moves = new(new GrainRowLayout(serviceId, origin));
 
     /// <inheritdoc/>
     public StoredFacts Facts => _facts;
@@ -37,6 +38,11 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         if (IndexCommand.Is(command))
         {
             return new IndexBuild(_indexes, Layout).Apply(rows, _facts.Of(rows), command).Encode();
+        }
+
+        if (MoveMessage.Is(command))
+        {
+            return _moves.Apply(rows, position, (_facts.Of(rows), _indexes), MoveMessage.Decode(command)).Encode();
         }
 
         if (command.IsEmpty || command.Span[0] > GrainCommand.FormatWithParts)
@@ -67,12 +73,15 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
                 GrainQueryKind.Export => Export(rows, decoded),
             }
         : IndexRead.TryDecode(query, out var read) ? IndexReads.Answer(this, rows, read)
+        : MoveMessage.Is(query) ? QueryMove(rows, MoveMessage.Decode(query))
         : OutboxMessage.TryDecode(query, out var message) && Outbox.Query(rows, message) is { } page ? page.Encode()
         : new GrainAnswer(GrainVerdict.Malformed, _facts.First.Groups, null).Encode();
 
     /// <inheritdoc/>
     public byte[]? RowOf(ReadOnlyMemory<byte> command) =>
-        !IndexCommand.Is(command) && GrainCommand.KeyOf(OutboxWrite.Unwrap(command)) is { IsEmpty: false } key
+        !IndexCommand.Is(command)
+        && !MoveMessage.Is(command)
+        && GrainCommand.KeyOf(OutboxWrite.Unwrap(command)) is { IsEmpty: false } key
             ? RecordRow.KeyOf(key.Span)
             : null;
 
@@ -104,6 +113,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
     public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
         GrainQuery.TryDecode(query, out var decoded) && decoded.Kind is GrainQueryKind.Get ? QueryReach.Row
         : IndexRead.TryDecode(query, out var read) ? IndexReads.ReachOf(read)
+        : MoveMessage.Is(query) && MoveMessage.Decode(query).Kind is MoveMessageKind.Read ? QueryReach.Ranges
         : QueryReach.Page;
 
     /// <inheritdoc/>
@@ -116,10 +126,19 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
     public GrainAnswer Get(IStateReader rows, in GrainQuery query)
     {
         var facts = _facts.Of(rows);
-        return facts.Owns(query.Slot)
-            ? new GrainAnswer(GrainVerdict.Read, facts.Groups, RecordRow.Find(rows, RecordRow.KeyOf(query.Key.Span)))
-            : new GrainAnswer(GrainVerdict.NotOwned, facts.Groups, null);
+        if (!facts.Owns(query.Slot))
+        {
+            return new GrainAnswer(GrainVerdict.NotOwned, facts.Groups, null);
+        }
+
+        var (gate, record) = _moves.Find(rows, query.Key);
+        return gate.Refuses(record)
+            ? new GrainAnswer(GrainVerdict.Moved, facts.Groups, null)
+            : new GrainAnswer(GrainVerdict.Read, facts.Groups, record);
     }
+
+    private byte[] QueryMove(GenerationRows rows, MoveMessage query) =>
+        rows.AtOneMoment(now => _moves.Query(now, _facts.Of(now), query)).Encode();
 
     private GrainAnswer Decide(IScannedRows rows, CommandPosition position, in OutboxMessage message)
     {
@@ -162,11 +181,19 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         }
 
         var key = RecordRow.KeyOf(command.Key.Span);
+        var gate = _moves.GateFor(rows, command.Key.Span);
+        var isMoving = gate.Stage is not MoveStage.Open;
 
-        // With a hint, the record is not read. But the retry of a write with events must know which write has made it.
-        var hint = events is { Lost.Count: > 0 } ? default : rows.HintFor(key);
+        // With a hint, the record is not read. But the retry of a write with events must know which write has made it,
+        // and a move whether there is one.
+        var hint = isMoving || events is { Lost.Count: > 0 } ? default : rows.HintFor(key);
         var row = hint.IsNone ? rows.Get(key) : null;
         GrainRecord? stored = row is null ? null : RecordRow.Decode(row);
+        if (gate.Refuses(stored))
+        {
+            return new GrainAnswer(GrainVerdict.Moved, facts.Groups, null);
+        }
+
         if (hint.IsNone && !command.Expectation.Holds(stored))
         {
             return new GrainAnswer(GrainVerdict.Conflict, facts.Groups, stored);
@@ -178,7 +205,12 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         }
 
         var terms = _indexes.Apply(rows, facts, command, stored?.Terms ?? hint.Excerpt);
-        if (command.Kind is GrainCommandKind.Delete)
+        if (isMoving)
+        {
+            // A clear leaves its record, or the state would be copied again.
+            MoveRows.NoteChange(rows, command.Key.Span);
+        }
+        else if (command.Kind is GrainCommandKind.Delete)
         {
             rows.Delete(key, row?.Length ?? hint.RowBytes);
             return new GrainAnswer(GrainVerdict.Cleared, facts.Groups, null);

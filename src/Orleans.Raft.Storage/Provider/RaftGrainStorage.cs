@@ -151,7 +151,8 @@ internal sealed partial class RaftGrainStorage(
         staged.OnStored(taken);
     }
 
-    private async Task ReadAsync<T>(
+    /// <summary>Reads a state, and returns its record.</summary>
+    internal async Task<GrainRecord?> ReadAsync<T>(
         string stateName,
         GrainId grainId,
         IGrainState<T> grainState,
@@ -198,7 +199,7 @@ internal sealed partial class RaftGrainStorage(
         if (staged is { IsOnlyWaiting: true } && expectation.Holds(found))
         {
             staged.OnRead(isReplaced: false);
-            return;
+            return found;
         }
 
         // The three members are set together and last, so a failed read leaves the caller's state unchanged.
@@ -207,6 +208,20 @@ internal sealed partial class RaftGrainStorage(
         grainState.ETag = expectation.AfterReading(found).ToETag();
         _doubtful.Remove(grainState);
         staged?.OnRead(isReplaced: true);
+        return found;
+    }
+
+    /// <summary>Says whether an operation was lost that was made with a copy of a grain's state object.</summary>
+    internal void SetDoubtful(object grainState, bool isDoubtful)
+    {
+        if (isDoubtful)
+        {
+            _doubtful.AddOrUpdate(grainState, grainState);
+        }
+        else
+        {
+            _doubtful.Remove(grainState);
+        }
     }
 
     private async Task WriteAsync<T>(
@@ -429,7 +444,7 @@ internal sealed partial class RaftGrainStorage(
             throw;
         }
 
-        if (answer.Verdict is GrainVerdict.NotOwned)
+        if (answer.Verdict is GrainVerdict.NotOwned or GrainVerdict.Moved)
         {
             (var owner, wait) = await router.FollowAsync(location, answer.Verdict, wait, cancellationToken);
             return await DecideAsync(command, owner, id, grainState, events, cancellationToken, wait);

@@ -5,12 +5,26 @@ using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Serialization.Serializers;
+using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>Puts a named provider together from the silo's services.</summary>
 internal static class RaftGrainStorageFactory
 {
+    /// <summary>Creates the grain storage: the provider, behind its move if it declares one.</summary>
+    public static IGrainStorage CreateForGrains(IServiceProvider services, string name) =>
+        MoveHost.Find(services, name) is { } host
+            ? new MovingGrainStorage(Create(services, name), host.Move)
+            : Create(services, name);
+
+    /// <summary>Creates what the parts of the provider's move share.</summary>
+    public static ProviderMove CreateMove(IServiceProvider services, string name)
+    {
+        var (options, router, serializers) = PartsOf(services, name);
+        return new ProviderMove(name, options, (router, serializers, ForeignOf(services, name, options)), services);
+    }
+
     /// <summary>Creates the provider.</summary>
     public static RaftGrainStorage Create(IServiceProvider services, string name)
     {
@@ -36,10 +50,10 @@ internal static class RaftGrainStorageFactory
         var time = SiloTime.Of(services);
         var declared = services.GetRequiredKeyedService<LocalIndexes>(name).Declared;
         var reader = services.GetRequiredKeyedService<IIndexReader>(name);
-        var logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
         return new RaftStorageCatalog(name, router, serializers, texts, options.MaxStateSize, time, declared, reader)
         {
-            Foreign = new ForeignStates(name, options, type => new GrainKeys(services).ClassOf($"{type}"), logger),
+            Foreign = ForeignOf(services, name, options),
+            RequireWhole = () => MoveHost.RequireWhole(services, name),
             Expiry = ExpiryOf(services, name, options),
         };
     }
@@ -79,6 +93,14 @@ internal static class RaftGrainStorageFactory
         var (catalog, time) = ((RaftStorageCatalog)CreateCatalog(services, name), SiloTime.Of(services));
         return new StateBackupFamily(name, catalog, router, options.MaxStateSize, time);
     }
+
+    private static ForeignStates ForeignOf(IServiceProvider services, string name, RaftGrainStorageOptions options) =>
+        new(
+            name,
+            options,
+            type => new GrainKeys(services).ClassOf($"{type}"),
+            services.GetRequiredService<ILogger<RaftGrainStorage>>()
+        );
 
     private static StateExpiry? ExpiryOf(IServiceProvider services, string name, RaftGrainStorageOptions options) =>
         options.Indexes.Any(static index => index is RaftExpiry)

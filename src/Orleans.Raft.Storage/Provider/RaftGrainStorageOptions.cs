@@ -132,4 +132,32 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions,
 
     /// <summary>The serializer that the provider has made for itself, since it was given none.</summary>
     internal IGrainStorageSerializer? DefaultSerializer { get; set; }
+
+    /// <summary>The declared move; null if there is none.</summary>
+    internal RaftMove? Move { get; private set; }
+
+    /// <summary>
+    /// Declares that this provider takes over the states of another grain storage while the application runs. That storage
+    /// serves all calls until <see cref="IRaftMoveManagement.StartAsync"/>. Declare it on all silos, and remove it when
+    /// the move is finished. It excludes indexes, expiry, the outbox, the change feed and a backing storage.
+    /// </summary>
+    /// <param name="provider">The name under which the old storage is now registered.</param>
+    /// <param name="listStates">Lists all states of the old storage, in any order. It may be called several times.</param>
+    /// <returns>The declaration, to which state classes can be added.</returns>
+    public RaftMove MoveFrom(
+        string provider,
+        Func<RaftMoveContext, CancellationToken, IAsyncEnumerable<RaftStateId>> listStates
+    ) => Move = new(provider, isOutward: false, listStates);
+
+    /// <summary>
+    /// Declares that this provider hands its states over to another grain storage while the application runs. Raft serves
+    /// all calls until <see cref="IRaftMoveManagement.FinishAsync"/>. It excludes what <see cref="MoveFrom"/> does.
+    /// </summary>
+    /// <param name="provider">The name under which the new storage is registered.</param>
+    /// <param name="listStates">Lists all states of the new storage, which must have none that Raft lacks.</param>
+    /// <returns>The declaration, to which state classes can be added.</returns>
+    public RaftMove MoveTo(
+        string provider,
+        Func<RaftMoveContext, CancellationToken, IAsyncEnumerable<RaftStateId>> listStates
+    ) => Move = new(provider, isOutward: true, listStates);
 }

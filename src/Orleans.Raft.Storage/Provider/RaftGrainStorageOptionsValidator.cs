@@ -55,6 +55,31 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         ValidateBacking();
         ValidateEvents();
         ValidateIndexes();
+        ValidateMove();
+    }
+
+    private void ValidateMove()
+    {
+        if (options.Move is not { } move)
+        {
+            return;
+        }
+
+        var call = move.IsOutward ? nameof(options.MoveTo) : nameof(options.MoveFrom);
+        if (BackingRegistration.WhyNot(services, name, move.OtherProvider) is { } reason)
+        {
+            Refuse($"{call} names '{move.OtherProvider}': {reason}");
+        }
+
+        var excluded =
+            options.Indexes.Count > 0 ? nameof(options.Indexes)
+            : options.ChangeFeedProvider is not null ? nameof(options.ChangeFeedProvider)
+            : options.BackingStorageName is not null ? nameof(options.BackingStorageName)
+            : null;
+        if (excluded is not null)
+        {
+            Refuse($"{excluded} cannot be used with {call}. Set it only in deployments that declare no move");
+        }
     }
 
     private void ValidateIndexes()

@@ -86,7 +86,8 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.AddRaftGroups(name);
         services.AddIndexes(name);
         services.AddBackupFamily(provider => RaftGrainStorageFactory.CreateBackupFamily(provider, name));
-        return services.AddGrainStorage(name, RaftGrainStorageFactory.Create);
+        MoveHost.Add(services, name);
+        return services.AddGrainStorage(name, RaftGrainStorageFactory.CreateForGrains);
     }
 
     /// <summary>

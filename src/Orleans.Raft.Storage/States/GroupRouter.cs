@@ -141,7 +141,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         {
             var bytes = await location.Group.ProposeAsync(command, cancellationToken);
             var answer = GrainAnswer.Decode(location.Group.Id, bytes);
-            if (answer.Verdict is not GrainVerdict.NotOwned)
+            if (answer.Verdict is not (GrainVerdict.NotOwned or GrainVerdict.Moved))
             {
                 return answer;
             }
@@ -160,6 +160,11 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         CancellationToken cancellationToken
     )
     {
+        if (refusal is GrainVerdict.Moved)
+        {
+            throw MoveGate.Refusal(location.Group.Id);
+        }
+
         if (refusal is not GrainVerdict.NotOwned)
         {
             throw new RaftException(

@@ -243,6 +243,9 @@ internal sealed class StateComparison
             typeof(Memory<byte>),
             typeof(ReadOnlyMemory<byte>),
             typeof(StringBuilder),
+            // They never change their bytes, so it does not matter whether two share them.
+            typeof(IdSpan),
+            typeof(StreamId),
         ];
 
         private static readonly string? OrleansProduct = ProductOf(typeof(GrainId));

@@ -45,6 +45,7 @@ internal static class StoredTags
         public const byte IndexCommand = 91;
         public const byte IndexRead = 92;
         public const byte IndexPage = 93;
+        public const byte Move = 100;
     }
 
     /// <summary>The same in a group of reminders, streams or journals.</summary>
@@ -118,6 +119,10 @@ internal static class StoredTags
         public const byte OutboxEvent = 81;
         public const byte IndexEntry = 91;
         public const byte IndexDefinition = 92;
+        public const byte MoveGate = 100;
+        public const byte MovePending = 101;
+        public const byte MoveMirrored = 102;
+        public const byte MoveUnlisted = 103;
     }
 
     /// <summary>The tables of a group of reminders. Here and below, an odd table sorts by slot and an even one by name.</summary>

@@ -52,7 +52,8 @@ internal sealed partial class GrainOutboxMapper(OutboxCallFilter calls, ILogger<
             throw new OrleansConfigurationException(
                 $"The grain type {context.GrainId.Type} has an outbox for the state '{names.StateName}' in the storage "
                     + $"'{names.StorageName ?? "Default"}', which is {(storage is null ? "not registered" : $"a {storage.GetType().Name}")}. "
-                    + "Events can commit only with a state in a storage that AddRaftGrainStorage has added."
+                    + "Events can commit only with a state in a storage that AddRaftGrainStorage has added, and that "
+                    + "declares no move."
             );
         }
 

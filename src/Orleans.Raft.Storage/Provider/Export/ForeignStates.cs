@@ -150,7 +150,8 @@ internal sealed partial class ForeignStates(
                 + "were imported, it has expired or DeleteStateOnClear has removed it: pass clearUntraced. Then export again."
         );
 
-    private ReadOnlyMemory<byte> Serialize<T>(T state, StateSerializer writer, string id)
+    /// <summary>A state's payload, which is checked to have all of it.</summary>
+    public ReadOnlyMemory<byte> Serialize<T>(T state, StateSerializer writer, string id)
     {
         BinaryData payload;
         T? copy;
@@ -178,7 +179,7 @@ internal sealed partial class ForeignStates(
                     + $"{string.Join(", ", changed.Keys)}. Orleans' binary serializer needs [Id(…)] on each member, and skips "
                     + "those with [NonSerialized]. Correct the class, or give the provider the source's serializer, by "
                     + $"{nameof(RaftGrainStorageOptions)}.{nameof(options.GrainStorageSerializer)}. {DeclareTransient} "
-                    + "Then import again."
+                    + "Then try again."
             )
             : payload.ToMemory();
     }

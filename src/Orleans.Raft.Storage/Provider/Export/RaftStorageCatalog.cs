@@ -29,6 +29,9 @@ internal sealed class RaftStorageCatalog(
     /// <summary>Copies states from and to other kinds of grain storage.</summary>
     public required ForeignStates Foreign { get; init; }
 
+    /// <summary>Throws while a move leaves states in another grain storage.</summary>
+    public required Action RequireWhole { get; init; }
+
     private readonly StateRecords _records = new(router, serializers);
 
     /// <inheritdoc/>
@@ -44,11 +47,9 @@ internal sealed class RaftStorageCatalog(
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        var listing = GrainPage.ListingOf(
-            await router.OwnersAsync(cancellationToken),
-            Platform.Current.Limit(PageBytes),
-            options
-        );
+        var owners = await router.OwnersAsync(cancellationToken);
+        RequireWhole();
+        var listing = GrainPage.ListingOf(owners, Platform.Current.Limit(PageBytes), options);
         await foreach (var (group, item) in listing.ReadAsync(SlotMap.All, default, cancellationToken))
         {
             if (await _records.ToRecordAsync(group, item, options, cancellationToken) is { } record)
@@ -56,6 +57,8 @@ internal sealed class RaftStorageCatalog(
                 yield return record;
             }
         }
+
+        RequireWhole();
     }
 
     /// <inheritdoc/>
@@ -135,6 +138,7 @@ internal sealed class RaftStorageCatalog(
         ArgumentNullException.ThrowIfNull(source);
         ArgumentNullException.ThrowIfNull(grains);
         ArgumentException.ThrowIfNullOrEmpty(stateName);
+        RequireWhole();
         var writer = await serializers.ChooseAsync(cancellationToken);
 
         // A copy that is run again must not bring back what the grains here have cleared since.
@@ -183,6 +187,7 @@ internal sealed class RaftStorageCatalog(
     {
         ArgumentNullException.ThrowIfNull(records);
         ImportRun.RequireDefined(mode);
+        RequireWhole();
         var writer = await serializers.ChooseAsync(cancellationToken);
         var import = new StateImport(router, maxStateSize, mode);
         return await ImportRun.RunAsync(records, WriteAsync, progress, cancellationToken);
@@ -211,6 +216,7 @@ internal sealed class RaftStorageCatalog(
         var owners = await router.OwnersAsync(cancellationToken);
         await foreach (var page in SlotExport.ReadAsync(owners, before, PagesAsync, cancellationToken))
         {
+            RequireWhole();
             yield return page;
         }
 

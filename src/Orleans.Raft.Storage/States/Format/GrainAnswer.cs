@@ -25,6 +25,9 @@ internal enum GrainVerdict : byte
 
     /// <summary>The command has events for a lane of the outbox that is full. Nothing changed.</summary>
     OutboxFull = 80,
+
+    /// <summary>The group's part in a move of its states does not allow it. Nothing changed.</summary>
+    Moved = 100,
 }
 
 /// <summary>
@@ -100,7 +103,9 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
         if (
             !reader.IsAtEnd
             || format != GrainCommand.Format
-            || verdict is < GrainVerdict.Written or (> GrainVerdict.NotOwned and not GrainVerdict.OutboxFull)
+            || verdict
+                is < GrainVerdict.Written
+                    or (> GrainVerdict.NotOwned and not (GrainVerdict.OutboxFull or GrainVerdict.Moved))
         )
         {
             throw new RaftException(

@@ -16,6 +16,7 @@ internal sealed class FeatureAnswers
         [Question.Backup] = static _ => Task.FromResult(new PeerAnswer { Backup = new() }),
         [Question.Expiry] = static _ => Task.FromResult(new PeerAnswer { Expiry = new() }),
         [Question.Index] = static _ => Task.FromResult(new PeerAnswer { DeclaresIndex = false }),
+        [Question.Move] = static _ => Task.FromResult(new PeerAnswer { Move = "" }),
     };
 
     /// <summary>Sets or replaces the handler of a kind of question.</summary>

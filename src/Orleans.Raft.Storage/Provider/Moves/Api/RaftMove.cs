@@ -1,0 +1,43 @@
+namespace Orleans.Raft;
+
+/// <summary>
+/// Declares that a provider's states move from or to another grain storage while the application runs. Get it from
+/// <c>MoveFrom</c> or <c>MoveTo</c> of the provider's options. <see cref="IRaftMoveManagement"/> carries the move out.
+/// </summary>
+public sealed class RaftMove
+{
+    internal RaftMove(
+        string otherProvider,
+        bool isOutward,
+        Func<RaftMoveContext, CancellationToken, IAsyncEnumerable<RaftStateId>> listStates
+    )
+    {
+        ArgumentException.ThrowIfNullOrEmpty(otherProvider);
+        ArgumentNullException.ThrowIfNull(listStates);
+        (OtherProvider, IsOutward, List) = (otherProvider, isOutward, listStates);
+    }
+
+    internal string OtherProvider { get; }
+
+    internal bool IsOutward { get; }
+
+    internal Func<RaftMoveContext, CancellationToken, IAsyncEnumerable<RaftStateId>> List { get; }
+
+    internal List<RaftMovedState> States { get; } = [];
+
+    /// <summary>
+    /// Declares the class of a state that its grain class does not show, such as one from
+    /// <c>IPersistentStateFactory</c>. A rehearsal names the states that need this.
+    /// </summary>
+    /// <typeparam name="TState">The class in which the state is stored.</typeparam>
+    /// <param name="grainType">The grain type, as in a <see cref="GrainId"/>.</param>
+    /// <param name="stateName">The state's name.</param>
+    /// <returns>This declaration.</returns>
+    public RaftMove WithState<TState>(string grainType, string stateName)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(grainType);
+        ArgumentNullException.ThrowIfNull(stateName);
+        States.Add(new(GrainType.Create(grainType), stateName, typeof(TState), grainClass: null));
+        return this;
+    }
+}

@@ -1,0 +1,20 @@
+namespace Orleans.Raft;
+
+/// <summary>What the code that lists the states of another grain storage gets from the silo.</summary>
+public sealed class RaftMoveContext
+{
+    internal RaftMoveContext(IServiceProvider services, string serviceId, IReadOnlyList<RaftMovedState> states) =>
+        (Services, ServiceId, States) = (services, serviceId, states);
+
+    /// <summary>The silo's services.</summary>
+    public IServiceProvider Services { get; }
+
+    /// <summary>The cluster's <c>ServiceId</c>, which most storages have in their keys.</summary>
+    public string ServiceId { get; }
+
+    /// <summary>
+    /// The kinds of state that grains keep in this provider, for storages whose keys lack the grain type. Those of generic
+    /// grain classes are here only if they were declared with <see cref="RaftMove.WithState"/>.
+    /// </summary>
+    public IReadOnlyList<RaftMovedState> States { get; }
+}

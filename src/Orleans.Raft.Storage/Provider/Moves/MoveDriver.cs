@@ -1,0 +1,241 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// Carries out the phase that a move's note names, on the leader of the control group. Each step can be repeated, and has
+/// no effect once a later turn has begun. So drivers may stop anywhere and overlap, and no switch waits for an operator.
+/// </summary>
+internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
+{
+    /// <summary>A switch that takes longer is given up, so that the calls which wait for it are served.</summary>
+    private static readonly TimeSpan SwitchLimit = TimeSpan.FromSeconds(12);
+
+    // While grains use the provider, each worker of the copy rests so many times as long as it has worked.
+    private const int RestFactor = 3;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
+    private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(2));
+    private static readonly TimeSpan CopyPause = TimeSpan.FromSeconds(10);
+
+    private volatile MovePass? _copy;
+    private volatile RaftMoveReport? _failedCopy;
+    private volatile string? _failure;
+
+    /// <summary>The copy that this silo is making, with the problems of its last attempt if it has none yet.</summary>
+    public RaftMoveReport? Copy =>
+        _copy?.Report is { Failed: 0 } running && _failedCopy is { } failed
+            ? running with
+            {
+                Failed = failed.Failed,
+                Problems = failed.Problems,
+            }
+            : _copy?.Report;
+
+    /// <summary>Why this silo's last step has failed; null if it has not.</summary>
+    public string? Failure => _failure;
+
+    public Task RunAsync(CancellationToken stopping) =>
+        RoundLoop.RunAsync(Interval, move.Time, DriveAsync, Fail, stopping);
+
+    private static MoveGate GateOf(MoveNote note, MoveStage stage) =>
+        new(stage, (ulong)note.Turn, (ulong)note.FirstTurn);
+
+    private bool Drives(MoveNote note) => move.Local.IsOpen && move.Silo.Opened.Control.IsLeader && move.Note == note;
+
+    private async Task DriveAsync(CancellationToken stopping)
+    {
+        if (move.Note is not { IsSettled: false } note || !Drives(note))
+        {
+            return;
+        }
+
+        LogPhase(move.Logger, move.Provider, note.Phase, move.Other.Name);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        var (work, deadline) = (InsistAsync(note, ending.Token), Deadline.After(SwitchLimit, move.Time));
+        var isSwitch = note.Phase is RaftMovePhase.Starting or RaftMovePhase.Returning;
+        try
+        {
+            while (!await work.CompletesWithinAsync(Interval, move.Time, stopping) && Drives(note))
+            {
+                stopping.ThrowIfCancellationRequested();
+                if (isSwitch && deadline.HasPassed)
+                {
+                    await GiveUpAsync(note, stopping);
+                    break;
+                }
+            }
+        }
+        finally
+        {
+            await ending.CancelAsync();
+            (_copy, _failedCopy, _failure) = (null, null, null);
+        }
+
+        peers.Announce();
+    }
+
+    private async Task GiveUpAsync(MoveNote note, CancellationToken cancellationToken)
+    {
+        LogGivenUp(move.Logger, move.Provider, note.Phase, SwitchLimit, _failure ?? "it has not ended in time");
+        var before = note.Phase is RaftMovePhase.Starting ? RaftMovePhase.InOther : RaftMovePhase.Moving;
+        await move.TryChangeAsync(note, note.Then(before), cancellationToken);
+    }
+
+    // Never throws, since the caller does not wait for it once it has canceled it.
+    private async Task InsistAsync(MoveNote note, CancellationToken cancellationToken)
+    {
+        for (var pauses = 0; !cancellationToken.IsCancellationRequested; pauses++)
+        {
+            try
+            {
+                await move.TryChangeAsync(note, await CarryOutAsync(note, cancellationToken), cancellationToken);
+                return;
+            }
+            catch (Exception exception)
+            {
+                if (!cancellationToken.IsCancellationRequested)
+                {
+                    Fail(exception);
+                }
+            }
+
+            await Task.Delay(_copy is null ? Pauses.After(pauses) : CopyPause, move.Time, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        }
+    }
+
+    // Returns the note that follows.
+    private Task<MoveNote> CarryOutAsync(MoveNote note, CancellationToken cancellationToken) =>
+        note.Phase switch
+        {
+            RaftMovePhase.Starting => TakeOverAsync(note, cancellationToken),
+            RaftMovePhase.Moving => CopyAsync(note, cancellationToken),
+            RaftMovePhase.Returning => DrainAsync(note, cancellationToken),
+            RaftMovePhase.InOther => ReleaseAsync(note, cancellationToken),
+            RaftMovePhase.InRaft => FinishAsync(note, cancellationToken),
+        };
+
+    private async Task<MoveNote> TakeOverAsync(MoveNote note, CancellationToken cancellationToken)
+    {
+        // A silo may learn of the next phase before a group does, which must not answer that it has no state.
+        await move.Groups.SetAsync(GateOf(note, MoveStage.Closed), cancellationToken);
+
+        // The confirmations keep calls from failing. The lease keeps out the silos that have not confirmed.
+        await peers.AwaitQuietAsync().WaitAsync(cancellationToken);
+        if (!await move.Other.MarkAsync(note.Turn, isMoved: true, cancellationToken))
+        {
+            throw new RaftException($"Another move has marked the grain storage '{move.Other.Name}' meanwhile.");
+        }
+
+        await Task.Delay(OtherStorage.LeaseEnd, move.Time, cancellationToken);
+        return note.Then(RaftMovePhase.Moving);
+    }
+
+    private async Task<MoveNote> CopyAsync(MoveNote note, CancellationToken cancellationToken)
+    {
+        var gate = GateOf(note, note.IsOutward ? MoveStage.Mirroring : MoveStage.Copying);
+        await move.Groups.SetAsync(gate, cancellationToken);
+        if (note.Copied is not null)
+        {
+            return note with { IsSettled = true };
+        }
+
+        var pass = _copy = new MovePass(move);
+        if (note.IsOutward)
+        {
+            await move.Groups.SweepAsync(gate, [MoveRows.Records], cancellationToken);
+        }
+
+        await pass.VisitListedAsync(
+            note.IsOutward ? move.Transfer.RequireKnownAsync : YieldingAsync,
+            cancellationToken
+        );
+        if (pass.Report is { Failed: > 0 } or { Pending: > 0 })
+        {
+            _failedCopy = pass.Report;
+            throw new RaftException($"{pass.Report.Failed + pass.Report.Pending} listed states have failed.");
+        }
+
+        LogCopied(move.Logger, move.Provider, pass.Report.States);
+        return note with { IsSettled = true, Copied = pass.Report.States, Absent = pass.Report.Absent };
+    }
+
+    private async Task<StateVisit> YieldingAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
+    {
+        var began = move.Time.GetTimestamp();
+        var visit = await move.Transfer.CopyListedAsync(id, type, cancellationToken);
+        var worked = TimeSpan.FromTicks(Math.Min(move.Time.GetElapsedTime(began).Ticks, TimeSpan.TicksPerSecond));
+        await Task.Delay(move.HasCallers ? RestFactor * worked : TimeSpan.Zero, move.Time, cancellationToken);
+        return visit;
+    }
+
+    private async Task<MoveNote> DrainAsync(MoveNote note, CancellationToken cancellationToken)
+    {
+        await move.Groups.SetAsync(GateOf(note, MoveStage.Closed), cancellationToken);
+        while (await move.Groups.CountAsync(MoveRows.Pending, 1, cancellationToken) > 0)
+        {
+            _failure = $"Changes have yet to be written to '{move.Other.Name}'.";
+            await Task.Delay(Interval, move.Time, cancellationToken);
+        }
+
+        // A second write of the same content by a former leader's mirror would cause a needless conflict.
+        await peers.AwaitQuietAsync().WaitAsync(cancellationToken);
+        return note.Then(RaftMovePhase.InOther);
+    }
+
+    private async Task<MoveNote> ReleaseAsync(MoveNote note, CancellationToken cancellationToken)
+    {
+        await move.Other.MarkAsync(note.Turn, isMoved: false, cancellationToken);
+        var gate = GateOf(note, MoveStage.Discarding);
+        await move.Groups.SetAsync(gate, cancellationToken);
+        await move.Groups.SweepAsync(gate, [MoveRows.Records, MoveRows.Unlisted], cancellationToken);
+        return note with { IsSettled = true };
+    }
+
+    private async Task<MoveNote> FinishAsync(MoveNote note, CancellationToken cancellationToken)
+    {
+        var gate = GateOf(note, MoveStage.Open);
+        await move.Groups.SetAsync(gate, cancellationToken);
+        await move.Groups.SweepAsync(gate, [MoveRows.Pending, MoveRows.Mirrored, MoveRows.Unlisted], cancellationToken);
+        return note with { IsSettled = true };
+    }
+
+    private void Fail(Exception exception)
+    {
+        _failure = exception.Message;
+        LogFailed(move.Logger, exception, move.Provider);
+    }
+
+    [LoggerMessage(
+        1,
+        LogLevel.Information,
+        "The move of '{Name}' is in the phase {Phase}; the other storage is '{Other}'"
+    )]
+    private static partial void LogPhase(ILogger logger, string name, RaftMovePhase phase, string other);
+
+    [LoggerMessage(
+        2,
+        LogLevel.Information,
+        "The move of '{Name}' has gone through the listing, and copied {Count} states"
+    )]
+    private static partial void LogCopied(ILogger logger, string name, long count);
+
+    [LoggerMessage(
+        3,
+        LogLevel.Warning,
+        "A step in the move of '{Name}' has failed and will be retried. 'orleans-raft move status' shows the details"
+    )]
+    private static partial void LogFailed(ILogger logger, Exception exception, string name);
+
+    [LoggerMessage(4, LogLevel.Warning, "The move of '{Name}' has given up the phase {Phase} after {Limit}: {Reason}")]
+    private static partial void LogGivenUp(
+        ILogger logger,
+        string name,
+        RaftMovePhase phase,
+        TimeSpan limit,
+        string reason
+    );
+}

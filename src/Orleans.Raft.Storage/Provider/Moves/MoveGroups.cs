@@ -1,0 +1,120 @@
+using System.Runtime.CompilerServices;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>What a group has of one state during a move, as of one moment; see <see cref="MoveRows"/>.</summary>
+internal sealed record MovedRecord(
+    StateLocation Location,
+    MoveGate Gate,
+    GrainRecord? Record,
+    bool IsPending,
+    MirroredVersion? Mirrored,
+    bool IsUnlisted
+);
+
+/// <summary>Sends the messages of a move to the provider's groups, and follows their splits.</summary>
+internal sealed class MoveGroups(GroupRouter router)
+{
+    public static IEnumerable<RaftStateId> StatesIn(MoveAnswer page) =>
+        page
+            .Parts.Skip(1)
+            .Select(static key =>
+                RecordKey.TryParse(key.Span, out var grain, out var name)
+                    ? new RaftStateId(grain, name)
+                    : throw new RaftException($"The key {Convert.ToHexString(key.Span)} is not in a known format.")
+            );
+
+    /// <summary>Reads a state's rows, linearizably.</summary>
+    public async Task<MovedRecord> ReadAsync(RaftStateId id, CancellationToken cancellationToken)
+    {
+        var location = await router.LocateAsync(id.GrainId, id.StateName, cancellationToken);
+        var query = new MoveMessage(MoveMessageKind.Read, location.Slot, default, location.Key);
+        var answer = await SendAsync(query, cancellationToken);
+        var (record, pending, mirrored, unlisted) = (
+            answer.Parts[0],
+            answer.Parts[1],
+            answer.Parts[2],
+            answer.Parts[3]
+        );
+        return new(
+            location,
+            answer.Gate,
+            record.IsEmpty ? null : RecordRow.Decode(record.ToArray()),
+            !pending.IsEmpty,
+            mirrored.IsEmpty ? null : MirroredVersion.Decode(mirrored),
+            !unlisted.IsEmpty
+        );
+    }
+
+    /// <summary>Gives all groups a gate.</summary>
+    /// <exception cref="RaftException">A group has a later one.</exception>
+    public async Task SetAsync(MoveGate gate, CancellationToken cancellationToken) =>
+        await WalkAsync(new(MoveMessageKind.Set, 0, gate, default), cancellationToken).CountAsync(cancellationToken);
+
+    /// <summary>Lets all groups do what a gate's stage requires with the rows of some tables.</summary>
+    /// <exception cref="RaftException">A group has another gate.</exception>
+    public async Task SweepAsync(MoveGate gate, byte[] tables, CancellationToken cancellationToken)
+    {
+        foreach (var table in tables)
+        {
+            await WalkAsync(new(MoveMessageKind.Sweep, 0, gate, (byte[])[table]), cancellationToken)
+                .CountAsync(cancellationToken);
+        }
+    }
+
+    /// <summary>The states that have a row in a table. During a split, some may come twice.</summary>
+    public IAsyncEnumerable<RaftStateId> ListAsync(byte table, CancellationToken cancellationToken) =>
+        WalkAsync(new(MoveMessageKind.Keys, 0, default, (byte[])[table]), cancellationToken).SelectMany(StatesIn);
+
+    /// <summary>Counts the rows of a table, up to a limit.</summary>
+    public async Task<int> CountAsync(byte table, int most, CancellationToken cancellationToken) =>
+        await ListAsync(table, cancellationToken).Take(most).CountAsync(cancellationToken);
+
+    /// <summary>Sends a message to the group that owns its slot.</summary>
+    public async Task<MoveAnswer> SendAsync(MoveMessage message, CancellationToken cancellationToken)
+    {
+        var (owners, bytes) = (await router.OwnersAsync(cancellationToken), message.Encode());
+        for (SlotWait? wait = null; ; )
+        {
+            var group = owners[message.Slot];
+            var answer = MoveAnswer.Decode(
+                group.Id,
+                message.Kind is MoveMessageKind.Read or MoveMessageKind.Keys
+                    ? await group.ReadAsync(bytes, RaftReadOptions.Linearizable, cancellationToken)
+                    : await group.ProposeAsync(bytes, cancellationToken)
+            );
+            if (answer.Verdict is not GrainVerdict.NotOwned)
+            {
+                return answer;
+            }
+
+            await owners.FollowAsync(group.Id, message.Slot, wait ??= owners.BeginWait(), cancellationToken);
+        }
+    }
+
+    // A group's slots only shrink, so all its pages have covered those that its last answer names.
+    private async IAsyncEnumerable<MoveAnswer> WalkAsync(
+        MoveMessage first,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        for (var message = first; message.Slot < SlotMap.Count; )
+        {
+            var answer = await SendAsync(message, cancellationToken);
+            yield return answer.Verdict is not GrainVerdict.Moved
+                ? answer
+                : throw new RaftException("The move has entered another phase meanwhile.");
+            message = answer.Next.IsEmpty
+                ? first with
+                {
+                    Slot = (ushort)(answer.LastSlot + 1),
+                }
+                : message with
+                {
+                    Body = answer.Next,
+                };
+        }
+    }
+}

@@ -1,0 +1,115 @@
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>Runs a provider's move on a silo that declares it, and answers the other silos.</summary>
+internal sealed class MoveHost
+{
+    private static readonly TimeSpan QuietLimit = MovePeers.Timeout * 3 / 4;
+
+    private readonly MoveDriver _driver;
+    private readonly MoveMirror _mirror;
+
+    public MoveHost(ProviderMove move)
+    {
+        var peers = new MovePeers(move);
+        (Move, Management, _driver, _mirror) = (move, new(move, peers), new(move, peers), new(move));
+    }
+
+    public ProviderMove Move { get; }
+
+    public MoveManagement Management { get; }
+
+    /// <summary>Registers what a provider needs if its options turn out to declare a move.</summary>
+    public static void Add(IServiceCollection services, string name)
+    {
+        services.AddKeyedSingleton(name, (provider, _) =>
+            new MoveHost(RaftGrainStorageFactory.CreateMove(provider, name))
+        );
+        services.AddKeyedSingleton<IRaftMoveManagement>(name, (provider, _) =>
+            Find(provider, name)?.Management
+            ?? throw new RaftException(
+                $"Raft grain storage '{name}' declares no move. Call MoveFrom or MoveTo on its options."
+            )
+        );
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider => new Start(provider, name));
+    }
+
+    /// <summary>The host of a provider's move; null if this silo declares none.</summary>
+    public static MoveHost? Find(IServiceProvider services, string name) =>
+        services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name).Move is null
+            ? null
+            : services.GetRequiredKeyedService<MoveHost>(name);
+
+    /// <summary>Requires that a provider's groups have all its states, as listings, exports and imports assume.</summary>
+    /// <exception cref="RaftException">Another storage has some or all of them.</exception>
+    public static void RequireWhole(IServiceProvider services, string name)
+    {
+        if (
+            Find(services, name) is { } host
+                ? !host.Move.Note.IsWhole
+                : BackupLedger.Of(services) is { } ledger
+                    && services.GetRequiredService<LocalRaft>().IsOpen
+                    && ledger.Known.MoveOf(name) is { IsPartial: true }
+        )
+        {
+            throw new RaftException(
+                $"Raft grain storage '{name}' cannot list, export or import states, because another grain storage has "
+                    + "some or all of them. Finish the move first. 'orleans-raft move status' shows it."
+            );
+        }
+    }
+
+    private static async Task<PeerAnswer> AnswerAsync(IServiceProvider services, PeerRequest request)
+    {
+        var question = JsonSerializer.Deserialize<MoveQuestion>(request.Move, JsonSerializerOptions.Web)!;
+        return new()
+        {
+            Move = Find(services, question.Provider) is { } host
+                ? JsonSerializer.Serialize(await host.AnswerAsync(question), JsonSerializerOptions.Web)
+                : "",
+        };
+    }
+
+    private async Task<MoveActivity> AnswerAsync(MoveQuestion question)
+    {
+        if (question.Follows)
+        {
+            using var limit = new CancellationTokenSource(MovePeers.Timeout, Move.Time);
+            await Move.ReadNoteAsync(limit.Token);
+        }
+
+        if (question.AwaitsQuiet)
+        {
+            await Move.Silo.WaitAsync(() => !Move.HasOpenCalls, QuietLimit, CancellationToken.None);
+        }
+
+        RaftMoveProblem[] failure = _driver.Failure is { } reason ? [new(null, reason)] : [];
+        return new(Move.Declared.IsOutward, _driver.Copy, [.. failure, .. _mirror.Problems]);
+    }
+
+    private sealed class Start(IServiceProvider services, string name) : ILifecycleParticipant<ISiloLifecycle>
+    {
+        public void Participate(ISiloLifecycle observer)
+        {
+            if (Find(services, name) is not { } host)
+            {
+                return;
+            }
+
+            host.Move.Local.Answers.Set(PeerRequest.QuestionOneofCase.Move, request => AnswerAsync(services, request));
+
+            // Grains wait for a switch from their silo's start on, and until its stop has deactivated them.
+            var work = new BackgroundWork(host.Move.Time);
+            work.RunFrom(observer, $"{nameof(MoveHost)} {name}", BackingRegistration.LastStage + 1, () =>
+                Task.WhenAll(host._driver.RunAsync(work.Stopping), host._mirror.RunAsync(work.Stopping))
+            );
+        }
+    }
+}

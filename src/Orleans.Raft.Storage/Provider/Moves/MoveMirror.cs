@@ -1,0 +1,127 @@
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Replication;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// Keeps the other storage up to date during a move, for the groups that this silo leads. It finds the pending states in
+/// the local rows, so idle groups keep sleeping. A state that changes often is written once in each round.
+/// </summary>
+internal sealed partial class MoveMirror(ProviderMove move)
+{
+    // While calls wait for the way back, nothing competes with the mirror.
+    private const int ReturningParallelism = 128;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan RestAfterFailure = TimeSpan.FromSeconds(5);
+
+    private volatile IReadOnlyList<RaftMoveProblem> _problems = [];
+
+    /// <summary>What has failed in the last round.</summary>
+    public IReadOnlyList<RaftMoveProblem> Problems => _problems;
+
+    public Task RunAsync(CancellationToken stopping) =>
+        RoundLoop.RunAsync(
+            Interval,
+            move.Time,
+            RunRoundAsync,
+            exception => Fail([new(null, exception.Message)]),
+            stopping
+        );
+
+    private async Task RunRoundAsync(CancellationToken cancellationToken)
+    {
+        var note = move.Note;
+        if (note.Phase is not (RaftMovePhase.Moving or RaftMovePhase.Returning))
+        {
+            _problems = [];
+            return;
+        }
+
+        var isReturning = note.Phase is RaftMovePhase.Returning;
+        var pass = new MovePass(move)
+        {
+            Parallelism = isReturning ? ReturningParallelism : MovePass.DefaultParallelism,
+        };
+        try
+        {
+            // A round ends with its phase, and when the other storage does not answer at all.
+            var pending = ListAsync((ulong)note.FirstTurn, cancellationToken)
+                .TakeWhile(_ => move.Note.Phase == note.Phase);
+            await pass.VisitAsync(pending, MirrorAsync, cancellationToken);
+            Fail(pass.Report.Problems);
+        }
+        catch (Exception exception) when (exception is RaftException or StateElsewhereException)
+        {
+            Fail([new(null, exception.Message)]);
+        }
+
+        await Deadline
+            .After(
+                isReturning ? TimeSpan.Zero
+                    : _problems.Count > 0 ? RestAfterFailure
+                    : Rest,
+                move.Time
+            )
+            .UntilAsync(() => move.Note.Phase != note.Phase, Interval, cancellationToken);
+    }
+
+    private async Task<StateVisit> MirrorAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
+    {
+        move.CountOpenCalls(1);
+        try
+        {
+            return await move.Transfer.MirrorAsync(id, type, cancellationToken);
+        }
+        finally
+        {
+            move.CountOpenCalls(-1);
+        }
+    }
+
+    private async IAsyncEnumerable<RaftStateId> ListAsync(
+        ulong firstTurn,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        foreach (var replica in move.Local.Leaders.Where(one => one.Group.Name == move.Provider))
+        {
+            ReadOnlyMemory<byte> from = (byte[])[MoveRows.Pending];
+            while (!from.IsEmpty && replica.IsLeader)
+            {
+                var query = new MoveMessage(MoveMessageKind.Keys, MoveMessage.AnySlot, default, from).Encode();
+                var page = MoveAnswer.Decode(
+                    replica.Group,
+                    await replica.QueryAsync(query).WaitAsync(cancellationToken)
+                );
+                foreach (var id in MoveGroups.StatesIn(page))
+                {
+                    await move.Other.RequireOfMoveAsync(firstTurn, cancellationToken);
+                    yield return id;
+                }
+
+                from = page.Next;
+            }
+        }
+    }
+
+    private void Fail(IReadOnlyList<RaftMoveProblem> problems)
+    {
+        if (problems is [var first, ..] && _problems.Count == 0)
+        {
+            LogBehind(move.Logger, move.Other.Name, move.Provider, first.State ?? "all", first.Reason);
+        }
+
+        _problems = problems;
+    }
+
+    [LoggerMessage(
+        5,
+        LogLevel.Warning,
+        "The grain storage '{Other}' falls behind '{Name}', so the move cannot switch to it. State: {State}. {Reason}"
+    )]
+    private static partial void LogBehind(ILogger logger, string other, string name, string state, string reason);
+}

@@ -1,0 +1,125 @@
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>What one state adds to a <see cref="RaftMoveReport"/>.</summary>
+internal readonly record struct StateVisit(int States, int Bytes = 0, int AbsentStates = 0, int PendingStates = 0)
+{
+    public static StateVisit Uncounted => default;
+
+    public static StateVisit Absent => new(0, AbsentStates: 1);
+
+    public static StateVisit Pending => new(0, PendingStates: 1);
+
+    public static StateVisit Present(int bytes) => new(1, bytes);
+}
+
+/// <summary>Does something with many states at once, and counts the results. A state that fails does not end it.</summary>
+internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? progress = null)
+{
+    public const int DefaultParallelism = 32;
+    public const int MaxProblems = 20;
+
+    private const int MaxAttempts = 5;
+
+    // From so many failures on, the cause is unlikely to pass within a retry.
+    private const int MaxRetriedFailures = 100;
+
+    private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1));
+
+    private readonly Lock _gate = new();
+    private volatile RaftMoveReport _report = new();
+
+    public delegate Task<StateVisit> Visitor(RaftStateId id, StateClass type, CancellationToken cancellationToken);
+
+    public RaftMoveReport Report => _report;
+
+    public int Parallelism { get; init; } = DefaultParallelism;
+
+    /// <summary>Visits the states of the application's listing, except those of other providers.</summary>
+    public Task VisitListedAsync(Visitor visit, CancellationToken cancellationToken) =>
+        RunAsync(move.ListAsync(cancellationToken), visit, skipsForeign: true, cancellationToken);
+
+    /// <summary>Visits states that the groups have.</summary>
+    public Task VisitAsync(IAsyncEnumerable<RaftStateId> states, Visitor visit, CancellationToken cancellationToken) =>
+        RunAsync(states, visit, skipsForeign: false, cancellationToken);
+
+    private Task<RaftImportProgress> RunAsync(
+        IAsyncEnumerable<RaftStateId> states,
+        Visitor visit,
+        bool skipsForeign,
+        CancellationToken cancellationToken
+    )
+    {
+        return ImportRun.RunAsync(states, VisitOneAsync, progress: null, cancellationToken, Parallelism);
+
+        async Task<ImportOutcome> VisitOneAsync(RaftStateId id, CancellationToken token)
+        {
+            try
+            {
+                var (type, isOfProvider) = move.Classes.Find(id);
+                if (isOfProvider || !skipsForeign)
+                {
+                    Add(await RetryAsync(id, type, visit, token));
+                }
+                else
+                {
+                    Update(static all => all with { Skipped = all.Skipped + 1 });
+                }
+            }
+            catch (Exception exception) when (exception is not RaftBusyException && !token.IsCancellationRequested)
+            {
+                var problem = new RaftMoveProblem($"{id}", exception.Message);
+                Update(all =>
+                    all with
+                    {
+                        Failed = all.Failed + 1,
+                        Problems = all.Problems.Count < MaxProblems ? [.. all.Problems, problem] : all.Problems,
+                    }
+                );
+            }
+
+            return ImportOutcome.Kept;
+        }
+    }
+
+    private async Task<StateVisit> RetryAsync(RaftStateId id, StateClass type, Visitor visit, CancellationToken token)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return await visit(id, type, token);
+            }
+            catch (Exception exception)
+                when (exception is RaftUnavailableException or OutcomeUnknownException
+                    && attempt < MaxAttempts
+                    && _report.Failed < MaxRetriedFailures
+                )
+            {
+                await Task.Delay(Pauses.After(attempt - 1), move.Time, token);
+            }
+        }
+    }
+
+    private void Add(StateVisit visit) =>
+        Update(all =>
+            all with
+            {
+                States = all.States + visit.States,
+                Absent = all.Absent + visit.AbsentStates,
+                Pending = all.Pending + visit.PendingStates,
+                Bytes = all.Bytes + visit.Bytes,
+                LargestBytes = Math.Max(all.LargestBytes, visit.Bytes),
+            }
+        );
+
+    private void Update(Func<RaftMoveReport, RaftMoveReport> change)
+    {
+        lock (_gate)
+        {
+            _report = change(_report);
+            progress?.Report(_report);
+        }
+    }
+}

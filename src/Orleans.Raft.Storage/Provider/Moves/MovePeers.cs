@@ -1,0 +1,47 @@
+using System.Text.Json;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>A question to a silo about a provider's move.</summary>
+/// <param name="Provider">The Raft provider.</param>
+/// <param name="Follows">Whether the silo first reads the note.</param>
+/// <param name="AwaitsQuiet">Whether it then waits until it has no call of the other storage under way.</param>
+internal sealed record MoveQuestion(string Provider, bool Follows = false, bool AwaitsQuiet = false);
+
+/// <summary>What a silo declares and does for a move.</summary>
+internal sealed record MoveActivity(bool IsOutward, RaftMoveReport? Copy, IReadOnlyList<RaftMoveProblem> Problems);
+
+/// <summary>Asks the running silos about a move.</summary>
+internal sealed class MovePeers(ProviderMove move)
+{
+    /// <summary>How long a silo has to answer.</summary>
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(4);
+
+    /// <summary>Each silo's activity, or why it has not told any.</summary>
+    public Task<(string Silo, MoveActivity? Activity, string Failure)[]> AskAsync() => AskAsync(new(move.Provider));
+
+    /// <summary>Tells the silos that the note has changed. One that misses this learns it from the catalog.</summary>
+    public void Announce() => AskAsync(new(move.Provider, Follows: true)).Ignore();
+
+    /// <summary>Returns when each silo knows the note and has no call of the other storage under way, or after a limit.</summary>
+    public Task AwaitQuietAsync() => AskAsync(new(move.Provider, Follows: true, AwaitsQuiet: true));
+
+    private Task<(string Silo, MoveActivity? Activity, string Failure)[]> AskAsync(MoveQuestion question)
+    {
+        var text = JsonSerializer.Serialize(question, JsonSerializerOptions.Web);
+        return Task.WhenAll(move.Silo.Running.Select(AskOneAsync));
+
+        async Task<(string, MoveActivity?, string)> AskOneAsync(string silo) =>
+            await move.Silo.Opened.Peers.AskAsync(silo, new PeerRequest { Move = text }, Timeout) switch
+            {
+                { Move: [_, ..] answer } => (
+                    silo,
+                    JsonSerializer.Deserialize<MoveActivity>(answer, JsonSerializerOptions.Web),
+                    ""
+                ),
+                null or { HasMove: true } => (silo, null, $"the silo {silo} does not declare the move"),
+                var failed => (silo, null, $"the silo {silo} does not answer: {failed.Failure.TrimEnd('.')}"),
+            };
+    }
+}

@@ -1,0 +1,350 @@
+using Orleans.Raft.Cluster;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// The grain storage of a provider that declares a move. It passes each call to the storage that serves, lets it wait
+/// during a switch, and translates the ETags that grains have kept from before (docs/internals/safety.md#move-authority).
+/// </summary>
+internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove move) : IGrainStorage
+{
+    // Longer than a switch may take, and shorter than Orleans' response timeout.
+    private static readonly TimeSpan PauseLimit = TimeSpan.FromSeconds(20);
+    private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(5), TimeSpan.FromMilliseconds(100));
+
+    private volatile bool _isKnownEmpty;
+
+    private enum Operation
+    {
+        Read,
+        Write,
+        Clear,
+    }
+
+    // A provider whose groups do not exist yet has no states.
+    private bool MayHideStates =>
+        !_isKnownEmpty && move.Note.Turn == 0 && move.Silo.Opened.Catalog.Current?.FamilyOf(move.Provider) is not null;
+
+    /// <inheritdoc/>
+    public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+        ReadStateAsync(stateName, grainId, grainState, CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+        WriteStateAsync(stateName, grainId, grainState, CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+        ClearStateAsync(stateName, grainId, grainState, CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task ReadStateAsync<T>(
+        string stateName,
+        GrainId grainId,
+        IGrainState<T> grainState,
+        CancellationToken cancellationToken
+    ) => RunAsync(new Call<T>(Operation.Read, new(grainId, stateName), grainState), cancellationToken);
+
+    /// <inheritdoc/>
+    public Task WriteStateAsync<T>(
+        string stateName,
+        GrainId grainId,
+        IGrainState<T> grainState,
+        CancellationToken cancellationToken
+    ) => RunAsync(new Call<T>(Operation.Write, new(grainId, stateName), grainState), cancellationToken);
+
+    /// <inheritdoc/>
+    public Task ClearStateAsync<T>(
+        string stateName,
+        GrainId grainId,
+        IGrainState<T> grainState,
+        CancellationToken cancellationToken
+    ) => RunAsync(new Call<T>(Operation.Clear, new(grainId, stateName), grainState), cancellationToken);
+
+    private static Task PassAsync<T>(
+        IGrainStorage storage,
+        (Operation Operation, RaftStateId Id) call,
+        IGrainState<T> state,
+        CancellationToken cancellationToken
+    ) =>
+        call.Operation switch
+        {
+            Operation.Read => storage.ReadStateAsync(call.Id.StateName, call.Id.GrainId, state, cancellationToken),
+            Operation.Write => storage.WriteStateAsync(call.Id.StateName, call.Id.GrainId, state, cancellationToken),
+            Operation.Clear => storage.ClearStateAsync(call.Id.StateName, call.Id.GrainId, state, cancellationToken),
+        };
+
+    private async Task RunAsync<T>(Call<T> call, CancellationToken cancellationToken)
+    {
+        move.OnCall();
+        call = call.Operation is Operation.Write ? call with { Snapshot = TakeSnapshot(call) } : call;
+        var deadline = Deadline.After(PauseLimit, move.Time);
+        for (var pauses = 0; !await TryAsync(call, cancellationToken); pauses++)
+        {
+            move.Refresh();
+            if (!await deadline.TryPauseAsync(Pauses.After(pauses), cancellationToken))
+            {
+                throw new RaftUnavailableException(
+                    $"State {call.Id}: neither '{move.Other.Name}' nor '{move.Provider}' has served it within "
+                        + $"{PauseLimit}. Nothing was done. "
+                        + (
+                            move.Note.Turn == 0
+                                ? $"A Raft cluster has taken over the states of '{move.Other.Name}', and this silo knows "
+                                    + "of no such move. If this cluster was restored from a backup, remove MoveFrom."
+                                : "'orleans-raft move status' shows what the switch waits for."
+                        )
+                );
+            }
+        }
+    }
+
+    private async Task<bool> TryAsync<T>(Call<T> call, CancellationToken cancellationToken)
+    {
+        if (move.Note.Phase is RaftMovePhase.Moving or RaftMovePhase.InRaft)
+        {
+            return await TryRaftAsync(call, cancellationToken);
+        }
+
+        // Counted before the phase is read, so that a silo which has confirmed a switch begins no further call.
+        move.CountOpenCalls(1);
+        try
+        {
+            return move.Note.Phase is RaftMovePhase.InOther && await TryOtherAsync(call, cancellationToken);
+        }
+        finally
+        {
+            move.CountOpenCalls(-1);
+        }
+    }
+
+    // A reentrant grain may change its state while the call waits, so the state becomes bytes before the first await.
+    // Null if the other storage takes the call at once, or would store more than these bytes have.
+    private SerializedState? TakeSnapshot<T>(Call<T> call)
+    {
+        var (phase, state) = (move.Note.Phase, call.State.State);
+        if (
+            move.Serializers.Writer is not { } writer
+            || (
+                phase is RaftMovePhase.InOther
+                && move.Other.IsHeld
+                && !MayHideStates
+                && !MoveETags.IsOfRaft(call.State.ETag)
+            )
+        )
+        {
+            return null;
+        }
+
+        try
+        {
+            var payload = writer.Serialize(state);
+            return
+                phase is RaftMovePhase.Moving or RaftMovePhase.InRaft
+                || StateComparison
+                    .FindChanged(state, writer.Serializer.Deserialize<T>(payload), move.Options.TransientMembers)
+                    .Count == 0
+                ? new(writer.Mark, payload)
+                : null;
+        }
+        catch (Exception)
+        {
+            // The other storage may be able to serialize the state. Raft reports this error if it gets the call.
+            return null;
+        }
+    }
+
+    private async Task<bool> TryRaftAsync<T>(Call<T> call, CancellationToken cancellationToken)
+    {
+        var etag = call.State.ETag;
+        try
+        {
+            await PassToRaftAsync(call, etag, cancellationToken);
+            return true;
+        }
+        catch (Exception exception) when (exception is InconsistentStateException || MoveGate.IsRefusal(exception))
+        {
+            var found = await move.Transfer.EnsureAsync(call.Id, StateClass.Of<T>(), cancellationToken);
+            if (
+                found.Record is { Operation: var operation } record
+                && MoveETags.IsCopy(operation)
+                && MoveETags.StandsFor(etag, operation.Process, found.Mirrored)
+            )
+            {
+                etag = MoveETags.WithCopies($"{record.Version}", [operation]);
+            }
+            else if (found.Record is null && MoveETags.StandsFor(etag, MoveETags.HashOf(null), found.Mirrored))
+            {
+                etag = null;
+            }
+        }
+
+        try
+        {
+            await PassToRaftAsync(call, etag, cancellationToken);
+            return true;
+        }
+        catch (RaftUnavailableException exception) when (MoveGate.IsRefusal(exception))
+        {
+            return false;
+        }
+    }
+
+    private Task PassToRaftAsync<T>(Call<T> call, string? etag, CancellationToken cancellationToken) =>
+        call.Operation is Operation.Read ? ReadFromRaftAsync(call, cancellationToken)
+        : call.Snapshot is { } bytes
+            ? ChangeInRaftAsync(call, new GrainState<SerializedState>(bytes) { ETag = etag }, cancellationToken)
+        : ChangeInRaftAsync(call, new GrainState<T>(call.State.State!) { ETag = etag }, cancellationToken);
+
+    private async Task ReadFromRaftAsync<T>(Call<T> call, CancellationToken cancellationToken)
+    {
+        var (id, state) = (call.Id, call.State);
+        var copies = Expectation.Parse(state.ETag).Operations;
+        state.ETag = MoveETags.WithoutCopies(state.ETag);
+        try
+        {
+            var found = await raft.ReadAsync(id.StateName, id.GrainId, state, staged: null, cancellationToken);
+            copies = found is { } record ? [record.Operation] : [];
+        }
+        finally
+        {
+            state.ETag = MoveETags.WithCopies(state.ETag, copies);
+        }
+    }
+
+    // The grain's own state gets an ETag of Raft only when the operation has taken effect, or may have.
+    private async Task ChangeInRaftAsync<T, TPassed>(
+        Call<T> call,
+        GrainState<TPassed> passed,
+        CancellationToken cancellationToken
+    )
+    {
+        var expected = passed.ETag;
+        try
+        {
+            await PassAsync(raft, (call.Operation, call.Id), passed, cancellationToken);
+        }
+        catch (Exception) when (passed.ETag != expected)
+        {
+            // With an ETag of the other storage, the lost operation can only have met a conflict.
+            if (MoveETags.IsOfRaft(expected) || string.IsNullOrEmpty(expected))
+            {
+                call.State.ETag = passed.ETag;
+                raft.SetDoubtful(call.State, isDoubtful: true);
+            }
+
+            throw;
+        }
+
+        raft.SetDoubtful(call.State, isDoubtful: false);
+        call.Complete(passed);
+    }
+
+    private async Task<bool> TryOtherAsync<T>(Call<T> call, CancellationToken cancellationToken)
+    {
+        if (await move.Other.HoldAsync(cancellationToken) is not { } turn)
+        {
+            return false;
+        }
+
+        if (MayHideStates)
+        {
+            await move.RequireEmptyAsync(cancellationToken);
+            _isKnownEmpty = true;
+        }
+
+        var passed = new GrainState<T>(
+            call.Snapshot is { } bytes
+                ? move.Serializers.Of(bytes.Mark).Serializer.Deserialize<T>(bytes.Payload)!
+                : call.State.State!
+        )
+        {
+            ETag = call.State.ETag,
+            RecordExists = call.State.RecordExists,
+        };
+        try
+        {
+            await (
+                MoveETags.IsOfRaft(passed.ETag) ? TranslateAsync(call, passed, cancellationToken) : Task.CompletedTask
+            );
+            await PassAsync(move.Other.Storage, (call.Operation, call.Id), passed, cancellationToken);
+        }
+        catch (InconsistentStateException)
+        {
+            if (await move.Other.HoldAsync(cancellationToken) != turn)
+            {
+                throw new RaftUnavailableException(
+                    $"State {call.Id} was not changed, because '{move.Other.Name}' no longer served it. Try again."
+                );
+            }
+
+            throw;
+        }
+
+        // Only a call that has ended within the lease is known to precede the copy.
+        var isValid =
+            call.Operation is Operation.Read
+                ? await move.Other.HoldAsync(cancellationToken) == turn
+                : await ConfirmChangeAsync(call.Id, turn);
+        if (isValid)
+        {
+            call.Complete(passed);
+        }
+
+        return isValid;
+    }
+
+    private async Task<bool> ConfirmChangeAsync(RaftStateId id, long turn)
+    {
+        var doubt =
+            $"State {id} was changed in '{move.Other.Name}', which may no longer have served it. Read it again.";
+        try
+        {
+            return await move.Other.HoldAsync(CancellationToken.None) == turn
+                ? true
+                : throw new OutcomeUnknownException(doubt);
+        }
+        catch (RaftUnavailableException exception)
+        {
+            throw new OutcomeUnknownException(doubt, exception);
+        }
+    }
+
+    // Replaces an ETag of Raft by the one under which the other storage has the same content.
+    private async Task TranslateAsync<T>(Call<T> call, GrainState<T> passed, CancellationToken cancellationToken)
+    {
+        if (call.Operation is Operation.Read)
+        {
+            passed.ETag = null;
+            return;
+        }
+
+        var found = await move.Other.ReadAsync<T>(call.Id, cancellationToken);
+        var (etag, hash) = (passed.ETag, MoveETags.HashOf(found.ETag));
+        (passed.ETag, passed.RecordExists) =
+            MoveETags.StandsFor(etag, hash, mirrored: null)
+            || MoveETags.StandsFor(etag, hash, (await move.Groups.ReadAsync(call.Id, cancellationToken)).Mirrored)
+                ? (found.ETag, found.RecordExists)
+                : throw new InconsistentStateException(
+                    $"State {call.Id} in '{move.Other.Name}' is no longer the one with the ETag {etag}. Read it again.",
+                    found.ETag,
+                    etag
+                );
+    }
+
+    private sealed record Call<T>(Operation Operation, RaftStateId Id, IGrainState<T> State)
+    {
+        public SerializedState? Snapshot { get; init; }
+
+        /// <summary>Gives the grain the result that a storage has left in the state which was passed to it.</summary>
+        public void Complete<TPassed>(GrainState<TPassed> passed)
+        {
+            if (Operation is not Operation.Write && passed is GrainState<T> same)
+            {
+                State.State = same.State;
+            }
+
+            (State.ETag, State.RecordExists) = (passed.ETag, passed.RecordExists);
+        }
+    }
+}

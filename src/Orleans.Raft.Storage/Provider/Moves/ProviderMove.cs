@@ -1,0 +1,144 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>What the parts of a provider's move have in common on one silo.</summary>
+/// <remarks>
+/// <para>
+/// A move takes a provider's states from another grain storage into Raft, or out of it, while grains use them. A
+/// <see cref="MoveNote"/> in the catalog has its phase. <see cref="MoveManagement"/> changes the note for an operator, and
+/// the <see cref="MoveDriver"/> carries each phase out. <see cref="MovingGrainStorage"/> sends the grains' calls to the
+/// storage that serves.
+/// </para>
+/// <para>
+/// A silo may have an outdated note, so safety does not depend on it. The groups have gates (<see cref="MoveRows"/>), and
+/// the other storage has a marker (<see cref="OtherStorage"/>). While Raft serves, <see cref="StateTransfer"/> copies each
+/// state before its first use, and the <see cref="MoveMirror"/> writes each change back.
+/// </para>
+/// </remarks>
+internal sealed class ProviderMove
+{
+    private static readonly TimeSpan RefreshInterval = TimeSpan.FromMilliseconds(250);
+
+    private readonly IServiceProvider _services;
+    private Task _refresh = Task.CompletedTask;
+    private int _openCalls;
+    private long _lastCall;
+
+    public ProviderMove(
+        string provider,
+        RaftGrainStorageOptions options,
+        (GroupRouter Router, StateSerializers Serializers, ForeignStates Foreign) parts,
+        IServiceProvider services
+    )
+    {
+        (Provider, Options, Declared, _services) = (provider, options, options.Move!, services);
+        (Router, Serializers, Foreign) = parts;
+        Silo = services.GetRequiredService<BackupSilo>();
+        Logger = services.GetRequiredService<ILogger<ProviderMove>>();
+        var other = services.GetRequiredKeyedService<IGrainStorage>(Declared.OtherProvider);
+        Other = new(Declared.OtherProvider, other, provider, Time);
+        (Groups, Classes) = (new(Router), new(provider, Declared, services));
+        Transfer = new(this, services.GetRequiredService<Serialization.Serializers.IActivatorProvider>());
+    }
+
+    public string Provider { get; }
+
+    public RaftGrainStorageOptions Options { get; }
+
+    public RaftMove Declared { get; }
+
+    public GroupRouter Router { get; }
+
+    public StateSerializers Serializers { get; }
+
+    public ForeignStates Foreign { get; }
+
+    public BackupSilo Silo { get; }
+
+    public ILogger Logger { get; }
+
+    public OtherStorage Other { get; }
+
+    public MoveGroups Groups { get; }
+
+    public StateClasses Classes { get; }
+
+    public StateTransfer Transfer { get; }
+
+    public LocalRaft Local => Silo.Local;
+
+    public TimeProvider Time => Local.Time;
+
+    /// <summary>The note as this silo knows it. Before the first move, the declaration says which storage serves.</summary>
+    public MoveNote Note => NoteIn(Local.IsOpen ? Silo.Ledger.Known : BackupNotes.None);
+
+    /// <summary>Whether this silo has calls of the other storage under way, for grains or for the mirror.</summary>
+    public bool HasOpenCalls => Volatile.Read(ref _openCalls) > 0;
+
+    /// <summary>Whether a grain has used the provider on this silo within the last second.</summary>
+    public bool HasCallers => Time.GetElapsedTime(Volatile.Read(ref _lastCall)) < TimeSpan.FromSeconds(1);
+
+    public void OnCall() => Volatile.Write(ref _lastCall, Time.GetTimestamp());
+
+    public void CountOpenCalls(int change) => Interlocked.Add(ref _openCalls, change);
+
+    /// <summary>The note as decided by now.</summary>
+    public async Task<MoveNote> ReadNoteAsync(CancellationToken cancellationToken) =>
+        NoteIn(await Silo.Ledger.ReadAsync(cancellationToken));
+
+    /// <summary>Replaces the note if it is still the given one. Returns whether it has reached the new turn.</summary>
+    public async Task<bool> TryChangeAsync(MoveNote from, MoveNote to, CancellationToken cancellationToken)
+    {
+        var (notes, _) = await Silo.Ledger.ChangeAsync(
+            all => NoteIn(all) == from ? all.WithMove(Provider, to) : all,
+            cancellationToken
+        );
+        return NoteIn(notes) is var now && now.Turn >= to.Turn && (now.Turn > to.Turn || now.Phase == to.Phase);
+    }
+
+    /// <summary>Begins to read the note, for calls that wait. If that fails, a later pause of theirs begins it again.</summary>
+    public void Refresh()
+    {
+        if (_refresh.IsCompleted)
+        {
+            (_refresh = Task.Run(ReadAfterPauseAsync)).Ignore();
+        }
+
+        async Task ReadAfterPauseAsync()
+        {
+            await Task.Delay(RefreshInterval, Time);
+            await ReadNoteAsync(CancellationToken.None);
+        }
+    }
+
+    /// <summary>The states that the application lists for the other storage.</summary>
+    public IAsyncEnumerable<RaftStateId> ListAsync(CancellationToken cancellationToken) =>
+        Declared
+            .List(new RaftMoveContext(_services, Silo.ServiceId, Classes.All), cancellationToken)
+            .Where(static id => id.StateName != OtherStorage.MarkerName);
+
+    /// <summary>Requires that a provider which has never moved is empty, since its states would be hidden and then lost.</summary>
+    public async Task RequireEmptyAsync(CancellationToken cancellationToken)
+    {
+        // The note is read afterwards, because a move that this silo does not know of yet has states too.
+        if (
+            await FamilyNotes.FindStatesAsync(Router, cancellationToken) is not []
+            && (await ReadNoteAsync(cancellationToken)).Turn == 0
+        )
+        {
+            throw new RaftException(
+                $"Raft grain storage '{Provider}' has states of its own, so it cannot take over those of '{Other.Name}'. "
+                    + "If they were restored from a backup or imported, remove MoveFrom. To move them out, use MoveTo."
+            );
+        }
+    }
+
+    private MoveNote NoteIn(BackupNotes notes) =>
+        notes.MoveOf(Provider) ?? (Declared.IsOutward ? MoveNote.InRaft : MoveNote.InOther);
+}

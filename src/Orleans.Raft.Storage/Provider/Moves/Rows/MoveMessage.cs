@@ -1,0 +1,124 @@
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>What a <see cref="MoveMessage"/> asks for. The numbers are in logs.</summary>
+internal enum MoveMessageKind : byte
+{
+    /// <summary>Stores the message's gate, unless the group has a later one.</summary>
+    Set = 1,
+
+    /// <summary>Stores a state that a grain has asked for. The body is a <see cref="GrainCommand"/>.</summary>
+    Copy = 2,
+
+    /// <summary>The same for a state that the listing has.</summary>
+    CopyListed = 3,
+
+    /// <summary>Says that the other storage has a version. The body is a <see cref="MirroredVersion"/> and the key.</summary>
+    Mirrored = 4,
+
+    /// <summary>Does what the stage requires with one page of a table. The body is the first row's key.</summary>
+    Sweep = 5,
+
+    /// <summary>Reads the rows of one state. The body is its key.</summary>
+    Read = 6,
+
+    /// <summary>Reads one page of a table's keys. The body is the first row's key.</summary>
+    Keys = 7,
+}
+
+/// <summary>
+/// A command or query of a move, from <see cref="Wire.FeatureLevels.Moves"/> on: tag, kind, slot (2), the gate that the
+/// sender assumes, and a body.
+/// </summary>
+internal readonly record struct MoveMessage(MoveMessageKind Kind, ushort Slot, MoveGate Gate, ReadOnlyMemory<byte> Body)
+{
+    /// <summary>In place of the slot of a query: whichever the group owns.</summary>
+    public const ushort AnySlot = ushort.MaxValue;
+
+    private const byte Format = StoredTags.StateMessages.Move;
+
+    public static bool Is(ReadOnlyMemory<byte> bytes) => bytes.Span is [Format, ..];
+
+    public static MoveMessage Decode(ReadOnlyMemory<byte> bytes)
+    {
+        var reader = new ByteReader(bytes[1..]);
+        var (kind, slot) = ((MoveMessageKind)reader.Byte(), reader.UInt16());
+        return new(kind, slot, MoveGate.Decode(reader.Bytes(MoveGate.Size)), reader.Rest());
+    }
+
+    public byte[] Encode() =>
+        [Format, (byte)Kind, (byte)(Slot & byte.MaxValue), (byte)(Slot >> 8), .. Gate.Encode(), .. Body.Span];
+}
+
+/// <summary>The answer to a <see cref="MoveMessage"/>: tag, verdict, last slot (2), gate, and parts (4 + n each).</summary>
+/// <param name="Verdict"><see cref="GrainVerdict.Moved"/> if the group's gate does not allow the command.</param>
+/// <param name="LastSlot">Where the group's slots end.</param>
+/// <param name="Gate">The group's gate.</param>
+/// <param name="Parts">Of a page, the key at which the next one begins, if any, and then the keys that were asked for.
+/// Of a state, its rows.</param>
+internal sealed record MoveAnswer(
+    GrainVerdict Verdict,
+    ushort LastSlot,
+    MoveGate Gate,
+    IReadOnlyList<ReadOnlyMemory<byte>> Parts
+)
+{
+    public static MoveAnswer NotOwned { get; } = new(GrainVerdict.NotOwned, 0, default, []);
+
+    public ReadOnlyMemory<byte> Next => Parts.Count == 0 ? default : Parts[0];
+
+    /// <exception cref="RaftException">The bytes are not such an answer.</exception>
+    public static MoveAnswer Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes)
+    {
+        var reader = new ByteReader(bytes);
+        var (format, verdict, last) = (reader.Byte(), (GrainVerdict)reader.Byte(), reader.UInt16());
+        var (gate, parts) = (MoveGate.Decode(reader.Bytes(MoveGate.Size)), new List<ReadOnlyMemory<byte>>());
+        while (!reader.IsAtEnd && !reader.IsBroken)
+        {
+            parts.Add(reader.Bytes());
+        }
+
+        return format == StoredTags.StateMessages.Move && !reader.IsBroken
+            ? new(verdict, last, gate, parts)
+            : throw new RaftException($"Group {group} does not know moves. Do all silos run the same release?");
+    }
+
+    public byte[] Encode()
+    {
+        var bytes = new byte[2 + sizeof(ushort) + MoveGate.Size + Parts.Sum(static part => sizeof(int) + part.Length)];
+        var writer = new ByteWriter(bytes);
+        writer.Byte(StoredTags.StateMessages.Move);
+        writer.Byte((byte)Verdict);
+        writer.UInt16(LastSlot);
+        writer.Rest(Gate.Encode());
+        foreach (var part in Parts)
+        {
+            writer.Bytes(part.Span);
+        }
+
+        return bytes;
+    }
+}
+
+/// <summary>A version of a record, and the hash of the ETag under which the other storage has got its content.</summary>
+internal readonly record struct MirroredVersion(RecordVersion Version, OperationId Operation, ulong OtherETag)
+{
+    public const int Size = RecordVersion.Size + OperationId.Size + sizeof(ulong);
+
+    public static MirroredVersion Decode(ReadOnlyMemory<byte> bytes)
+    {
+        var reader = new ByteReader(bytes);
+        return new(reader.Version(), reader.Operation(), reader.UInt64());
+    }
+
+    public byte[] Encode()
+    {
+        var bytes = new byte[Size];
+        var writer = new ByteWriter(bytes);
+        writer.Version(Version);
+        writer.Operation(Operation);
+        writer.UInt64(OtherETag);
+        return bytes;
+    }
+}

@@ -1,0 +1,265 @@
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// A group's part in a move (docs/internals/safety.md#move-authority). Its <b>gate</b> says whether it serves states. Three
+/// tables have rows under the keys of states, which splits move with the records: the states that are <b>pending</b>,
+/// because the other storage lacks their last change; the version that was <b>mirrored</b> there last; and the states
+/// that were copied for a grain and are still <b>unlisted</b>.
+/// </summary>
+internal sealed class MoveRows(IRowLayout layout)
+{
+    public const byte Records = StoredTags.StateRows.Record;
+    public const byte Pending = StoredTags.StateRows.MovePending;
+    public const byte Mirrored = StoredTags.StateRows.MoveMirrored;
+    public const byte Unlisted = StoredTags.StateRows.MoveUnlisted;
+
+    private const int PageBytes = 4 << 20;
+
+    private static readonly byte[] GateKey = [StoredTags.StateRows.MoveGate];
+    private static readonly byte[] Present = [1];
+
+    // The gate as of the commands so far. It is first read when the group owns slots, so no page of a split changes it.
+    private volatile KnownGate? _applied;
+
+    private static int PageRows => Platform.Current.Limit(512);
+
+    /// <summary>Whether a table's rows have the keys of states, after the table's byte.</summary>
+    public static bool IsOfStates(byte table) => table is Records or Pending or Mirrored or Unlisted;
+
+    /// <summary>Leaves a state pending.</summary>
+    public static void NoteChange(IScannedRows rows, ReadOnlySpan<byte> key) => rows.Put([Pending, .. key], Present);
+
+    /// <summary>The gate that decides a command for a state. The group must own its slot.</summary>
+    public MoveGate GateFor(IScannedRows rows, ReadOnlySpan<byte> key) => For(GateOf(rows), key);
+
+    /// <summary>A state's record for a query, and the gate that decides whether it may be served.</summary>
+    public (MoveGate Gate, GrainRecord? Record) Find(IStateReader rows, ReadOnlyMemory<byte> key)
+    {
+        var record = RecordRow.Find(rows, RecordRow.KeyOf(key.Span));
+        if (
+            rows is not GenerationRows own
+            || (_applied is { Gate.Turn: 0 } known && known.Generation == own.Generation)
+        )
+        {
+            return (default, record);
+        }
+
+        // The record may have been read before a move changed the gate.
+        var gate = MoveGate.Decode(rows.Get(GateKey));
+        return gate.Turn == 0 || (gate.Stage is MoveStage.Open && record is not null)
+            ? (gate, record)
+            : FindAtOneMoment(own, key);
+    }
+
+    public MoveAnswer Apply(
+        IScannedRows rows,
+        CommandPosition position,
+        (GroupFacts Facts, IndexRows Indexes) group,
+        in MoveMessage message
+    )
+    {
+        if (message.Kind is < MoveMessageKind.Set or > MoveMessageKind.Sweep)
+        {
+            throw new NotSupportedException(
+                $"The command at {position} is for a move, and only a later release knows it. Upgrade this silo."
+            );
+        }
+
+        if (!group.Facts.Owns(message.Slot))
+        {
+            return MoveAnswer.NotOwned;
+        }
+
+        var gate = GateOf(rows);
+        var isAllowed = message.Kind switch
+        {
+            MoveMessageKind.Set => message.Gate.Turn >= gate.Turn,
+            MoveMessageKind.Sweep => message.Gate == gate,
+            MoveMessageKind.Mirrored => gate.Stage is not (MoveStage.Open or MoveStage.Discarding),
+            _ => gate.Stage is MoveStage.Copying && gate.FirstTurn == message.Gate.FirstTurn,
+        };
+        var next = isAllowed ? Change(rows, position, group.Facts, group.Indexes, message) : default;
+        var verdict = isAllowed ? GrainVerdict.Written : GrainVerdict.Moved;
+        return new(verdict, group.Facts.Slots[^1].Last, GateOf(rows), [next]);
+    }
+
+    /// <summary>Answers from rows that are of one moment.</summary>
+    public MoveAnswer Query(GenerationRows rows, GroupFacts facts, in MoveMessage message)
+    {
+        if (message.Slot == MoveMessage.AnySlot ? facts.Slots.IsEmpty : !facts.Owns(message.Slot))
+        {
+            return MoveAnswer.NotOwned;
+        }
+
+        var (body, parts) = (message.Body, new List<ReadOnlyMemory<byte>>());
+        if (message.Kind is MoveMessageKind.Read)
+        {
+            foreach (var table in (ReadOnlySpan<byte>)[Records, Pending, Mirrored, Unlisted])
+            {
+                parts.Add(rows.Get([table, .. body.Span]));
+            }
+        }
+        else
+        {
+            var (count, bytes) = (0, 0L);
+            parts.Add(default);
+            foreach (var row in rows.Scan(body, EndOfTable(body)))
+            {
+                if (count++ == PageRows || bytes > PageBytes)
+                {
+                    parts[0] = row.Key;
+                    break;
+                }
+
+                bytes += row.Key.Length + row.Value.Length;
+                if (IsMoved(facts, row.Key))
+                {
+                    parts.Add(row.Key.AsMemory(1));
+                }
+            }
+        }
+
+        return new(GrainVerdict.Read, facts.Slots[^1].Last, MoveGate.Decode(rows.Get(GateKey)), parts);
+    }
+
+    private static byte[] EndOfTable(ReadOnlyMemory<byte> key) => [(byte)(key.Span[0] + 1)];
+
+    // The notes of serializers look like states, and take no part in a move.
+    private static bool IsState(ReadOnlySpan<byte> key) =>
+        RecordKey.TryParse(key, out var grain, out _) && !FamilyNotes.IsNote(grain);
+
+    private static MoveGate For(MoveGate gate, ReadOnlySpan<byte> key) =>
+        gate.Stage is MoveStage.Open || IsState(key) ? gate : default;
+
+    private static (MoveGate, GrainRecord?) FindAtOneMoment(GenerationRows rows, ReadOnlyMemory<byte> key) =>
+        rows.AtOneMoment(now =>
+            (For(MoveGate.Decode(now.Get(GateKey)), key.Span), RecordRow.Find(now, RecordRow.KeyOf(key.Span)))
+        );
+
+    private static void Acknowledge(IScannedRows rows, ReadOnlyMemory<byte> body)
+    {
+        var key = body.Span[MirroredVersion.Size..];
+        if (
+            rows.Get(RecordRow.KeyOf(key)) is { } row
+            && RecordRow.Decode(row).Version == MirroredVersion.Decode(body).Version
+        )
+        {
+            rows.Put([Mirrored, .. key], body[..MirroredVersion.Size].ToArray());
+            rows.Delete([Pending, .. key]);
+        }
+    }
+
+    private bool IsMoved(GroupFacts facts, byte[] rowKey) =>
+        IsState(rowKey.AsSpan(1)) && facts.Owns((ushort)layout.SlotOf(rowKey));
+
+    private MoveGate GateOf(IScannedRows rows)
+    {
+        if (_applied is not { } known || known.Generation != rows.Generation)
+        {
+            _applied = known = new(rows.Generation, MoveGate.Decode(rows.Get(GateKey)));
+        }
+
+        return known.Gate;
+    }
+
+    // Returns the key at which a sweep continues.
+    private ReadOnlyMemory<byte> Change(
+        IScannedRows rows,
+        CommandPosition position,
+        GroupFacts facts,
+        IndexRows indexes,
+        in MoveMessage message
+    )
+    {
+        switch (message.Kind)
+        {
+            case MoveMessageKind.Set:
+                _applied = new(rows.Generation, message.Gate);
+                rows.Put(GateKey, message.Gate.Encode());
+                return default;
+            case MoveMessageKind.Mirrored:
+                Acknowledge(rows, message.Body);
+                return default;
+            case MoveMessageKind.Sweep:
+                var page = rows.Scan(message.Body, EndOfTable(message.Body), PageRows, PageBytes);
+                foreach (var row in page.Where(row => IsMoved(facts, row.Key)))
+                {
+                    Sweep(rows, facts, indexes, message.Gate.Stage, row);
+                }
+
+                return page.Count == 0 ? default : (byte[])[.. page[^1].Key, 0];
+            default:
+                if (GrainCommand.TryDecode(message.Body, out var command))
+                {
+                    Copy(rows, position, facts, indexes, command, message.Kind is MoveMessageKind.CopyListed);
+                }
+
+                return default;
+        }
+    }
+
+    private static void Copy(
+        IScannedRows rows,
+        CommandPosition position,
+        GroupFacts facts,
+        IndexRows indexes,
+        in GrainCommand command,
+        bool isListed
+    )
+    {
+        var key = RecordRow.KeyOf(command.Key.Span);
+        if (rows.Get(key) is not null)
+        {
+            if (isListed)
+            {
+                rows.Delete([Unlisted, .. command.Key.Span]);
+            }
+
+            return;
+        }
+
+        var version = new RecordVersion(facts.Incarnation, position.Index, position.Offset);
+        var exists = command.Kind is GrainCommandKind.Write;
+        var record = new GrainRecord(version, command.Operation, exists, command.Checksum, command.Payload)
+        {
+            Terms = indexes.Apply(rows, facts, command, default),
+        };
+        rows.Put(key, RecordRow.Encode(record));
+        if (exists && !isListed)
+        {
+            rows.Put([Unlisted, .. command.Key.Span], Present);
+        }
+    }
+
+    private void Sweep(IScannedRows rows, GroupFacts facts, IndexRows indexes, MoveStage stage, StateRow row)
+    {
+        var key = row.Key.AsMemory(1);
+        switch (stage, row.Key[0])
+        {
+            case (MoveStage.Mirroring, Records):
+                NoteChange(rows, key.Span);
+                break;
+            case (MoveStage.Discarding, Records):
+                var slot = (ushort)layout.SlotOf(row.Key);
+                var delete = new GrainCommand(GrainCommandKind.Delete, slot, 0, default, default, key, 0, default);
+                indexes.Apply(rows, facts, delete, RecordRow.Decode(row.Value).Terms);
+                rows.Delete(row);
+                break;
+
+            // A grain that has been idle since an earlier move may still have this version's ETag.
+            case (MoveStage.Open, Mirrored)
+                when rows.Get(RecordRow.KeyOf(key.Span)) is not { } record
+                    || MoveETags.IsCopy(RecordRow.Decode(record).Operation):
+                break;
+            case (MoveStage.Open, Pending or Mirrored or Unlisted) or (MoveStage.Discarding, Unlisted):
+                rows.Delete(row);
+                break;
+        }
+    }
+
+    private sealed record KnownGate(long Generation, MoveGate Gate);
+}

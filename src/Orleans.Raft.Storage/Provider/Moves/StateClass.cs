@@ -1,0 +1,84 @@
+using Orleans.Raft.Storage.Backup;
+using Orleans.Serialization.Serializers;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>A state as the other storage has it.</summary>
+internal sealed record OtherState(object? State, string? ETag, bool Exists);
+
+/// <summary>The generic calls that a move makes for the states of one class, for code that knows only their ids.</summary>
+internal abstract class StateClass
+{
+    public static StateClass Of<T>() => Typed<T>.Instance;
+
+    public static StateClass Of(Type type) =>
+        (StateClass)Activator.CreateInstance(typeof(Typed<>).MakeGenericType(type))!;
+
+    public abstract Task<OtherState> ReadAsync(OtherStorage other, RaftStateId id, CancellationToken cancellationToken);
+
+    /// <summary>Writes or clears a state if it is still as it was found. Returns what is stored, or null after a conflict.</summary>
+    public abstract Task<OtherState?> TryReplaceAsync(
+        OtherStorage other,
+        RaftStateId id,
+        OtherState found,
+        (object? State, bool Exists) next,
+        CancellationToken cancellationToken
+    );
+
+    /// <summary>The payload for a state, which is checked to have all of it.</summary>
+    public abstract ReadOnlyMemory<byte> Serialize(
+        ForeignStates foreign,
+        StateSerializer writer,
+        RaftStateId id,
+        object? state
+    );
+
+    public abstract object? Deserialize(RaftStateRecord record);
+
+    public abstract object? CreateEmpty(IActivatorProvider activators);
+
+    private sealed class Typed<T> : StateClass
+    {
+        public static Typed<T> Instance { get; } = new();
+
+        public override async Task<OtherState> ReadAsync(
+            OtherStorage other,
+            RaftStateId id,
+            CancellationToken cancellationToken
+        )
+        {
+            var found = await other.ReadAsync<T>(id, cancellationToken);
+            return new(found.State, found.ETag, found.RecordExists);
+        }
+
+        public override async Task<OtherState?> TryReplaceAsync(
+            OtherStorage other,
+            RaftStateId id,
+            OtherState found,
+            (object? State, bool Exists) next,
+            CancellationToken cancellationToken
+        )
+        {
+            var state = new GrainState<T>((T)next.State!) { ETag = found.ETag, RecordExists = found.Exists };
+            var isDone = await other.TryChangeAsync(
+                token =>
+                    next.Exists
+                        ? other.Storage.WriteStateAsync(id.StateName, id.GrainId, state, token)
+                        : other.Storage.ClearStateAsync(id.StateName, id.GrainId, state, token),
+                cancellationToken
+            );
+            return isDone ? new(next.State, state.ETag, next.Exists) : null;
+        }
+
+        public override ReadOnlyMemory<byte> Serialize(
+            ForeignStates foreign,
+            StateSerializer writer,
+            RaftStateId id,
+            object? state
+        ) => foreign.Serialize((T)state!, writer, $"{id}");
+
+        public override object? Deserialize(RaftStateRecord record) => record.GetState<T>();
+
+        public override object? CreateEmpty(IActivatorProvider activators) => activators.GetActivator<T>().Create();
+    }
+}

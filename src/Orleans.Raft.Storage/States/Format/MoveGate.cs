@@ -1,0 +1,67 @@
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>What a group does with its states during a move. The numbers are stored.</summary>
+internal enum MoveStage : byte
+{
+    /// <summary>No move concerns the group.</summary>
+    Open = 0,
+
+    /// <summary>As <see cref="Mirroring"/>, and a state without a record is refused until it has been copied.</summary>
+    Copying = 1,
+
+    /// <summary>Each change leaves its state pending, and a clear always leaves a record.</summary>
+    Mirroring = 2,
+
+    /// <summary>All states are refused, and the pending ones are still being mirrored.</summary>
+    Closed = 3,
+
+    /// <summary>All states are refused, and their records may be deleted.</summary>
+    Discarding = 4,
+}
+
+/// <summary>The row by which a group knows the stage of a move: stage (1), turn (8) and first turn (8).</summary>
+/// <param name="Stage">What the group does.</param>
+/// <param name="Turn">That of the note in the catalog. A group never returns to a lower one.</param>
+/// <param name="FirstTurn">The turn with which the move began.</param>
+internal readonly record struct MoveGate(MoveStage Stage, ulong Turn, ulong FirstTurn)
+{
+    public const int Size = 1 + (2 * sizeof(ulong));
+
+    // Marks the error, whose type must be one that every caller can deserialize.
+    private const string RefusalKey = "Orleans.Raft.Moved";
+
+    public bool IsServing => Stage is not (MoveStage.Closed or MoveStage.Discarding);
+
+    /// <summary>Decodes the row. No bytes stand for a group that has never taken part in a move.</summary>
+    public static MoveGate Decode(ReadOnlyMemory<byte> bytes)
+    {
+        var reader = new ByteReader(bytes);
+        return new((MoveStage)reader.Byte(), reader.UInt64(), reader.UInt64());
+    }
+
+    /// <summary>The error for <see cref="GrainVerdict.Moved"/>.</summary>
+    public static RaftUnavailableException Refusal(RaftGroupId group) =>
+        new(
+            $"Group {group} does not serve this state, which another grain storage has. Nothing was done. "
+                + "'orleans-raft move status' shows the move. Until it is finished, all silos must declare it with "
+                + "MoveFrom or MoveTo."
+        )
+        {
+            Data = { [RefusalKey] = true },
+        };
+
+    public static bool IsRefusal(Exception exception) =>
+        exception is RaftUnavailableException && exception.Data.Contains(RefusalKey);
+
+    public bool Refuses(in GrainRecord? record) => !IsServing || (Stage is MoveStage.Copying && record is null);
+
+    public byte[] Encode()
+    {
+        var bytes = new byte[Size];
+        var writer = new ByteWriter(bytes);
+        writer.Byte((byte)Stage);
+        writer.UInt64(Turn);
+        writer.UInt64(FirstTurn);
+        return bytes;
+    }
+}

@@ -1,0 +1,95 @@
+using Orleans.Storage;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>
+/// A database outside the cluster, as a grain storage. It reads consistently and checks ETags. Every silo reaches it, also
+/// one that is cut off from the others, and a request arrives even if its sender has died.
+/// </summary>
+internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrainStorage
+{
+    private readonly SortedDictionary<(GrainId Grain, string Name), (object? Value, string ETag)> _rows = [];
+    private int _versions;
+
+    /// <summary>The share of calls that fail, before or after their effect.</summary>
+    public int FailurePercent { get; set; }
+
+    /// <summary>The share of writes that arrive seconds late.</summary>
+    public int LatePercent { get; set; }
+
+    /// <summary>How late the next write arrives; null for the usual.</summary>
+    public TimeSpan? NextDelay { get; set; }
+
+    public IAsyncEnumerable<RaftStateId> List(RaftMoveContext context, CancellationToken cancellationToken) =>
+        _rows.Keys.Select(static key => new RaftStateId(key.Grain, key.Name)).ToList().ToAsyncEnumerable();
+
+    public void DeleteAll() => _rows.Clear();
+
+    public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
+    {
+        var (value, etag) = await CallAsync(isWrite: false, () => _rows.GetValueOrDefault((grainId, stateName)));
+        grainState.State = value is null ? Activator.CreateInstance<T>() : Clone((T)value);
+        (grainState.ETag, grainState.RecordExists) = (etag, value is not null);
+    }
+
+    public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+        ChangeAsync((grainId, stateName), grainState, Clone(grainState.State));
+
+    public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
+    {
+        await ChangeAsync((grainId, stateName), grainState, value: null);
+        grainState.State = Activator.CreateInstance<T>();
+    }
+
+    private static T Clone<T>(T value) =>
+        SiloServices.Serializer.Deserialize<T>(SiloServices.Serializer.SerializeToArray(value))!;
+
+    private async Task ChangeAsync<T>((GrainId, string) key, IGrainState<T> state, object? value)
+    {
+        var expected = state.ETag;
+        var (isDone, etag) = await CallAsync<(bool, string?)>(isWrite: true, () =>
+        {
+            if (_rows.GetValueOrDefault(key).ETag != expected)
+            {
+                return (false, null);
+            }
+
+            // As in ADO.NET, the clear of an absent state leaves no row.
+            if (value is null && (deletesOnClear || expected is null))
+            {
+                _rows.Remove(key);
+                return (true, null);
+            }
+
+            return (true, (_rows[key] = (value, $"{++_versions}")).Item2);
+        });
+        (state.ETag, state.RecordExists) = isDone
+            ? (etag, value is not null)
+            : throw new InconsistentStateException($"{key} does not have the ETag {expected}");
+    }
+
+    private async Task<T> CallAsync<T>(bool isWrite, Func<T> apply)
+    {
+        var (random, fails) = (world.Random, world.Random.Percent(FailurePercent));
+        if (!fails || random.Percent(50))
+        {
+            var delay =
+                isWrite && random.Percent(LatePercent)
+                    ? random.Between(Millis(500), Seconds(8))
+                    : random.Between(Millis(0.2), Millis(4));
+            (delay, NextDelay) = isWrite ? (NextDelay ?? delay, null) : (delay, NextDelay);
+            var call = world.Outside.CallAsync(async () =>
+            {
+                await world.WaitAsync(delay);
+                return apply();
+            });
+            if (!fails)
+            {
+                return await call;
+            }
+        }
+
+        await world.WaitAsync(Millis(2));
+        throw new SinkException();
+    }
+}

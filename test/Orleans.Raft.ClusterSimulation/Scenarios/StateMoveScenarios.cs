@@ -1,0 +1,375 @@
+using Orleans.Configuration;
+using Orleans.Storage;
+using Xunit;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>States that move from or to another grain storage (docs/internals/safety.md#move-authority).</summary>
+internal static class StateMoveScenarios
+{
+    private const string Name = MovingWorkload.Name;
+
+    /// <summary>
+    /// The operator starts and undoes a move again and again, while silos crash, stall and are cut off, groups split, and
+    /// the other storage fails. Each state's history must be linearizable.
+    /// </summary>
+    [Scenario(Seeds = 2)]
+    public static async Task BusyStateMoves(World world)
+    {
+        var (random, isOutward) = (world.Random, world.Random.Percent(25));
+        world.LimitDivisor = random.OneOf(1, 64, 256);
+        var mix = new Mix
+        {
+            Silos = random.OneOf(3, 3, 4),
+            Faults =
+                Fault.Split
+                | random.OneOf(Fault.Crash, Fault.Restart, Fault.Transfer, Fault.PowerCut)
+                | random.OneOf(Fault.Partition, Fault.Pause, Fault.LateMessages, Fault.CancelledCalls),
+            Duration = Seconds(40),
+            CallPause = Seconds(0.4),
+            FaultPause = Seconds(16),
+            DeletesOnClear = !isOutward && random.Percent(50),
+            CutsMembership = true,
+            SplitPageBytes = random.OneOf(512, 4 << 20),
+            RequestTimeout = Seconds(3),
+        };
+        using var moving = new MovingCluster(world, mix, otherDeletesOnClear: false) { IsOutward = isOutward };
+        var (cluster, load) = (moving.Cluster, new Load(moving.Cluster));
+        await Health.AwaitAsync(cluster);
+        var workload = new MovingWorkload(cluster, load, Keys.OfStates(cluster, Name, "", count: 24));
+        await workload.FillAsync();
+        workload.Start();
+        await (isOutward ? Task.CompletedTask : StartBesideZombieAsync(moving, workload));
+
+        var faults = new FaultSchedule(cluster, load).RunAsync();
+        for (var turn = 0; !faults.IsCompleted; turn++)
+        {
+            (moving.Other.FailurePercent, moving.Other.LatePercent) = (random.OneOf(0, 0, 10), random.OneOf(0, 0, 10));
+            await world.WaitAsync(random.Between(Millis(100), Seconds(4)));
+            await SwitchAsync(moving, load, isStart: turn % 2 == 1);
+        }
+
+        await faults;
+        (moving.Other.FailurePercent, moving.Other.LatePercent) = (0, 0);
+        await Health.AwaitAsync(cluster);
+        await InsistAsync(moving, static move => move.StartAsync());
+        await world.WaitAsync(Seconds(3));
+        var finishes = isOutward || random.Percent(50);
+        await InsistAsync(moving, move => finishes ? move.FinishAsync(allowUnlisted: true) : move.BackAsync());
+        await world.WaitAsync(Seconds(3));
+        await load.StopAsync();
+        await workload.CheckAsync();
+        await Health.CompareReplicasAsync(cluster);
+    }
+
+    /// <summary>
+    /// Without faults no call fails, whichever switches a grain has been idle through. The states move in, back, in for
+    /// good, and out again.
+    /// </summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesFailNoCall(World world)
+    {
+        var mix = new Mix { DeletesOnClear = world.Random.Percent(50) };
+        using var moving = new MovingCluster(world, mix, otherDeletesOnClear: world.Random.Percent(50));
+        await Health.AwaitAsync(moving.Cluster);
+        var grains = Enumerable.Range(0, 40).Select(number => new OnlyWriter(moving.Cluster, $"g{number}")).ToArray();
+        foreach (var step in "write start back start finish out start back start finish".Split(' '))
+        {
+            if (step is "out")
+            {
+                await moving.DeployAsync(isOutward: true);
+                grains = [.. grains.Select(static grain => grain.Reactivated())];
+                await Task.WhenAll(grains.Select(static grain => grain.ReadAsync()));
+                continue;
+            }
+
+            var move = await moving.AnyAsync();
+            if (step is "start" && moving.IsOutward is true)
+            {
+                moving.Other.DeleteAll();
+            }
+
+            var command = step switch
+            {
+                "start" => move.StartAsync(),
+                "back" => move.BackAsync(),
+                "finish" => move.FinishAsync(),
+                _ => Task.CompletedTask,
+            };
+            await Task.WhenAll(grains[..4].Select(grain => grain.CallUntilAsync(command)));
+            await command;
+            await Task.WhenAll(
+                grains.Where(_ => world.Random.Percent(35)).Select(static grain => grain.CallAsync()).ToList()
+            );
+            if (step is "start")
+            {
+                await moving.CatchUpAsync();
+                Assert.True(await move.CompareAsync() is { Failed: 0, Pending: 0, States: > 0 }, "the storages differ");
+            }
+        }
+
+        await Task.WhenAll(grains.Select(static grain => grain.ReadAsync()));
+    }
+
+    /// <summary>What a move cannot do is refused, and an outage of the old storage fails only states without a copy.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesRefuse(World world)
+    {
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false) { Unlisted = "unlisted" };
+        var cluster = moving.Cluster;
+        await Health.AwaitAsync(cluster);
+        var (listed, unlisted) = (new OnlyWriter(cluster, "listed"), new OnlyWriter(cluster, "unlisted"));
+        await Task.WhenAll(listed.WriteAsync(), unlisted.WriteAsync());
+        var move = await moving.AnyAsync();
+        Assert.True(await move.RehearseAsync() is { States: 1, Failed: 0, Bytes: > 0 }, "the rehearsal is wrong");
+        await RefusedAsync("No move", move.FinishAsync());
+        await move.StartAsync();
+        await moving.CatchUpAsync();
+        await RefusedAsync(
+            "are moving",
+            cluster.CallAsync(static silo => silo.Services.GetRequiredService<IRaftBackups>().CreateAsync())
+        );
+        await RefusedAsync(
+            "cannot list",
+            cluster.CallAsync(static silo =>
+                CatalogOf(silo).ReadAllAsync(RaftReadOptions.Linearizable, default).CountAsync().AsTask()
+            )
+        );
+
+        moving.Other.FailurePercent = 100;
+        await world.WaitAsync(Seconds(3));
+        await listed.WriteAsync();
+        await RefusedAsync("'other' has failed", unlisted.ReadAsync());
+        await RefusedAsync("'other' has failed", move.BackAsync());
+        await world.WaitAsync(Seconds(1));
+        Assert.True(await move.GetStatusAsync() is { Pending: 1, Problems: [_, ..] }, "the status hides the lag");
+
+        moving.Other.FailurePercent = 0;
+        await unlisted.ReadAsync();
+        await moving.CatchUpAsync();
+        var stray = new GrainState<Note>();
+        await moving.Other.ReadStateAsync(Name, listed.Id, stray);
+        stray.State!.Text = "written by another program";
+        await moving.Other.WriteStateAsync(Name, listed.Id, stray);
+        Assert.Contains(
+            "note/listed",
+            Assert.Single((await move.CompareAsync()).Problems).State,
+            StringComparison.Ordinal
+        );
+
+        await RefusedAsync("1 states that the listing lacks", move.FinishAsync());
+        await move.FinishAsync(allowUnlisted: true);
+        await RefusedAsync("is finished", move.BackAsync());
+        await moving.DeployAsync(isOutward: null);
+        await Task.WhenAll(listed.Reactivated().ReadAsync(), unlisted.Reactivated().ReadAsync());
+    }
+
+    /// <summary>Writes reach the old storage long after they were sent: one of a grain, and one of the mirror.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesOutlastLateWrites(World world)
+    {
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false);
+        await Health.AwaitAsync(moving.Cluster);
+        var (early, brief) = (new OnlyWriter(moving.Cluster, "early"), new OnlyWriter(moving.Cluster, "brief"));
+        await early.WriteAsync();
+        var (twin, move) = (early.Reactivated(), await moving.AnyAsync());
+        moving.Other.NextDelay = Seconds(15);
+        var late = early.WriteAsync();
+        await world.WaitAsync(Seconds(1));
+        await move.StartAsync();
+        await twin.ReadAsync();
+        await Assert.ThrowsAsync<OutcomeUnknownException>(() => late);
+
+        moving.Other.NextDelay = Seconds(40);
+        await brief.WriteAsync();
+        await world.WaitAsync(Seconds(2));
+        await brief.ClearAsync();
+        await moving.CatchUpAsync();
+        await move.BackAsync();
+        await world.WaitAsync(Seconds(40));
+        await brief.ReadAsync();
+    }
+
+    /// <summary>A provider that has states does not hide them behind another storage.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMoveNeedsEmptyProvider(World world)
+    {
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false) { IsOutward = null };
+        await Health.AwaitAsync(moving.Cluster);
+        var grain = new OnlyWriter(moving.Cluster, "own");
+        await grain.WriteAsync();
+        await moving.DeployAsync(isOutward: false);
+        await RefusedAsync("has states of its own", grain.ReadAsync());
+        await RefusedAsync("has states of its own", (await moving.AnyAsync()).StartAsync());
+    }
+
+    /// <summary>
+    /// The old storage serves at once on each silo of a rolling deployment, whether or not the cluster has Raft by
+    /// then. A move that is abandoned by a drop is forgotten, except by the old storage.
+    /// </summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesRollOutAndAreDropped(World world)
+    {
+        var (other, users) = (new SimOtherStorage(world, deletesOnClear: false), new HashSet<string> { "s1" });
+        using var silos = new Scene(world, 3, silo =>
+        {
+            silo.Services.AddKeyedSingleton<IGrainStorage>("other", other);
+            silo.AddRaftGrainStorage("kept", static (RaftGrainStorageOptions options) => options.Groups = 1);
+            if (users.Contains(world.Running.Name))
+            {
+                silo.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions options) =>
+                {
+                    options.Groups = 2;
+                    options.MoveFrom("other", other.List).WithState<Note>(Name, Name);
+                });
+            }
+        });
+        var state = new GrainState<Note>(new Note());
+        await silos.StartAsync(0);
+        await WriteAsync(0);
+        await silos.StartAsync(1, 2);
+        await world.WaitAsync(Seconds(10));
+        await RefusedAsync("does not declare the move", MovingCluster.ManagementOf(silos[0]).StartAsync());
+        await DeployAsync(hasProvider: true, WriteAsync);
+        await silos.BecomeWholeAsync(SiloServices.Storage);
+        await MovingCluster.ManagementOf(silos[0]).StartAsync();
+
+        await DeployAsync(hasProvider: false, static _ => Task.CompletedTask);
+        var (process, drops) = (silos[0].Process, silos[0].Local.Opened.Drops);
+        var plan = await silos.UntilAsync(
+            () => process.CallAsync(() => drops.PlanAsync(SiloServices.Storage, default)),
+            static _ => true
+        );
+        await process.CallAsync(() => drops.DropAsync(SiloServices.Storage, plan.Confirmation, default));
+        await silos.UntilDoneAsync(() =>
+            process.CallAsync(() => silos[0].Services.GetRequiredService<IRaftBackups>().CreateAsync())
+        );
+        await DeployAsync(hasProvider: true, static _ => Task.CompletedTask);
+        await silos.BecomeWholeAsync(SiloServices.Storage);
+        await RefusedAsync("has taken over the states", WriteAsync(0));
+        await MovingCluster.ManagementOf(silos[0]).BackAsync();
+        await WriteAsync(0);
+
+        Task WriteAsync(int silo) =>
+            silos[silo]
+                .Process.CallAsync(() =>
+                    MovingWorkload.StorageOf(silos[silo]).WriteStateAsync(Name, GrainId.Create(Name, "a"), state)
+                );
+
+        async Task DeployAsync(bool hasProvider, Func<int, Task> use)
+        {
+            for (var silo = 0; silo < 3; silo++)
+            {
+                _ = hasProvider ? users.Add($"s{silo + 1}") : users.Remove($"s{silo + 1}");
+                await silos.StopAsync(silo);
+                await silos.StartAsync(silo);
+                await use(silo);
+                await world.WaitAsync(Seconds(3));
+                await use(silo);
+            }
+        }
+    }
+
+    private static IRaftStorageCatalog CatalogOf(SimSilo silo) =>
+        silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage);
+
+    private static async Task RefusedAsync(string text, Task call) =>
+        Assert.Contains(
+            text,
+            (await Assert.ThrowsAnyAsync<RaftException>(() => call)).Message,
+            StringComparison.Ordinal
+        );
+
+    private static Task InsistAsync(MovingCluster moving, Func<IRaftMoveManagement, Task> command) =>
+        moving.Cluster.World.UntilAsync("a command of the move keeps failing", Seconds(120), async () =>
+        {
+            var call = command(await moving.AnyAsync());
+            return await Outcomes.OfAsync(call) is Outcome.Done ? null : call.Exception?.InnerException?.Message;
+        });
+
+    // A silo that was wrongly declared dead still reaches the old storage, and hears nothing of the switch.
+    private static async Task StartBesideZombieAsync(MovingCluster moving, MovingWorkload workload)
+    {
+        var (cluster, zombie) = (moving.Cluster, await moving.Cluster.AnyAsync());
+        Func<SimMachine, SimMachine, bool> cut = (from, to) => (from == zombie.Machine) != (to == zombie.Machine);
+        cluster.Network.Cuts.Add(cut);
+        cluster.Membership.Set(zombie, SiloStatus.Dead);
+        await cluster.World.WaitAsync(Seconds(5));
+        var other = cluster.Active.First(silo => silo != zombie);
+        var start = Outcomes.OfAsync(MovingCluster.ManagementOf(other).StartAsync());
+        var end = Task.WhenAll(start, cluster.World.WaitAsync(Seconds(6)));
+        var callers = Task.WhenAll(workload.HammerAsync(zombie, end), workload.HammerAsync(other, end));
+        moving.Other.LatePercent = cluster.World.Random.OneOf(0, 10);
+        await end;
+        cluster.Network.Cuts.Remove(cut);
+        await callers;
+    }
+
+    // A silo may stall or die in the middle of it.
+    private static async Task SwitchAsync(MovingCluster moving, Load load, bool isStart)
+    {
+        var (world, move) = (moving.Cluster.World, await moving.AnyAsync());
+        var call = Outcomes.OfAsync(isStart ? move.StartAsync() : move.BackAsync());
+        load.Rush();
+        await world.WaitAsync(world.Random.Between(Millis(1), Seconds(1)));
+        if (
+            world.Random.Percent(40)
+            && moving.Cluster.LeaderOf(CatalogGroups.MetaId) is { Process.IsPaused: false } silo
+        )
+        {
+            moving.Cluster.Note(Fault.Pause, silo.Name);
+            silo.Process.Pause();
+            await world.WaitAsync(world.Random.Between(Seconds(2), Seconds(16)));
+            silo.Process.Resume();
+        }
+
+        await Task.WhenAny(call, world.WaitAsync(Seconds(15)));
+        world.Count($"state move: {(isStart ? "start" : "back")} {(call.IsCompleted ? await call : "is slow")}");
+    }
+
+    /// <summary>A grain whose state has no other writer. Its calls throw if they fail or read anything but its last write.</summary>
+    private sealed class OnlyWriter(SimCluster cluster, string key)
+    {
+        private readonly GrainState<Note> _state = new(new Note());
+        private string? _value;
+
+        public GrainId Id => GrainId.Create(Name, key);
+
+        public OnlyWriter Reactivated() => new(cluster, key) { _value = _value };
+
+        public async Task CallUntilAsync(Task end)
+        {
+            do
+            {
+                await CallAsync();
+                await cluster.World.WaitAsync(cluster.World.Random.Between(Millis(1), Millis(128)));
+            } while (!end.IsCompleted);
+        }
+
+        public Task CallAsync() =>
+            cluster.World.Random.Next(4) switch
+            {
+                0 => ReadAsync(),
+                1 => ClearAsync(),
+                _ => WriteAsync(),
+            };
+
+        public async Task ReadAsync()
+        {
+            await cluster.CallAsync(silo => MovingWorkload.StorageOf(silo).ReadStateAsync(Name, Id, _state));
+            Assert.Equal(_value, _state.RecordExists ? _state.State!.Text : null);
+        }
+
+        public Task WriteAsync()
+        {
+            _state.State = new Note { Text = _value = $"{key} at {cluster.World.Now}" };
+            return cluster.CallAsync(silo => MovingWorkload.StorageOf(silo).WriteStateAsync(Name, Id, _state));
+        }
+
+        public Task ClearAsync()
+        {
+            _value = null;
+            return cluster.CallAsync(silo => MovingWorkload.StorageOf(silo).ClearStateAsync(Name, Id, _state));
+        }
+    }
+}

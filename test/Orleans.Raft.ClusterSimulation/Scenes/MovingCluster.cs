@@ -1,0 +1,72 @@
+using Orleans.Configuration;
+using Orleans.Storage;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>A cluster whose provider of states declares a move from or to a <see cref="SimOtherStorage"/>.</summary>
+internal sealed class MovingCluster : IDisposable
+{
+    private const string OtherName = "other";
+
+    public MovingCluster(World world, Mix mix, bool otherDeletesOnClear)
+    {
+        Other = new SimOtherStorage(world, otherDeletesOnClear);
+        Cluster = new SimCluster(world, mix with { ConfigureMore = Configure }, new SimSink(world));
+    }
+
+    public SimCluster Cluster { get; }
+
+    public SimOtherStorage Other { get; }
+
+    /// <summary>What silos declare when they start next; null for no move.</summary>
+    public bool? IsOutward { get; set; } = false;
+
+    /// <summary>A key that the listing leaves out.</summary>
+    public string? Unlisted { get; set; }
+
+    public static IRaftMoveManagement ManagementOf(SimSilo silo) =>
+        Remote.To(silo, static own => own.Services.GetRequiredKeyedService<IRaftMoveManagement>(SiloServices.Storage));
+
+    public async Task<IRaftMoveManagement> AnyAsync() => ManagementOf(await Cluster.AnyAsync());
+
+    /// <summary>Waits until the listing has been copied, and the mirror has caught up.</summary>
+    public Task CatchUpAsync() =>
+        Cluster.World.UntilAsync("the move does not catch up", Seconds(120), async () =>
+            await (await AnyAsync()).GetStatusAsync() is var status && status is { IsSettled: true, Pending: 0 }
+                ? null
+                : $"{status} {string.Join(", ", status.Problems)}"
+        );
+
+    /// <summary>Restarts one silo after another with another declaration.</summary>
+    public async Task DeployAsync(bool? isOutward)
+    {
+        IsOutward = isOutward;
+        foreach (var machine in Cluster.Machines)
+        {
+            await machine.StopAsync();
+            machine.Start();
+            await Health.AwaitAsync(Cluster);
+        }
+    }
+
+    public void Dispose() => Cluster.Destroy();
+
+    private void Configure(ISiloBuilder silo)
+    {
+        var isOutward = IsOutward;
+        silo.Services.AddKeyedSingleton<IGrainStorage>(OtherName, Other);
+        silo.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions options) =>
+        {
+            var move = isOutward switch
+            {
+                true => options.MoveTo(OtherName, List),
+                false => options.MoveFrom(OtherName, List),
+                null => null,
+            };
+            move?.WithState<Note>(MovingWorkload.Name, MovingWorkload.Name);
+        });
+    }
+
+    private IAsyncEnumerable<RaftStateId> List(RaftMoveContext context, CancellationToken cancellationToken) =>
+        Other.List(context, cancellationToken).Where(id => $"{id.GrainId.Key}" != Unlisted);
+}
