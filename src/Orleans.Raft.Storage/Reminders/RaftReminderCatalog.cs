@@ -157,7 +157,8 @@ internal sealed class RaftReminderCatalog(
         }
     }
 
-    private async IAsyncEnumerable<ReminderEntry> ReadAsync(
+    /// <summary>All reminders of any table.</summary>
+    internal async IAsyncEnumerable<ReminderEntry> ReadAsync(
         IReminderTable source,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )

@@ -1,0 +1,200 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.Storage.Reminders;
+
+/// <summary>
+/// The reminder table of a deployment that moves the reminders into Raft or out of it, after a stop of all silos. Every
+/// call waits until the new table equals the old one, so Orleans starts all reminders from its first read
+/// (docs/internals/safety.md#moving-reminders). The leader of the control group copies them, and a note in the catalog
+/// keeps later starts from doing that again.
+/// </summary>
+internal sealed partial class MovingReminderTable(
+    IReminderTable source,
+    IReminderTable target,
+    RaftReminderCatalog catalog,
+    BackupSilo silo,
+    ILogger<MovingReminderTable> logger
+) : IReminderTable, IDisposable
+{
+    private const string Family = RaftReminderTable.Family;
+
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(10);
+    private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromMilliseconds(500));
+    private static readonly TimeSpan PauseAfterFailure = TimeSpan.FromSeconds(2);
+
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Lock _gate = new();
+    private Task? _move;
+
+    private bool IsOutward => source is RaftReminderTable;
+
+    /// <inheritdoc/>
+    public Task StartAsync(CancellationToken cancellationToken = default) =>
+        Task.WhenAll(source.StartAsync(cancellationToken), target.StartAsync(cancellationToken));
+
+    /// <inheritdoc/>
+    public Task StopAsync(CancellationToken cancellationToken = default) =>
+        Task.WhenAll(_stopping.CancelAsync(), source.StopAsync(cancellationToken), target.StopAsync(cancellationToken));
+
+    /// <inheritdoc/>
+    public async Task<ReminderTableData> ReadRows(GrainId grainId) => await (await MovedAsync()).ReadRows(grainId);
+
+    /// <inheritdoc/>
+    public async Task<ReminderTableData> ReadRows(uint begin, uint end) =>
+        await (await MovedAsync()).ReadRows(begin, end);
+
+    /// <inheritdoc/>
+    public async Task<ReminderEntry?> ReadRow(GrainId grainId, string reminderName) =>
+        await (await MovedAsync()).ReadRow(grainId, reminderName);
+
+    /// <inheritdoc/>
+    public async Task<string?> UpsertRow(ReminderEntry entry) => await (await MovedAsync()).UpsertRow(entry);
+
+    /// <inheritdoc/>
+    public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag) =>
+        await (await MovedAsync()).RemoveRow(grainId, reminderName, eTag);
+
+    /// <inheritdoc/>
+    public async Task TestOnlyClearTable() => await (await MovedAsync()).TestOnlyClearTable();
+
+    /// <inheritdoc/>
+    public void Dispose() => _stopping.Dispose();
+
+    private async Task<IReminderTable> MovedAsync()
+    {
+        lock (_gate)
+        {
+            _move ??= Task.Run(MoveAsync);
+        }
+
+        await _move.WaitAsync(WaitLimit, silo.Time);
+        return target;
+    }
+
+    // Orleans gives up on a silo's reminders after a few errors, so failures are retried here.
+    private async Task MoveAsync()
+    {
+        var (goal, stopping) = (IsOutward ? RaftMovePhase.InOther : RaftMovePhase.InRaft, _stopping.Token);
+        for (var pauses = 0; ; pauses++)
+        {
+            try
+            {
+                var note = (await silo.Ledger.ReadAsync(stopping)).MoveOf(Family);
+                if (note?.Phase == goal)
+                {
+                    return;
+                }
+
+                await (silo.Opened.Control.IsLeader ? CopyAsync(note, goal, stopping) : Task.CompletedTask);
+                await Task.Delay(Pauses.After(pauses), silo.Time, stopping);
+            }
+            catch (Exception exception) when (!stopping.IsCancellationRequested)
+            {
+                LogNotMoved(exception);
+                await Task.Delay(PauseAfterFailure, silo.Time, stopping);
+            }
+        }
+    }
+
+    private async Task CopyAsync(MoveNote? note, RaftMovePhase goal, CancellationToken cancellationToken)
+    {
+        if (!await silo.ReachesLevelAsync(MoveNote.Level, cancellationToken))
+        {
+            throw new RaftException($"A move needs feature level {MoveNote.Level}. Finish the upgrade of the cluster.");
+        }
+
+        // A copy in the other direction has never ended, so the target is still the one that has all reminders.
+        if (note?.Phase == (IsOutward ? RaftMovePhase.Starting : RaftMovePhase.Returning))
+        {
+            await ChangeAsync(note, note.Then(goal) with { IsSettled = true }, cancellationToken);
+            return;
+        }
+
+        var (wanted, present) = (
+            await ReadAsync(source, cancellationToken),
+            await ReadAsync(target, cancellationToken)
+        );
+        if (note is null && present.Count > 0 && (!IsOutward || wanted.Count == 0))
+        {
+            throw new RaftException(
+                $"The new table has {present.Count} reminders that a copy would replace or remove, and this cluster knows "
+                    + "of no earlier move. If they are the current ones, remove the call that moves the reminders."
+            );
+        }
+
+        var turn = (note?.Turn ?? 0) + 1;
+        var own = silo.Ledger.BeginMove(
+            Family,
+            IsOutward ? RaftMovePhase.Returning : RaftMovePhase.Starting,
+            turn,
+            IsOutward
+        );
+        await ChangeAsync(note, own, cancellationToken);
+        await ImportRun.RunAsync(
+            wanted.Keys.Union(present.Keys).ToAsyncEnumerable(),
+            MatchAsync,
+            null,
+            cancellationToken
+        );
+        await ChangeAsync(own, own.Then(goal) with { IsSettled = true }, cancellationToken);
+        LogMoved(wanted.Count);
+
+        async Task<ImportOutcome> MatchAsync((GrainId Grain, string Name) key, CancellationToken token)
+        {
+            RequireNote(silo.Ledger.Known, own);
+            var found = present.GetValueOrDefault(key);
+            if (wanted.GetValueOrDefault(key) is not { } entry)
+            {
+                return await target.RemoveRow(key.Grain, key.Name, found!.ETag!, token)
+                    ? ImportOutcome.Cleared
+                    : throw new RaftException(
+                        $"The reminder '{key.Name}' of {key.Grain} has changed. Stop all old silos."
+                    );
+            }
+
+            entry.ETag = found?.ETag;
+            await target.UpsertRow(entry, token);
+            return ImportOutcome.Written;
+        }
+    }
+
+    private static void RequireNote(BackupNotes notes, MoveNote expected)
+    {
+        if (notes.MoveOf(Family) != expected)
+        {
+            throw new RaftException("Another silo has taken the copy over.");
+        }
+    }
+
+    private async Task ChangeAsync(MoveNote? from, MoveNote to, CancellationToken cancellationToken)
+    {
+        var (notes, _) = await silo.Ledger.ChangeAsync(
+            all => all.MoveOf(Family) == from ? all.WithMove(Family, to) : all,
+            cancellationToken
+        );
+        RequireNote(notes, to);
+    }
+
+    private async Task<Dictionary<(GrainId, string), ReminderEntry>> ReadAsync(
+        IReminderTable table,
+        CancellationToken cancellationToken
+    )
+    {
+        // During a restore, Raft's table shows no reminders.
+        silo.Ledger.RequireOpen();
+        var all = new Dictionary<(GrainId, string), ReminderEntry>();
+        await foreach (var entry in catalog.ReadAsync(table, cancellationToken))
+        {
+            all[(entry.GrainId, entry.ReminderName)] = entry;
+        }
+
+        return all;
+    }
+
+    [LoggerMessage(1, LogLevel.Information, "{Count} reminders have moved to the new table")]
+    private partial void LogMoved(int count);
+
+    [LoggerMessage(2, LogLevel.Warning, "The reminders have not moved yet, so none fires. This will be retried")]
+    private partial void LogNotMoved(Exception exception);
+}
