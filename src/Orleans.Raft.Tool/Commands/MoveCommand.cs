@@ -1,0 +1,125 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using static Orleans.Raft.Tool.RemoteCommands;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary><c>orleans-raft move</c>: moves a provider's states from or to another grain storage.</summary>
+internal sealed class MoveCommand : IRemoteCommand
+{
+    private readonly Argument<string> _provider = Word(
+        "provider",
+        "The Raft provider, if several declare a move.",
+        isOptional: true
+    );
+    private readonly Option<bool> _allowUnlisted = Flag(
+        "--allow-unlisted",
+        "Finish although grains have read states that the listing lacks."
+    );
+
+    public int Order => 58;
+
+    public Command Create(RemoteCommands commands)
+    {
+        Symbol[] check = [_provider, commands.NoWait];
+        Symbol[] change = [.. check, commands.Yes];
+        return new("move", "Moves a provider's states from or to another grain storage, while grains use them.")
+        {
+            commands.Make(
+                "status",
+                "Shows which storage serves, the progress and the problems.",
+                [_provider],
+                ShowAsync
+            ),
+            commands.Make(
+                "rehearse",
+                "Checks every state, and changes nothing. Exits with 1 if one fails.",
+                check,
+                session => CheckAsync(session, "rehearse")
+            ),
+            commands.Make("start", "Lets Raft serve, and copies the states in the background.", change, session =>
+                SwitchAsync(session, "start")
+            ),
+            commands.Make("compare", "Compares both storages. Exits with 1 if a state differs.", check, session =>
+                CheckAsync(session, "compare")
+            ),
+            commands.Make("back", "Undoes the move, and keeps every write.", change, session =>
+                SwitchAsync(session, "back")
+            ),
+            commands.Make("finish", "Ends the move for good.", [.. change, _allowUnlisted], session =>
+                SwitchAsync(
+                    session,
+                    "finish",
+                    ("confirmation", "finish"),
+                    ("allowUnlisted", session.Get(_allowUnlisted) ? "true" : null)
+                )
+            ),
+        };
+    }
+
+    private static void Print(Session session, JsonNode[] moves)
+    {
+        session.Rows(
+            moves,
+            "This silo declares no move.",
+            ("provider", static one => one.Text("provider")),
+            ("direction", static one => $"{(one.Is("isOutward") ? "to" : "from")} {one["otherProvider"]}"),
+            ("phase", static one => one.Text("phase")),
+            ("copied", static one => Figure.Of(one.Number("copied"))),
+            ("failed", static one => Figure.Of(one.Number("failed"))),
+            ("pending", static one => Figure.Of(one.Number("pending"))),
+            ("unlisted", static one => Figure.Of(one.Number("unlisted")))
+        );
+        foreach (var move in moves)
+        {
+            session.Line($"{move["provider"]}: {move["summary"]}");
+            PrintProblems(session, move);
+        }
+    }
+
+    private static void PrintProblems(Session session, JsonNode found)
+    {
+        foreach (var problem in found.Items("problems"))
+        {
+            session.Line($"  {(problem["state"] is { } state ? $"{state}: " : "")}{problem["reason"]}");
+        }
+    }
+
+    private async Task<int> ShowAsync(Session session) =>
+        session.Show(await session.Client.GetAsync("moves", ("provider", session.Get(_provider))), all =>
+            Print(session, all.Items("moves"))
+        );
+
+    private async Task<int> CheckAsync(Session session, string verb)
+    {
+        var starting = session.Client.PostAsync($"moves/{verb}", ("provider", session.Get(_provider)));
+        var (id, hasProblems) = ((await starting).Text("id"), false);
+        try
+        {
+            return await session.RunJobAsync(starting, result => hasProblems = result.Number("failed") > 0);
+        }
+        catch (CommandException) when (hasProblems)
+        {
+            try
+            {
+                PrintProblems(session, await session.Client.PostAsync($"jobs/{id}/state"));
+            }
+            catch (CommandException exception)
+            {
+                // Grain keys need a further right. The verdict stands without them.
+                session.Note($"The states cannot be listed: {exception.Message}");
+            }
+
+            throw;
+        }
+    }
+
+    private async Task<int> SwitchAsync(Session session, string verb, params (string, string?)[] arguments)
+    {
+        var move = await session.Client.GetAsync("moves/one", ("provider", session.Get(_provider)));
+        await session.ConfirmAsync(move.Text("summary"), move["effects"]!.Text(verb));
+        return await session.RunJobAsync(
+            session.Client.PostAsync($"moves/{verb}", [("provider", move.Text("provider")), .. arguments])
+        );
+    }
+}
