@@ -1,0 +1,122 @@
+// Moves a running shop from another database into Raft, and back.
+//
+//     dotnet run --project samples/MoveShop -- redis 127.0.0.1:6379
+//     dotnet run --project samples/MoveShop -- postgresql "Host=127.0.0.1;Username=postgres"
+//     dotnet run --project samples/MoveShop -- blob UseDevelopmentStorage=true
+//
+// PostgreSQL needs Orleans' tables. A data directory and the first port may follow.
+
+using System.Globalization;
+using Azure.Storage.Blobs;
+using Microsoft.Extensions.DependencyInjection;
+using MoveShop;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft;
+using Orleans.Storage;
+using Samples;
+using StackExchange.Redis;
+
+if (args is not [("redis" or "postgresql" or "blob") and var kind, var connection, ..])
+{
+    await Console.Error.WriteLineAsync("Usage: MoveShop redis|postgresql|blob CONNECTION [DIRECTORY [PORT]]");
+    return 2;
+}
+
+var port = int.Parse(args.ElementAtOrDefault(3) ?? "11811", CultureInfo.InvariantCulture);
+await using var silos = new ThreeSilos(args.ElementAtOrDefault(2) ?? "move-data", port, orleans =>
+{
+    // The old provider gets a new name, and Raft takes the name that the grains use.
+    var list = AddOldStorage(orleans);
+    orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions options) => options.MoveFrom("old", list));
+});
+await silos.StartAsync();
+var grains = silos[0].GetRequiredService<IGrainFactory>();
+
+// Most of these grains are not called again, so only the listing finds their states.
+for (var number = 1; number <= 30; number++)
+{
+    await grains.GetGrain<ICartGrain>(number % 2 == 0 ? $"team/customer-{number}" : $"c{number}").AddAsync("tea");
+    await grains.GetGrain<IProductGrain>(number).SellAsync();
+    await grains.GetGrain<IOrderGrain>(Guid.NewGuid()).PlaceAsync($"customer-{number}");
+}
+
+var (alice, bob) = (grains.GetGrain<ICartGrain>("alice"), grains.GetGrain<ICartGrain>("bob"));
+await Task.WhenAll(alice.CheckOutAsync(), bob.AddAsync("milk"));
+var items = await alice.AddAsync("tea");
+
+// An operator would run 'orleans-raft move rehearse', 'start', 'status', 'compare' and 'back'.
+var move = silos[0].GetRequiredKeyedService<IRaftMoveManagement>("shop");
+Show("can be moved", await move.RehearseAsync());
+using var closing = new CancellationTokenSource();
+var shopping = ShopAsync();
+await move.StartAsync();
+await bob.CheckOutAsync();
+while (await move.GetStatusAsync() is { IsSettled: false } status)
+{
+    Console.WriteLine(
+        $"Raft serves, and has {status.Copied} states so far. {status.Problems.FirstOrDefault()?.Reason}"
+    );
+    await Task.Delay(TimeSpan.FromSeconds(1));
+}
+
+Show("are equal in both storages", await move.CompareAsync());
+Console.WriteLine($"The listing has missed {(await move.GetStatusAsync()).Unlisted} states that were used.");
+
+// FinishAsync would keep the states in Raft for good.
+await move.BackAsync();
+await closing.CancelAsync();
+await shopping;
+Console.WriteLine($"No call has failed, and the old storage lacks {items - await CountAsync(alice)} of Alice's items.");
+Console.WriteLine($"Bob's cart, which was emptied in Raft, has {await CountAsync(bob)} items there.");
+return 0;
+
+Func<RaftMoveContext, CancellationToken, IAsyncEnumerable<RaftStateId>> AddOldStorage(ISiloBuilder orleans)
+{
+    switch (kind)
+    {
+        case "redis":
+            orleans.AddRedisGrainStorage("old", options =>
+                options.ConfigurationOptions = ConfigurationOptions.Parse(connection)
+            );
+            return (context, token) => RedisListing.ListAsync(connection, context, token);
+        case "postgresql":
+            orleans.AddAdoNetGrainStorage("old", options =>
+                (options.Invariant, options.ConnectionString) = ("Npgsql", connection)
+            );
+            return (context, token) => PostgreSqlListing.ListAsync(connection, context, token);
+        default:
+            var blobs = new BlobServiceClient(connection);
+            orleans.AddAzureBlobGrainStorage("old", options =>
+                (options.BlobServiceClient, options.ContainerName) = (blobs, "shop")
+            );
+            return (context, token) => BlobListing.ListAsync(blobs.GetBlobContainerClient("shop"), context, token);
+    }
+}
+
+async Task ShopAsync()
+{
+    for (; !closing.IsCancellationRequested; items++)
+    {
+        await alice.AddAsync("tea");
+        await Task.Delay(TimeSpan.FromMilliseconds(20));
+    }
+}
+
+async Task<int> CountAsync(ICartGrain cart)
+{
+    var state = new GrainState<Cart>(new());
+    await silos[0].GetRequiredKeyedService<IGrainStorage>("old").ReadStateAsync("cart", cart.GetGrainId(), state);
+    return state.RecordExists ? state.State!.Items.Count : 0;
+}
+
+static void Show(string verdict, RaftMoveReport report)
+{
+    Console.WriteLine(
+        $"{report.States} states {verdict}, {report.Pending} are under way, and {report.Failed} have failed."
+    );
+    foreach (var problem in report.Problems)
+    {
+        Console.WriteLine($"  {problem.State}: {problem.Reason}");
+    }
+}

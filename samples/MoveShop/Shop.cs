@@ -1,0 +1,83 @@
+using Orleans.Providers;
+using Orleans.Runtime;
+
+namespace MoveShop;
+
+// The grains know nothing of the move. They name the provider "shop" before, during and after it.
+
+/// <summary>A customer's cart.</summary>
+public interface ICartGrain : IGrainWithStringKey
+{
+    /// <summary>Adds an item, and returns how many there are.</summary>
+    Task<int> AddAsync(string item);
+
+    /// <summary>Empties the cart.</summary>
+    Task CheckOutAsync();
+}
+
+/// <summary>The sales of one product.</summary>
+public interface IProductGrain : IGrainWithIntegerKey
+{
+    /// <summary>Counts a sale.</summary>
+    Task SellAsync();
+}
+
+/// <summary>An order.</summary>
+public interface IOrderGrain : IGrainWithGuidKey
+{
+    /// <summary>Stores the order.</summary>
+    Task PlaceAsync(string customer);
+}
+
+[GenerateSerializer]
+internal sealed class Cart
+{
+    [Id(0)]
+    public List<string> Items { get; set; } = [];
+}
+
+[GenerateSerializer]
+internal sealed class Product
+{
+    [Id(0)]
+    public int Sales { get; set; }
+}
+
+[GenerateSerializer]
+internal sealed class Order
+{
+    [Id(0)]
+    public string? Customer { get; set; }
+}
+
+internal sealed class CartGrain([PersistentState("cart", "shop")] IPersistentState<Cart> cart) : Grain, ICartGrain
+{
+    public async Task<int> AddAsync(string item)
+    {
+        cart.State.Items.Add(item);
+        await cart.WriteStateAsync();
+        return cart.State.Items.Count;
+    }
+
+    public Task CheckOutAsync() => cart.ClearStateAsync();
+}
+
+[StorageProvider(ProviderName = "shop")]
+internal sealed class ProductGrain : Grain<Product>, IProductGrain
+{
+    public Task SellAsync()
+    {
+        State.Sales++;
+        return WriteStateAsync();
+    }
+}
+
+[StorageProvider(ProviderName = "shop")]
+internal sealed class OrderGrain : Grain<Order>, IOrderGrain
+{
+    public Task PlaceAsync(string customer)
+    {
+        State.Customer = customer;
+        return WriteStateAsync();
+    }
+}

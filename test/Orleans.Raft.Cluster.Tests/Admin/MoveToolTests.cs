@@ -1,0 +1,110 @@
+using Microsoft.Extensions.DependencyInjection;
+using MoveShop;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft.Cluster.Tests.Provider;
+using Orleans.Raft.Cluster.Tests.Provider.Backing;
+using Orleans.Runtime;
+using Orleans.Storage;
+using StackExchange.Redis;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Admin;
+
+/// <summary>The steps in docs/migration.md move every kind of state from Redis, back, and in for good.</summary>
+[Trait("Pace", "Light")]
+public sealed class MoveToolTests
+{
+    // They share one Redis, so each listing also has the states of the others.
+    private static readonly string[] Providers = ["Default", "deleting", "PubSubStore"];
+
+    [SkippableFact]
+    public async Task An_operator_moves_active_grains_from_Redis_and_back_and_then_for_good()
+    {
+        await using var redis = await DatabaseServer.StartAsync("redis");
+        await using var scene = Scene(redis);
+        await scene.StartAsync(0);
+        var (grains, old) = (scene.Grains, scene.Silos[0].GetRequiredKeyedService<IGrainStorage>("old"));
+        var (counter, listener) = (
+            grains.GetGrain<ICounterGrain>("a/b"),
+            grains.GetGrain<IListenerGrain>(Guid.NewGuid())
+        );
+        await grains.GetGrain<ICounterGrain>("idle").Increment();
+        await listener.Listen();
+        await UseAsync(1);
+
+        var wallet = new GrainState<RedisMigrationTests.Wallet>(new() { Credit = 99.5m });
+        await old.WriteStateAsync("w", GrainId.Create("wallet", "a"), wallet);
+        await scene.ExpectAsync("move rehearse Default", 1, "Wallet.Credit");
+        await old.ClearStateAsync("w", GrainId.Create("wallet", "a"), wallet);
+        await scene.ExpectAsync("move rehearse Default", 0, "3 states can be moved");
+        await scene.ExpectAsync("move start", 1, "Name one of the providers");
+        await scene.ExpectAsync("move finish Default --yes", 1, "No move of 'Default' is under way");
+
+        await ForAllAsync("start");
+        await UseAsync(2);
+        await scene.ExpectAsync("backup create --to " + scene.DirectoryOf(1), 1, "are moving");
+        await ForAllAsync("back");
+        var stored = new GrainState<CounterState>();
+        await old.ReadStateAsync("counter", counter.GetGrainId(), stored);
+        Assert.Equal(2, stored.State!.Count);
+        await UseAsync(3);
+
+        await ForAllAsync("start");
+        await UseAsync(4);
+        await CatchUpAsync(scene);
+        await scene.ExpectAsync("move compare Default", 0, "agree on 3 states");
+        await scene.ExpectAsync("move compare deleting", 0, "agree on 1 state");
+        await scene.ExpectAsync("move compare PubSubStore", 0, "agree on 1 state");
+        await scene.ExpectAsync("move finish Default", 1, "neither listed nor used stay behind", input: "no");
+        await ForAllAsync("finish");
+        await UseAsync(5);
+        await scene.ExpectAsync("state get counter idle --provider Default", 0, "1");
+
+        // The grains stay active throughout, so each switch has to translate their ETags.
+        async Task UseAsync(int round)
+        {
+            Assert.Equal(round, await counter.Increment());
+            Assert.Equal(round, await grains.GetGrain<ISumGrain>("sum").Add(1));
+            await grains.GetGrain<IAccountGrain>("account").Add(1);
+            Assert.Equal(round, await grains.GetGrain<IAccountGrain>("account").Balance());
+            await listener.Listen();
+        }
+
+        Task ForAllAsync(string verb) =>
+            Task.WhenAll(Providers.Select(one => scene.ExpectAsync($"move {verb} {one} --yes")));
+    }
+
+    private static async Task CatchUpAsync(AdminScene scene)
+    {
+        ToolRun? status = null;
+        await Until.TrueAsync(
+            async () =>
+                (status = await scene.ExpectAsync("move status --json")).Json["moves"]!
+                    .AsArray()
+                    .All(static one => (bool)one!["isSettled"]! && (int)one["pending"]! == 0),
+            () => $"The moves do not catch up: {status}"
+        );
+    }
+
+    internal static AdminScene Scene(DatabaseServer redis) => new(silos: 1, founders: 1, groups: 1, (orleans, _) =>
+        {
+            orleans
+                .AddRedisGrainStorage("old", options =>
+                    options.ConfigurationOptions = ConfigurationOptions.Parse(redis.Connection)
+                )
+                .AddMemoryStreams("streams")
+                .AddStateStorageBasedLogConsistencyProvider("StateStorage")
+                .UseTransactions();
+            foreach (var provider in Providers)
+            {
+                orleans.AddRaftGrainStorage(provider, (RaftGrainStorageOptions options) =>
+                {
+                    (options.Groups, options.ReplicationFactor) = (2, 1);
+                    options
+                        .MoveFrom("old", (context, token) => RedisListing.ListAsync(redis.Connection, context, token))
+                        .WithState<RedisMigrationTests.Wallet>("wallet", "w");
+                });
+            }
+        });
+}
