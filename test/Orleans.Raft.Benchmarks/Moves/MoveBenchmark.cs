@@ -1,0 +1,152 @@
+using System.Diagnostics;
+using System.Globalization;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft.Benchmarks.Hosting;
+using Orleans.Raft.Benchmarks.Provider;
+using Orleans.Raft.Benchmarks.Providers;
+using Orleans.Runtime;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Benchmarks.Moves;
+
+/// <summary>The rate of writes in each phase of a move from Redis. Callers keep their ETags, as active grains do.</summary>
+internal sealed class MoveBenchmark : IBenchmark
+{
+    private const string Moved = "moved";
+    private const string Old = "redis";
+
+    // The share of the states that callers use. The others are copied in the background.
+    private const int ActiveEvery = 20;
+
+    private long _writes;
+    private long _longestTicks;
+
+    public string Name => "move";
+
+    public string Description =>
+        "Writes before, during and after a move from Redis [--states 200000] [--callers 64] [--warm-up 30]";
+
+    public async Task<string> RunAsync(BenchmarkArguments arguments)
+    {
+        var (states, callers) = ((int)arguments.Number("--states", 200_000), (int)arguments.Number("--callers", 64));
+        var (span, warmUp) = (
+            TimeSpan.FromSeconds(arguments.Seconds ?? 15),
+            TimeSpan.FromSeconds(arguments.Number("--warm-up", 30))
+        );
+        await using var databases = await Databases.StartAsync(arguments.DataDirectory, static name => name == Old);
+        if (databases.IsMissing(Old))
+        {
+            throw new InvalidOperationException($"The benchmark needs {databases.Missing[0]}.");
+        }
+
+        var listed = Enumerable.Range(0, states).Select(static number => new RaftStateId(IdOf(number), Moved));
+        await using var cluster = await BenchmarkCluster.StartAsync(arguments.DataDirectory, (_, silo) =>
+        {
+            databases.AddTo(silo);
+            silo.AddRaftGrainStorage("warm")
+                .AddRaftGrainStorage(Moved, (RaftGrainStorageOptions options) =>
+                    options.MoveFrom(Old, (_, _) => listed.ToAsyncEnumerable()).WithState<MovedState>(Moved, Moved)
+                );
+        });
+        var silos = cluster.Hosts.Select(static host => host.Services).ToArray();
+        var (old, move) = (
+            silos[0].GetRequiredKeyedService<IGrainStorage>(Old),
+            silos[0].GetRequiredKeyedService<IRaftMoveManagement>(Moved)
+        );
+        await Parallel.ForAsync(0, states, new ParallelOptions { MaxDegreeOfParallelism = 64 }, async (number, token) =>
+            await old.WriteStateAsync(Moved, IdOf(number), new GrainState<MovedState>(new()), token)
+        );
+
+        // The runtime optimizes Raft's code on another provider, so that the copy does not pay for that.
+        await CallAsync(silos, "warm", (callers, states), Pause.ForAsync(warmUp));
+        var phases = MeasureAsync(move, span);
+        await CallAsync(silos, Moved, (callers, states), phases);
+        return $"{Report.Machine()} {states:N0} states, {callers} callers.\n\n{await phases}";
+    }
+
+    private static GrainId IdOf(int number) => GrainId.Create(Moved, $"state-{number}");
+
+    private async Task<string> MeasureAsync(IRaftMoveManagement move, TimeSpan span)
+    {
+        (string Phase, Func<Task> Run)[] phases =
+        [
+            ("Redis serves", () => Pause.ForAsync(span)),
+            ("The switch", () => move.StartAsync()),
+            ("The copy", CopyAsync),
+            ("Redis follows", () => Pause.ForAsync(span)),
+            ("Finishing", () => move.FinishAsync()),
+            ("Raft alone", () => Pause.ForAsync(span)),
+        ];
+        var (rates, rows) = (new List<double>(), new List<string>());
+        foreach (var (phase, run) in phases)
+        {
+            var (before, watch) = (Interlocked.Read(ref _writes), Stopwatch.StartNew());
+            Interlocked.Exchange(ref _longestTicks, 0);
+            await run();
+            rates.Add((Interlocked.Read(ref _writes) - before) / watch.Elapsed.TotalSeconds);
+            var longest = TimeSpan.FromTicks(Interlocked.Read(ref _longestTicks)).TotalMilliseconds;
+            rows.Add(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"| {phase} | {watch.Elapsed.TotalSeconds:N1} | {rates[^1]:N0} | {longest:N0} |"
+                )
+            );
+        }
+
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"| Phase | Seconds | Writes per second | Longest call, ms |\n| --- | ---: | ---: | ---: |\n"
+                + $"{string.Join('\n', rows)}\n\nDuring the copy, callers have {rates[2] / rates[^1]:N2} of their later rate."
+        );
+
+        async Task CopyAsync()
+        {
+            while (await move.GetStatusAsync() is { IsSettled: false } status)
+            {
+                Console.Error.WriteLine($"{status.Copied} copied. {string.Join(' ', status.Problems)}");
+                await Pause.ForAsync(TimeSpan.FromSeconds(2));
+            }
+        }
+    }
+
+    // Any failed call ends the benchmark.
+    private Task CallAsync(IServiceProvider[] silos, string provider, (int Callers, int States) size, Task end) =>
+        Task.WhenAll(
+            Enumerable
+                .Range(0, size.Callers)
+                .Select(async caller =>
+                {
+                    var storage = silos[caller % silos.Length].GetRequiredKeyedService<IGrainStorage>(provider);
+                    var own = new GrainState<MovedState>?[Math.Max(1, size.States / ActiveEvery / size.Callers)];
+                    for (var turn = 0; !end.IsCompleted; turn = (turn + 1) % own.Length)
+                    {
+                        var (id, began) = (IdOf((turn * size.Callers) + caller), Stopwatch.GetTimestamp());
+                        if (own[turn] is not { } state)
+                        {
+                            await storage.ReadStateAsync(Moved, id, own[turn] = state = new(new()));
+                        }
+
+                        state.State!.Count++;
+                        await storage.WriteStateAsync(Moved, id, state);
+                        Interlocked.Increment(ref _writes);
+                        var took = Stopwatch.GetElapsedTime(began).Ticks;
+                        for (long seen; took > (seen = Interlocked.Read(ref _longestTicks)); )
+                        {
+                            Interlocked.CompareExchange(ref _longestTicks, took, seen);
+                        }
+                    }
+                })
+        );
+}
+
+[GenerateSerializer]
+internal sealed class MovedState
+{
+    [Id(0)]
+    public long Count { get; set; }
+
+    [Id(1)]
+    public string Text { get; set; } = new('x', 200);
+}
