@@ -61,7 +61,7 @@ public static class RaftServiceCollectionExtensions
         services.AddSingleton(static provider => new CertificateWatch(
             provider.GetRequiredService<TlsFiles>(),
             provider.GetService<CodedCertificate>(),
-            provider.GetRequiredService<TimeProvider>()
+            Platform.Current.Time
         ));
         services.AddPlacementSource();
         services.AddSingleton<IConfigureOptions<SiloConnectionOptions>>(static provider =>

@@ -54,7 +54,8 @@ public static class RaftTlsHostingExtensions
         services.AddSingleton(provider => new TlsFiles(
             provider.GetRequiredService<IOptions<RaftTlsOptions>>().Value,
             isSilo: registered.Any(static service => service.ServiceType == typeof(ILocalSiloDetails)),
-            provider.GetService<TimeProvider>() ?? Platform.Current.Time,
+            // Not the application's clock, which a test may hold still: handshakes go by the real time.
+            Platform.Current.Time,
             provider.GetRequiredService<ILogger<TlsFiles>>()
         ));
         services.AddSingleton<IConfigureOptions<SiloConnectionOptions>, OrleansTls>();
