@@ -102,7 +102,7 @@ internal static class SiloServices
             ? null
             : service.ImplementationType ?? service.ImplementationFactory?.Method.DeclaringType;
         return origin?.Assembly.FullName!.StartsWith("Orleans.Raft", StringComparison.Ordinal) is true
-            && origin != typeof(PortGuard)
+            && origin.DeclaringType != typeof(PortGuardExtensions)
             && origin != typeof(Raft.Storage.Streams.OrleansStreaming.Validator);
     }
 
