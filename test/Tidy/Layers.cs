@@ -111,6 +111,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Orleans.Raft.Testing",
             $"Abstractions Wire Hosting Client Backup Rows Reminders Streams States Indexes Outbox Provider {Hosts}"
         ),
+        new("Aspire", "Orleans.Raft.Aspire", "Aspire.Hosting Aspire.Hosting.ApplicationModel", ""),
         new("S3", "Orleans.Raft.Backup.S3", "Orleans.Raft.Backup.S3", $"Abstractions Backup {Hosts}"),
         new("Azure", "Orleans.Raft.Backup.Azure", "Orleans.Raft.Backup.Azure", $"Abstractions Backup {Hosts}"),
         new(

@@ -1,0 +1,45 @@
+// Runs three silos and a client under Aspire's orchestrator, and prints what it finds. The argument is the first port.
+using System.Globalization;
+
+var port = int.Parse(args[0], CultureInfo.InvariantCulture);
+var builder = DistributedApplication.CreateBuilder(
+    new DistributedApplicationOptions { DisableDashboard = true, AllowUnsecuredTransport = true }
+);
+var data = Path.Combine(builder.AppHostDirectory, "raft-data");
+if (Directory.Exists(data))
+{
+    Directory.Delete(data, recursive: true);
+}
+
+var shop = builder.AddRaftSilos<Projects.WebSilo>("shop", silos: 3, healthPath: "/ready", port);
+builder.AddProject<Projects.AspireClient>("client").WithReference(shop);
+try
+{
+    builder.AddRaftSilos<Projects.WebSilo>("other", firstPort: port + 11);
+}
+catch (InvalidOperationException exception)
+{
+    Console.WriteLine(exception.Message);
+}
+
+await using var app = builder.Build();
+using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(3));
+await app.StartAsync(limit.Token);
+var client = await app.ResourceNotifications.WaitForResourceAsync(
+    "client",
+    static found =>
+        found.Snapshot.ExitCode is not null && KnownResourceStates.TerminalStates.Contains(found.Snapshot.State?.Text),
+    limit.Token
+);
+Console.WriteLine($"The client has found {client.Snapshot.ExitCode} silos.");
+
+using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+(await http.PostAsync(CounterOn(0), null, limit.Token)).EnsureSuccessStatusCode();
+Console.WriteLine($"The counter is {await http.GetStringAsync(CounterOn(1), limit.Token)}.");
+var silo = await app.ResourceNotifications.WaitForResourceHealthyAsync("shop-s3", limit.Token);
+var console = silo.Snapshot.Urls.Single(static url => url.DisplayProperties.DisplayName == "Raft console").Url;
+Console.WriteLine($"The console answers {(await http.GetAsync(new Uri(console), limit.Token)).StatusCode}.");
+Console.WriteLine($"{Directory.GetDirectories(Path.Combine(data, "shop")).Length} silos have a directory.");
+await app.StopAsync(limit.Token);
+
+Uri CounterOn(int index) => new($"{shop.Silos[index].GetEndpoint("http").Url}/counters/visits");
