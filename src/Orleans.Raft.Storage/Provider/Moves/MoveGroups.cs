@@ -17,6 +17,8 @@ internal sealed record MovedRecord(
 /// <summary>Sends the messages of a move to the provider's groups, and follows their splits.</summary>
 internal sealed class MoveGroups(GroupRouter router)
 {
+    private const int ParallelGroups = 128;
+
     public static IEnumerable<RaftStateId> StatesIn(MoveAnswer page) =>
         page
             .Parts.Skip(1)
@@ -50,8 +52,8 @@ internal sealed class MoveGroups(GroupRouter router)
 
     /// <summary>Gives all groups a gate.</summary>
     /// <exception cref="RaftException">A group has a later one.</exception>
-    public async Task SetAsync(MoveGate gate, CancellationToken cancellationToken) =>
-        await WalkAsync(new(MoveMessageKind.Set, 0, gate, default), cancellationToken).CountAsync(cancellationToken);
+    public Task SetAsync(MoveGate gate, CancellationToken cancellationToken) =>
+        WalkAtOnceAsync(new(MoveMessageKind.Set, 0, gate, default), static _ => true, cancellationToken);
 
     /// <summary>Lets all groups do what a gate's stage requires with the rows of some tables.</summary>
     /// <exception cref="RaftException">A group has another gate.</exception>
@@ -59,18 +61,27 @@ internal sealed class MoveGroups(GroupRouter router)
     {
         foreach (var table in tables)
         {
-            await WalkAsync(new(MoveMessageKind.Sweep, 0, gate, (byte[])[table]), cancellationToken)
+            await WalkAsync(new(MoveMessageKind.Sweep, 0, gate, (byte[])[table]), SlotMap.All, cancellationToken)
                 .CountAsync(cancellationToken);
         }
     }
 
     /// <summary>The states that have a row in a table. During a split, some may come twice.</summary>
     public IAsyncEnumerable<RaftStateId> ListAsync(byte table, CancellationToken cancellationToken) =>
-        WalkAsync(new(MoveMessageKind.Keys, 0, default, (byte[])[table]), cancellationToken).SelectMany(StatesIn);
+        WalkAsync(new(MoveMessageKind.Keys, 0, default, (byte[])[table]), SlotMap.All, cancellationToken)
+            .SelectMany(StatesIn);
 
     /// <summary>Counts the rows of a table, up to a limit.</summary>
-    public async Task<int> CountAsync(byte table, int most, CancellationToken cancellationToken) =>
-        await ListAsync(table, cancellationToken).Take(most).CountAsync(cancellationToken);
+    public async Task<int> CountAsync(byte table, int most, CancellationToken cancellationToken)
+    {
+        var count = 0;
+        await WalkAtOnceAsync(
+            new(MoveMessageKind.Keys, 0, default, (byte[])[table]),
+            page => Interlocked.Add(ref count, page.Parts.Count - 1) < most,
+            cancellationToken
+        );
+        return Math.Min(count, most);
+    }
 
     /// <summary>Sends a message to the group that owns its slot.</summary>
     public async Task<MoveAnswer> SendAsync(MoveMessage message, CancellationToken cancellationToken)
@@ -94,13 +105,31 @@ internal sealed class MoveGroups(GroupRouter router)
         }
     }
 
+    // Calls wait during a switch, which must therefore not take a round trip for each group.
+    private async Task WalkAtOnceAsync(
+        MoveMessage first,
+        Func<MoveAnswer, bool> wantsMore,
+        CancellationToken cancellationToken
+    )
+    {
+        foreach (var parts in (await router.OwnersAsync(cancellationToken)).PartsOf(SlotMap.All).Chunk(ParallelGroups))
+        {
+            await Task.WhenAll(
+                parts.Select(async part =>
+                    await WalkAsync(first, part.Slots, cancellationToken).AllAsync(wantsMore, cancellationToken)
+                )
+            );
+        }
+    }
+
     // A group's slots only shrink, so all its pages have covered those that its last answer names.
     private async IAsyncEnumerable<MoveAnswer> WalkAsync(
         MoveMessage first,
+        SlotRange slots,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        for (var message = first; message.Slot < SlotMap.Count; )
+        for (var message = first with { Slot = slots.First }; message.Slot <= slots.Last; )
         {
             var answer = await SendAsync(message, cancellationToken);
             yield return answer.Verdict is not GrainVerdict.Moved
