@@ -34,6 +34,9 @@ public sealed partial class RemedyTests
         "GroupRecoveries.cs",
         "GroupRoutes.cs",
         "IndexRoutes.cs",
+        "MoveHost.cs",
+        "MoveManagement.cs",
+        "MoveRoutes.cs",
         "RecoveryPlanner.cs",
         "StateRoutes.cs",
         "SurvivorRecovery.cs",
@@ -44,6 +47,9 @@ public sealed partial class RemedyTests
         "EventOperation.cs",
         "IndexGroups.cs",
         "IndexReader.cs",
+        "MoveGate.cs",
+        "MovingGrainStorage.cs",
+        "OtherStorage.cs",
         "RaftJournal.cs",
         "SlotOwners.cs",
         "StreamQueues.cs",
@@ -52,6 +58,7 @@ public sealed partial class RemedyTests
         "FailingDeliveries.cs",
         "IndexBuilder.cs",
         "LogCompactor.cs",
+        "MoveDriver.cs",
         "ReplicaKeeper.cs",
     ];
 
