@@ -76,7 +76,9 @@ internal static class FeatureLevels
     /// <summary>The catalog records a move of a provider's states from or to another provider.</summary>
     public const int Moves = 13;
 
-    /// <summary>Indexes take values that are longer than a term.</summary>
+    /// <summary>
+    /// Indexes take long strings. Queries read backwards, several ranges, and several groups of another silo.
+    /// </summary>
     public const int LongValues = 13;
 
     /// <summary>The catalog drops a family of groups that no silo registers.</summary>

@@ -126,4 +126,34 @@ internal sealed class PendingGeneration
             return new PendingView(_gate, _taken, _recent);
         }
     }
+
+    /// <summary>The same for several generations, with one snapshot. A generation without changes gets null.</summary>
+    public static PendingView?[] Capture(
+        long[] generations,
+        Func<long, PendingGeneration?> find,
+        RocksDb database,
+        out Snapshot snapshot
+    )
+    {
+        var all = Array.ConvertAll(generations, generation => find(generation));
+
+        // Nothing else holds two of these locks, and all callers take them in the same order.
+        var gates = all.Zip(generations)
+            .OrderBy(static one => one.Second)
+            .Select(static one => one.First)
+            .OfType<PendingGeneration>()
+            .ToArray();
+        Array.ForEach(gates, static one => one._gate.Enter());
+        try
+        {
+            snapshot = database.CreateSnapshot();
+            return Array.ConvertAll(all, static one =>
+                one is null ? null : new PendingView(one._gate, one._taken, one._recent)
+            );
+        }
+        finally
+        {
+            Array.ForEach(gates, static one => one._gate.Exit());
+        }
+    }
 }

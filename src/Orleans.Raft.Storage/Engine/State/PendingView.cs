@@ -45,12 +45,17 @@ internal sealed class PendingView : IDisposable
     }
 
     /// <summary>Rows in the order of their keys, in which the changed ones replace those that are stored.</summary>
-    public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, IEnumerable<StateRow> stored)
+    public IEnumerable<StateRow> Scan(
+        ReadOnlyMemory<byte> from,
+        ReadOnlyMemory<byte> to,
+        IEnumerable<StateRow> stored,
+        bool isBackward = false
+    )
     {
         for (var layer = _layers.Length - 1; layer >= 0; layer--)
         {
             var (rows, moment) = _layers[layer];
-            stored = Overlay(rows, moment, from, to, rows.HidesStored ? [] : stored);
+            stored = Overlay(rows, moment, from, to, rows.HidesStored ? [] : stored, isBackward);
         }
 
         return stored;
@@ -74,7 +79,8 @@ internal sealed class PendingView : IDisposable
         int moment,
         ReadOnlyMemory<byte> from,
         ReadOnlyMemory<byte> to,
-        IEnumerable<StateRow> below
+        IEnumerable<StateRow> below,
+        bool isBackward
     )
     {
         ArenaKeys keys;
@@ -86,9 +92,16 @@ internal sealed class PendingView : IDisposable
 
         using var stored = below.GetEnumerator();
         var hasStored = stored.MoveNext();
-        foreach (var key in keys.InOrder(from, to))
+
+        // The keys are those of the last fraction of a second, and are only referred to.
+        var (ordered, sign) = isBackward ? (keys.InOrder(from, to).Reverse(), -1) : (keys.InOrder(from, to), 1);
+        foreach (var key in ordered)
         {
-            for (; hasStored && key.Span.SequenceCompareTo(stored.Current.Key) > 0; hasStored = stored.MoveNext())
+            for (
+                ;
+                hasStored && sign * Math.Sign(key.Span.SequenceCompareTo(stored.Current.Key)) > 0;
+                hasStored = stored.MoveNext()
+            )
             {
                 yield return stored.Current;
             }

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// docs/internals/safety.md#applied-index), without a log of its own. One thread writes, so a stalled database stalls
 /// only that thread.
 /// </summary>
-internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamageWitness
+internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJointViews, IDamageWitness
 {
     // Reads only flushed data. RocksDB's own log is off, so that is what survives a crash.
     private const int PersistedTier = 2;
@@ -159,6 +159,27 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
     public IStateView OpenView(long generation) => OpenView(generation, isBrief: false);
 
     public IStateView OpenBriefView(long generation) => OpenView(generation, isBrief: true);
+
+    public IStateView[] OpenViews(long[] generations)
+    {
+        var use = _gate.Enter();
+        var pending = PendingGeneration.Capture(generations, _overlay.Find, _database, out var snapshot);
+        var options = new ReadOptions().SetSnapshot(snapshot);
+        return
+        [
+            .. generations.Select(
+                (generation, at) =>
+                    new RocksView(
+                        this,
+                        generation,
+                        snapshot,
+                        options,
+                        pending[at],
+                        at == generations.Length - 1 ? use : null
+                    )
+            ),
+        ];
+    }
 
     private RocksView OpenView(long generation, bool isBrief)
     {

@@ -18,15 +18,15 @@ internal sealed partial class RocksStateStore
     /// <param name="snapshot">The database at that moment.</param>
     /// <param name="options">Read from the snapshot.</param>
     /// <param name="pending">What was not in the database yet at that moment; null for nothing.</param>
-    /// <param name="held">Holds the database open.</param>
+    /// <param name="held">Holds the database open; null if a view that is disposed later owns the snapshot.</param>
     private sealed class RocksView(
         RocksStateStore store,
         long generation,
         Snapshot snapshot,
         ReadOptions options,
         PendingView? pending,
-        UseGate.Use held
-    ) : IStateView
+        UseGate.Use? held
+    ) : IStateView, IBackwardView
     {
         private int _isDisposed;
         private AppliedState? _applied = pending?.Applied;
@@ -52,6 +52,44 @@ internal sealed partial class RocksStateStore
             ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
             var stored = ScanStored(from, to);
             return pending?.Scan(from, to, stored) ?? stored;
+        }
+
+        public IEnumerable<StateRow> ScanBackward(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
+            var stored = ScanStoredBackward(from, to);
+            return pending?.Scan(from, to, stored, isBackward: true) ?? stored;
+        }
+
+        // Only queries read backwards, a page at a time, so the iterator needs no renewal.
+        private IEnumerable<StateRow> ScanStoredBackward(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
+        {
+            using var use = store._gate.Enter();
+            var end = to.IsEmpty ? StateKeys.FirstRow(generation + 1) : RowKey(to);
+            for (var isOver = false; !isOver; )
+            {
+                var reading = new ReadOptions()
+                    .SetSnapshot(snapshot)
+                    .SetIterateLowerBound(RowKey(from))
+                    .SetIterateUpperBound(end);
+                using (var iterator = store._database.NewIterator(null, reading))
+                {
+                    var began = Stopwatch.GetTimestamp();
+                    iterator.SeekToLast();
+                    store._speed.OnRead(began);
+                    for (; iterator.Valid(); iterator.Prev())
+                    {
+                        store._reclaimer.OnRead();
+                        end = iterator.Key();
+                        yield return new StateRow(end[StateKeys.PrefixSize..], iterator.Value());
+                    }
+
+                    isOver = !store.PauseIfOutOfFiles(iterator);
+                }
+
+                // The options own the bounds' native copies.
+                GC.KeepAlive(reading);
+            }
         }
 
         private IEnumerable<StateRow> ScanStored(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
@@ -112,8 +150,11 @@ internal sealed partial class RocksStateStore
                 pending?.Dispose();
 
                 // The snapshot must be released before the database closes; the other order crashes the process.
-                snapshot.Dispose();
-                held.Dispose();
+                if (held is { } use)
+                {
+                    snapshot.Dispose();
+                    use.Dispose();
+                }
             }
         }
     }

@@ -77,7 +77,7 @@ public sealed class MemoryStateStore : IStateStore
 /// </summary>
 /// <param name="Applied">The position in the log that the rows reflect.</param>
 /// <param name="Rows">Compared by their keys alone. Unlike a sorted dictionary, a set can seek the start of a scan.</param>
-internal sealed record MemoryState(AppliedState Applied, ImmutableSortedSet<StateRow> Rows) : IStateView
+internal sealed record MemoryState(AppliedState Applied, ImmutableSortedSet<StateRow> Rows) : IStateView, IBackwardView
 {
     public static readonly MemoryState Empty = new(
         AppliedState.None,
@@ -93,6 +93,16 @@ internal sealed record MemoryState(AppliedState Applied, ImmutableSortedSet<Stat
     {
         var end = to.IsEmpty ? Rows.Count : CountBefore(to);
         for (var index = CountBefore(from); index < end; index++)
+        {
+            var row = Rows[index];
+            yield return new StateRow(row.Key, row.Value.AsSpan().ToArray());
+        }
+    }
+
+    public IEnumerable<StateRow> ScanBackward(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
+    {
+        var first = CountBefore(from);
+        for (var index = (to.IsEmpty ? Rows.Count : CountBefore(to)) - 1; index >= first; index--)
         {
             var row = Rows[index];
             yield return new StateRow(row.Key, row.Value.AsSpan().ToArray());

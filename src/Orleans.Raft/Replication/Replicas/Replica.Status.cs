@@ -32,6 +32,9 @@ internal sealed partial class Replica
     /// </summary>
     public IStateReader? Rows => _fault is null && !IsQuarantined ? (_state as StoredReplicaState)?.Rows : null;
 
+    /// <summary>The same, unless a part of the state is in another store. A snapshot replaces the object.</summary>
+    public GenerationRows? WholeRows => _state.IsProjected ? null : Rows as GenerationRows;
+
     /// <inheritdoc cref="IKeyedStateMachine.SlotOf"/>
     public int SlotOf(ReadOnlySpan<byte> key) => (_state as StoredReplicaState)?.Keyed?.SlotOf(key) ?? -1;
 

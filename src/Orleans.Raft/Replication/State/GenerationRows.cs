@@ -14,6 +14,9 @@ internal sealed class GenerationRows(
     /// <inheritdoc/>
     public long Generation => generation;
 
+    /// <summary>The store that has them.</summary>
+    public IStateStore Store => store;
+
     /// <summary>Views that stay open between queries.</summary>
     public OpenViews Views => state.Views;
 
@@ -27,7 +30,21 @@ internal sealed class GenerationRows(
     public T AtOneMoment<T>(Func<GenerationRows, T> query)
     {
         using var now = view is null ? ISharedRows.OpenBriefView(store, generation) : null;
-        return query(now is null ? this : new GenerationRows(store, generation, state, now));
+        return query(now is null ? this : In(now));
+    }
+
+    /// <summary>Runs a query on the rows of several replicas in one store, each of which are of one moment.</summary>
+    public static T AtOneMoment<T>(GenerationRows[] all, Func<GenerationRows[], T> query)
+    {
+        var views = IJointViews.Open(all[0].Store, Array.ConvertAll(all, static rows => rows.Generation));
+        try
+        {
+            return query([.. all.Zip(views, static (rows, now) => rows.In(now))]);
+        }
+        finally
+        {
+            Array.ForEach(views, static now => now.Dispose());
+        }
     }
 
     /// <summary>Opens a view that stays open between queries.</summary>
@@ -47,6 +64,14 @@ internal sealed class GenerationRows(
     public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to) =>
         view is null ? ScanNow(from, to) : Scan(view, from, to);
 
+    /// <summary>
+    /// The rows of a range in descending order. They must be of one moment, and the range must have an end.
+    /// </summary>
+    public IEnumerable<StateRow> ScanBackward(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to) =>
+        IBackwardView
+            .Scan(view!, StateKeys.OfUser(from.Span), StateKeys.OfUser(to.Span))
+            .Select(static row => new StateRow(row.Key[1..], row.Value));
+
     /// <summary>User rows of a view; an empty <paramref name="to"/> goes on to the last one.</summary>
     public static IEnumerable<StateRow> Scan(IStateView view, ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
     {
@@ -56,6 +81,8 @@ internal sealed class GenerationRows(
             yield return new StateRow(row.Key[1..], row.Value);
         }
     }
+
+    private GenerationRows In(IStateView now) => new(store, generation, state, now);
 
     private IEnumerable<StateRow> ScanNow(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
     {

@@ -1,0 +1,76 @@
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Engine;
+using Xunit;
+
+namespace Orleans.Raft.Storage.Tests.Faults;
+
+/// <summary>Views of several generations from one snapshot, read in both directions.</summary>
+public sealed class JointViewTests : IDisposable
+{
+    private static readonly long[] Generations = [3, 1, 2];
+
+    private readonly TemporaryDirectory _directory = new();
+
+    public void Dispose() => _directory.Dispose();
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Views_show_the_stored_and_the_pending_rows_of_their_moment_in_both_directions(int seed)
+    {
+        var (random, model) = (new Random(seed), new MemoryStateStore());
+        await using var store = RocksStateStore.Open(_directory.Path, Guid.NewGuid(), new RaftEngineOptions());
+        for (var round = 0; round < 12; round++)
+        {
+            await ChangeAsync();
+            var (views, expected) = (IJointViews.Open(store, Generations), IJointViews.Open(model, Generations));
+            await ChangeAsync();
+            foreach (var (view, rows) in views.Zip(expected))
+            {
+                for (var scans = 0; scans < 20; scans++)
+                {
+                    var (from, to) =
+                        scans == 0 ? ([], []) : (new[] { (byte)random.Next(20) }, new[] { (byte)random.Next(20, 41) });
+                    var all = TextsOf(rows.Scan(from, to));
+                    Assert.Equal(all, TextsOf(view.Scan(from, to)));
+                    all.Reverse();
+                    Assert.Equal(all, TextsOf(IBackwardView.Scan(view, from, to)));
+                    Assert.Equal(all, TextsOf(IBackwardView.Scan(rows, from, to)));
+                }
+            }
+
+            Array.ForEach(views, static view => view.Dispose());
+        }
+
+        async Task ChangeAsync()
+        {
+            foreach (var generation in Generations)
+            {
+                var (batch, copy) = (new StateBatch(store, generation), new StateBatch(model, generation));
+                for (var changes = random.Next(1, 15); changes > 0; changes--)
+                {
+                    byte[] key = [(byte)random.Next(40)];
+                    byte[]? value = random.Next(3) == 0 ? null : [(byte)random.Next(256)];
+                    foreach (var one in (StateBatch[])[batch, copy])
+                    {
+                        if (value is null)
+                        {
+                            one.Delete(key);
+                        }
+                        else
+                        {
+                            one.Put(key, value);
+                        }
+                    }
+                }
+
+                await store.WriteAsync(batch);
+                await model.WriteAsync(copy);
+                await (random.Next(6) == 0 ? store.FlushAsync(default) : default);
+            }
+        }
+
+        static List<string> TextsOf(IEnumerable<StateRow> rows) =>
+            [.. rows.Select(static row => $"{row.Key[0]}={row.Value[0]}")];
+    }
+}
