@@ -47,7 +47,7 @@ Console.WriteLine("Alice's orders in January, the newest first:");
 string? token = null;
 do
 {
-    var page = await search.FindAsync("alice", january, january.AddMonths(1), token);
+    var page = await search.FindAsync("Alice", january, january.AddMonths(1), token);
     Console.WriteLine($"  {string.Join(", ", page.Lines.Select(line => $"#{line.Number} on {line.Order.Placed:O}"))}");
     token = page.NextToken;
 } while (token is not null);

@@ -13,6 +13,7 @@ public static class ShopIndexes
     public static readonly RaftIndex<Order> ByCustomer = RaftIndex
         .For<OrderGrain, Order>("order")
         .On("by-customer", order => order.Customer)
+        .IgnoreCase()
         .ThenByDescending(order => order.Placed);
 
     public static readonly RaftIndex<Order> ByProduct = RaftIndex

@@ -84,7 +84,9 @@ internal sealed record IndexChoice(string Provider, IRaftIndexManagement Managem
         filter = Given("from") is { } from ? filter.Above(ColumnText.Parse(filter.Next, from), true) : filter;
         filter = Given("to") is { } to ? filter.Below(ColumnText.Parse(filter.Next, to), false) : filter;
         filter = Given("prefix") is { } prefix ? filter.StartsWith(prefix) : filter;
-        return new IndexQuery(Status.Name, Status.Version, filter.Range, call.Optional("skipFailed") == "true");
+        return new IndexQuery(Status.Name, Status.Version, TermRange.All, call.Optional("skipFailed") == "true").With(
+            filter
+        );
 
         // An empty text is a value, and not a missing condition.
         string? Given(string name) => arguments.TryGetValue(name, out var given) ? given[^1] ?? "" : null;

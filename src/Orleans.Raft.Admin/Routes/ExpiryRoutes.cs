@@ -43,6 +43,7 @@ internal sealed class ExpiryRoutes : IAdminRoutes
                 one.Overdue,
                 one.Upcoming,
                 one.Total,
+                one.Failed,
 
                 // The reason may name a grain.
                 Problem = one.Problem is null || call.Caller.Rights.HasFlag(AdminRights.States)

@@ -67,12 +67,20 @@ internal sealed class ExpiryManagement(IServiceProvider services, ExpiryPause pa
             ExpireAfter = expiry.Declared.Lifetime!.Value,
         };
         var (first, second) = (TermAfter(TimeSpan.Zero), TermAfter(within));
+        var reader = services.GetRequiredKeyedService<IIndexReader>(provider);
         try
         {
             var overdue = await CountAsync(TermRange.All with { To = first });
             var upcoming = await CountAsync(new TermRange(first, second));
             var later = await CountAsync(TermRange.All with { From = second });
-            return count with { Overdue = overdue, Upcoming = upcoming, Total = overdue + upcoming + later };
+            var failed = await reader.CountFailedAsync(expiry, cancellationToken);
+            return count with
+            {
+                Overdue = overdue,
+                Upcoming = upcoming,
+                Total = overdue + upcoming + later,
+                Failed = failed,
+            };
         }
         catch (RaftException exception)
         {
@@ -83,11 +91,9 @@ internal sealed class ExpiryManagement(IServiceProvider services, ExpiryPause pa
 
         // A state on which the selector fails does not expire.
         ValueTask<long> CountAsync(TermRange terms) =>
-            services
-                .GetRequiredKeyedService<IIndexReader>(provider)
-                .CountAsync(
-                    new IndexQuery(expiry.Declared.Name, expiry.Declared.Version, terms, SkipsFailed: true),
-                    cancellationToken
-                );
+            reader.CountAsync(
+                new IndexQuery(expiry.Declared.Name, expiry.Declared.Version, terms, SkipsFailed: true),
+                cancellationToken
+            );
     }
 }

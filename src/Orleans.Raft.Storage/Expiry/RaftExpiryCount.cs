@@ -26,6 +26,12 @@ public sealed record RaftExpiryCount
     /// <summary>All states that have a deadline; null if they could not be counted.</summary>
     public long? Total { get; internal init; }
 
+    /// <summary>
+    /// The states that do not expire because the selector fails on them; null if they could not be counted. They are
+    /// not part of the other numbers.
+    /// </summary>
+    public long? Failed { get; internal init; }
+
     /// <summary>Why they could not be counted, for example because the index is being built; else null.</summary>
     public string? Problem { get; internal init; }
 }

@@ -38,23 +38,31 @@ internal static class IndexRegistration
                 provider.GetSummarizedLog<IndexBuilder>()
             )
         );
-        services.TryAddKeyedSingleton<IIndexReader>(name, (provider, _) =>
-            new IndexReader(
+        services.TryAddKeyedSingleton(name, (provider, _) =>
+            new SiloPages(name, provider.GetRequiredService<LocalRaft>())
+        );
+        services.TryAddKeyedSingleton<IIndexReader>(name, (provider, _) => new IndexReader(
                 Get<IndexGroups>(provider),
                 Get<LocalIndexes>(provider),
-                Watch(provider),
                 BackupLedger.Of(provider)
             )
             {
                 Watch = IsOfCluster(provider) ? Get<IndexWatch>(provider) : null,
-            }
-        );
+                Builder = HasBuilder(provider, name) ? Get<IndexBuilder>(provider) : null,
+
+                // The payloads in a backing storage are read by the replica of each group.
+                Silos =
+                    IsOfCluster(provider) && OptionsOf(provider, name).BackingStorageName is null
+                        ? Get<SiloPages>(provider)
+                        : null,
+            });
         services.TryAddKeyedSingleton<IRaftIndexManagement>(name, (provider, _) =>
             new IndexManagement(
                 Get<IndexGroups>(provider),
                 Get<LocalIndexes>(provider),
                 Watch(provider),
-                CreatePeers(provider, name)
+                CreatePeers(provider, name),
+                provider
             )
         );
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider => new Start(provider, name));
@@ -84,7 +92,7 @@ internal static class IndexRegistration
             ClusterClock.Of(services).StampAsync(token)
         );
 
-    /// <summary>Starts the watch, and the builder if the silo has indexes.</summary>
+    /// <summary>Starts the watch and the answers to queries, and the builder if the silo has indexes.</summary>
     private sealed class Start(IServiceProvider services, string name)
         : ILifecycleParticipant<ISiloLifecycle>,
             IHealthFindings
@@ -97,6 +105,13 @@ internal static class IndexRegistration
         public void Participate(ISiloLifecycle observer)
         {
             Watch?.Participate(observer);
+            if (IsOfCluster(services))
+            {
+                services
+                    .GetRequiredService<LocalRaft>()
+                    .Answers.Set(PeerRequest.QuestionOneofCase.IndexPages, AnswerAsync);
+            }
+
             if (HasBuilder(services, name))
             {
                 services.GetRequiredKeyedService<IndexBuilder>(name).Participate(observer);
@@ -107,6 +122,10 @@ internal static class IndexRegistration
                     );
             }
         }
+
+        private Task<PeerAnswer> AnswerAsync(PeerRequest request) =>
+            services.GetKeyedService<SiloPages>(request.IndexPages.Provider)?.AnswerAsync(request.IndexPages)
+            ?? Task.FromResult(new PeerAnswer { Failure = "it does not have the provider" });
 
         private bool Declares(IndexQuestion question) =>
             services.GetKeyedService<LocalIndexes>(question.Provider)?.All.Any(index => index.Id == question.Id)

@@ -267,6 +267,7 @@ internal sealed partial class RaftGrainStorage(
         var command = GrainCommand.Write(location, OperationIds.Next(writer.Mark), expectation, payload);
         if (indexes is not null && router.TakesTerms)
         {
+            LocalIndexes.RequireShort(router.TakesLongTerms ? [] : indexes, grainId, terms);
             command = command with { Terms = await Indexes!.WithWriteTimeAsync(indexes, terms, cancellationToken) };
         }
 

@@ -84,12 +84,24 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
 
     private void ValidateIndexes()
     {
-        var problem = options.Indexes.Contains(null!)
-            ? "an element is null. Static fields are initialized in the order of their declarations"
-            : DeclaredIndexes.Create(name, options.Indexes, services).FindProblem();
-        if (problem is not null)
+        if (options.Indexes.Contains(null!))
+        {
+            Refuse(
+                $"{nameof(options.Indexes)}: an element is null. Static fields are initialized in the "
+                    + "order of their declarations"
+            );
+        }
+
+        var declared = DeclaredIndexes.Create(name, options.Indexes, services);
+        var classOf = declared.All.IsEmpty ? null : DeclaredIndexes.ClassesOf(services);
+        if (declared.FindProblem(classOf) is { } problem)
         {
             Refuse($"{nameof(options.Indexes)}: {problem}");
+        }
+
+        foreach (var index in declared.All.Where(index => classOf is not null && classOf($"{index.GrainType}") is null))
+        {
+            LogUnknownGrainType(name, index.Name, index.GrainType);
         }
     }
 
@@ -196,4 +208,13 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
             + "are lost with any silo; it is for tests only"
     )]
     private partial void LogMemoryBacking(string name, string backing);
+
+    [LoggerMessage(
+        EventId = 60,
+        Level = LogLevel.Warning,
+        Message = "Raft grain storage '{Name}': index '{Index}' is on the grain type '{GrainType}', of which "
+            + "this silo has no class, so the declaration could not be checked. If the type is misspelled, the index "
+            + "stays empty"
+    )]
+    private partial void LogUnknownGrainType(string name, string index, GrainType grainType);
 }

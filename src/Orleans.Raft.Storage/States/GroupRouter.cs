@@ -31,6 +31,9 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     /// <summary>Whether all replicas know the parts of a command that concern indexes.</summary>
     public bool TakesTerms => _catalog.FeatureLevel >= FeatureLevels.Indexes;
 
+    /// <summary>Whether all silos know the terms of long values.</summary>
+    public bool TakesLongTerms => _catalog.FeatureLevel >= FeatureLevels.LongValues;
+
     /// <summary>The groups that own the provider's slots.</summary>
     public async ValueTask<SlotOwners> OwnersAsync(CancellationToken cancellationToken) =>
         (_family ?? await AskAsync(cancellationToken)).Owners;

@@ -57,6 +57,15 @@ internal sealed class ExpiryCommand : IRemoteCommand
         {
             session.Line(EffectOn(uncounted));
         }
+
+        foreach (var failing in status.Items("expiries").Where(static one => one.Number("failed") > 0))
+        {
+            session.Line(
+                $"{failing.Text("failed")} more states '{failing.Text("stateName")}' of the grain type "
+                    + $"'{failing.Text("grainType")}' never expire, because the selector fails on them. "
+                    + "'orleans-raft index list' says why."
+            );
+        }
     }
 
     private static string EffectOn(JsonNode expiry)

@@ -23,6 +23,9 @@ public sealed class ExpiryTests : IAsyncLifetime
 
     private static readonly GrainType Passes = GrainType.Create("pass");
 
+    // The class of the passes keeps them in the other provider.
+    private static readonly GrainType Tickets = GrainType.Create("ticket");
+
     private readonly FakeBacking[] _backings = [new(), new(), new()];
     private readonly AdminScene _scene;
 
@@ -99,8 +102,10 @@ public sealed class ExpiryTests : IAsyncLifetime
             .AddRaftGrainStorage("backed", storage =>
             {
                 (storage.Groups, storage.BackingStorageName) = (1, "backing");
-                storage.Indexes.Add(byTime);
-                storage.Indexes.Add(RaftIndex.For<Pass>(Passes, "visit").ExpireAfter(TimeSpan.FromSeconds(1)));
+                storage.Indexes.Add(
+                    RaftIndex.For<Pass>(Tickets, Name).ExpireAfter(TimeSpan.Zero, static pass => pass.ValidUntil)
+                );
+                storage.Indexes.Add(RaftIndex.For<Pass>(Tickets, "visit").ExpireAfter(TimeSpan.FromSeconds(1)));
             })
             .Services.AddKeyedSingleton<IGrainStorage>("backing", _backings[silo]);
 
@@ -127,7 +132,8 @@ public sealed class ExpiryTests : IAsyncLifetime
     )
     {
         var state = new GrainState<Pass>(new Pass { ValidUntil = until });
-        await StorageOf(provider).WriteStateAsync(name, GrainId.Create("pass", key), state);
+        await StorageOf(provider)
+            .WriteStateAsync(name, GrainId.Create(provider == "shop" ? Passes : Tickets, key), state);
         return state;
     }
 

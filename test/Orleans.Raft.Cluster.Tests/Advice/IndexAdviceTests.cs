@@ -30,6 +30,11 @@ public sealed class IndexAdviceTests
         await Until.AsyncTrue(() => management.ListAsync(), static all => all.All(static index => index.IsReady));
         await person.BecomeHealthyAsync();
 
+        var preview = await management.PreviewAsync(passes.On("by-end", static pass => pass.ValidUntil!.Value));
+        Assert.Equal((1, 1), (preview.States, preview.WrongStates));
+        var misnamed = RaftIndex.For<Pass>(GrainType.Create("pass"), "Pass").ExpireAfter(TimeSpan.FromDays(1));
+        await Assert.ThrowsAsync<ArgumentException>(() => management.PreviewAsync(misnamed));
+
         declared = passes.On("by-end", static pass => pass.ValidUntil!.Value);
         await scene.Silos.StopAsync(0);
         await scene.StartAsync(0);
@@ -43,5 +48,33 @@ public sealed class IndexAdviceTests
         await scene.Grains.GetGrain<IPassGrain>("open-ended").SetAsync(DateTimeOffset.UnixEpoch);
         await person.FollowAsync(undeclared, "index drop");
         await person.BecomeHealthyAsync();
+    }
+
+    [Fact]
+    public async Task The_status_of_expiry_counts_the_states_on_which_its_selector_fails()
+    {
+        RaftIndex[] declared = [];
+        await using var scene = new AdminScene(silos: 1, founders: 1, groups: 2, (orleans, _) =>
+            orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions storage) =>
+                Array.ForEach(declared, storage.Indexes.Add)
+            )
+        );
+        await scene.StartAsync(0);
+        await scene.Grains.GetGrain<IPassGrain>("open-ended").SetAsync(null);
+
+        declared =
+        [
+            RaftIndex
+                .For<Pass>(GrainType.Create("pass"), "pass")
+                .ExpireAfter(TimeSpan.Zero, static pass => (DateTimeOffset?)pass.ValidUntil!.Value),
+        ];
+        await scene.Silos.StopAsync(0);
+        await scene.StartAsync(0);
+        var expiry = scene.Silos[0].GetRequiredService<IRaftExpiryManagement>();
+        await Until.AsyncTrue(
+            () => expiry.GetStatusAsync(),
+            static status => status.Expiries is [{ Total: 0, Failed: 1 }]
+        );
+        await scene.ExpectAsync("expiry status", 0, "1 more states 'pass' of the grain type 'pass' never expire");
     }
 }

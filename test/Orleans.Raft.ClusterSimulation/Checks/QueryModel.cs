@@ -30,6 +30,12 @@ internal sealed record ModelQuery(
     TimeSpan Began
 )
 {
+    /// <summary>Its condition on the state.</summary>
+    public Func<Item, bool> Filter { get; init; } = static _ => true;
+
+    public IEnumerable<ModelEntry> EntriesOf(string key, Item? item) =>
+        item is not null && Filter(item) ? Index.EntriesOf(key, item).Where(Matches) : [];
+
     public ViolationException Broken(string how) =>
         new($"the query '{Text}' of {Index}, begun at {Began.TotalSeconds:f6}, {how}");
 }
@@ -87,14 +93,22 @@ internal sealed class QueryModel(World world)
     }
 
     /// <summary>Checks the order of all pages, and their completeness unless a recovery may lose writes.</summary>
-    public void CheckAll(ModelQuery query, List<RaftQueryResult<Item>> results, bool keepsWrites)
+    /// <param name="query">The query.</param>
+    /// <param name="results">In ascending order. A result without its state may be of any version that was
+    /// possible.</param>
+    /// <param name="keepsWrites">False if a recovery may lose writes.</param>
+    public void CheckAll(ModelQuery query, List<(GrainId GrainId, Item? State)> results, bool keepsWrites)
     {
         var last = new ModelEntry("", int.MinValue, "");
         foreach (var result in results)
         {
-            var later = query
-                .Index.EntriesOf($"{result.GrainId.Key}", result.State)
-                .Where(entry => query.Matches(entry) && entry.CompareTo(last) > 0)
+            var (key, since) = ($"{result.GrainId.Key}", keepsWrites ? query.Began : TimeSpan.Zero);
+            var versions = result.State is null
+                ? Possible(key, since).Select(static change => change.Item)
+                : [result.State];
+            var later = versions
+                .SelectMany(item => query.EntriesOf(key, item))
+                .Where(entry => entry.CompareTo(last) > 0)
                 .ToList();
             last =
                 later.Count > 0
@@ -135,10 +149,7 @@ internal sealed class QueryModel(World world)
             throw query.Broken($"succeeds although the selector throws on {key}");
         }
 
-        var entries = versions
-            .SelectMany(item => query.Index.EntriesOf(key, item).Where(query.Matches))
-            .CountBy(static entry => entry)
-            .ToList();
+        var entries = versions.SelectMany(item => query.EntriesOf(key, item)).CountBy(static entry => entry).ToList();
         return (entries.Count(entry => entry.Value == versions.Count), entries.Count);
     }
 }

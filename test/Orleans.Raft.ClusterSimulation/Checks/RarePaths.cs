@@ -27,6 +27,7 @@ internal static class RarePaths
     public const string EventsDiscarded = "a call discards its events";
     public const string FeedCompared = "the change feed is compared with the writes";
     public const string QueryJudged = "all pages of a query are judged";
+    public const string JointRead = "several groups are read from one view";
     public const string HealthyJudged = "a verdict of healthy is judged";
     public const string ProblemJudged = "a verdict with problems is judged";
     public const string StopJudged = "a permission to stop is judged";

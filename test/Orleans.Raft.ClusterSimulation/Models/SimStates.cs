@@ -1,7 +1,7 @@
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>An open state store. Writes are visible before they are durable, and may have to wait for the disk.</summary>
-internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, ISizedStates, IStateDebt
+internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, ISizedStates, IStateDebt, IJointViews
 {
     private const long VolumeBytes = 100L << 30;
 
@@ -21,6 +21,12 @@ internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, IS
 
     public IReadOnlyCollection<long> Generations => _rows.Generations;
 
+    /// <summary>How many snapshots a real store would have taken.</summary>
+    public int Snapshots { get; private set; }
+
+    /// <summary>How many records of grain states were read from joint views.</summary>
+    public int JointRecords { get; private set; }
+
     public bool IsSlow => machine.Mix.HasColdRows;
 
     public double Debt => machine.Disk.Debt;
@@ -33,7 +39,18 @@ internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, IS
 
     public byte[]? Get(long generation, ReadOnlySpan<byte> key) => _rows.Get(generation, key);
 
-    public IStateView OpenView(long generation) => _rows.OpenView(generation);
+    public IStateView OpenView(long generation)
+    {
+        Snapshots++;
+        return _rows.OpenView(generation);
+    }
+
+    public IStateView[] OpenViews(long[] generations)
+    {
+        Snapshots++;
+        _world.Count(RarePaths.JointRead);
+        return [.. generations.Select(generation => new CountingView(this, _rows.OpenView(generation)))];
+    }
 
     public ValueTask WriteAsync(StateBatch batch) =>
         new(
@@ -70,7 +87,7 @@ internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, IS
         return true;
     }
 
-    public long MeasureRows(long generation) => 100L * ((MemoryState)OpenView(generation)).Rows.Count;
+    public long MeasureRows(long generation) => 100L * ((MemoryState)_rows.OpenView(generation)).Rows.Count;
 
     public (long Free, long Size)? MeasureVolume() => (machine.Disk.IsFull ? 0 : VolumeBytes / 2, VolumeBytes);
 
@@ -84,5 +101,23 @@ internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, IS
 
         await write();
         _flushed = _world.Random.Percent(2) ? _rows.Fork() : _flushed;
+    }
+
+    private sealed class CountingView(SimStates store, IStateView view) : IStateView, IBackwardView
+    {
+        public AppliedState Applied => view.Applied;
+
+        public byte[]? Get(ReadOnlySpan<byte> key)
+        {
+            store.JointRecords += Storage.Provider.RecordRow.IsRecord(key[1..]) ? 1 : 0;
+            return view.Get(key);
+        }
+
+        public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to) => view.Scan(from, to);
+
+        public IEnumerable<StateRow> ScanBackward(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to) =>
+            IBackwardView.Scan(view, from, to);
+
+        public void Dispose() => view.Dispose();
     }
 }

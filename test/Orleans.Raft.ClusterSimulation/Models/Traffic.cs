@@ -15,6 +15,10 @@ internal sealed class Traffic(World world)
         }
     }
 
+    /// <summary>The messages between all silos.</summary>
+    public long Messages(string kind) =>
+        _counts.Where(one => one.Key.Kind == kind).Sum(static one => one.Value.Messages) / 2;
+
     /// <summary>The messages per second of the median silo.</summary>
     public double MedianMessages(string kind) => Median(Of(kind).Select(static one => one.Messages));
 

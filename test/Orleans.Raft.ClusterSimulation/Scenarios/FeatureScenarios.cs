@@ -142,7 +142,7 @@ internal static class FeatureScenarios
             Short with
             {
                 Silos = world.Random.OneOf(3, 3, 4),
-                Groups = world.Random.OneOf(1, 2),
+                Groups = world.Random.OneOf(1, 2, 4),
                 Faults =
                     Fault.Split
                     | Fault.CancelledCalls

@@ -31,7 +31,15 @@ internal sealed class IndexWorkload(SimCluster cluster, Load load, string round,
 
     public Task CheckRestoredAsync(SimCluster restored, Moment moment) => IndexAudit.RunAsync(restored);
 
-    private string NextText() => $"{_prefix}{Random.OneOf("", "a", "ab", "b")}";
+    // Below their feature level, long texts count as failures of the selector.
+    private string NextText() =>
+        _prefix
+        + (
+            cluster.Mix.FirstLevel >= FeatureLevels.LongValues && Random.Percent(20)
+                ? new string('a', ModelEntry.Ordered)
+                : ""
+        )
+        + Random.OneOf("", "a", "ab", "A", "b");
 
     private Task FillAsync() =>
         _values == 0
@@ -110,8 +118,18 @@ internal sealed class IndexWorkload(SimCluster cluster, Load load, string round,
     private async Task QueryAsync()
     {
         var (index, skips) = (Random.Pick(ItemIndex.All)!, Random.Percent(70));
-        var (text, limit, matches) = ChooseConditions();
-        var query = new ModelQuery(index, text, matches, skips, _world.Now);
+        var (text, limit, matches) = ChooseConditions(index);
+        var (isReversed, isFiltered) = (Random.Percent(35), Random.Percent(25));
+        var query = new ModelQuery(
+            index,
+            $"{text}, reversed {isReversed}, filtered {isFiltered}",
+            matches,
+            skips,
+            _world.Now
+        )
+        {
+            Filter = item => !isFiltered || item.Tags.Length > 1,
+        };
         if (Random.Percent(25))
         {
             if (await AskAsync(asked => asked.CountAsync(load.NextToken())) is (true, var count) && isStrict)
@@ -123,59 +141,83 @@ internal sealed class IndexWorkload(SimCluster cluster, Load load, string round,
         }
 
         // Each page may be asked of another silo, and a page that fails is asked for again.
-        var (results, token, size) = (new List<RaftQueryResult<Item>>(), default(string), Random.OneOf(3, 7, 20, 200));
+        var (results, token, size) = (new List<(GrainId, Item?)>(), default(string), Random.OneOf(1, 3, 7, 20, 200));
         for (var failures = 0; failures < 2; )
         {
             var began = _world.Now;
-            if (await AskAsync(asked => asked.ToPageAsync(size, token, load.NextToken())) is not (true, { } page))
+            if (
+                Random.Percent(25)
+                && await AskAsync(asked => asked.ToIdPageAsync(size, token, load.NextToken())) is (true, { } ids)
+            )
+            {
+                results.AddRange(ids.Ids.Select(static id => (id, default(Item))));
+                token = ids.NextToken;
+            }
+            else if (await AskAsync(asked => asked.ToPageAsync(size, token, load.NextToken())) is (true, { } page))
+            {
+                _model.CheckPage(query, began, isStrict ? page.Items : []);
+                results.AddRange(page.Items.Select(static item => (item.GrainId, (Item?)item.State)));
+                token = page.NextToken;
+            }
+            else
             {
                 failures++;
                 continue;
             }
 
-            _model.CheckPage(query, began, isStrict ? page.Items : []);
-            results.AddRange(page.Items);
-            if ((token = page.NextToken) is null)
+            if (token is null)
             {
                 _world.Count(RarePaths.QueryJudged);
-                _model.CheckAll(query, results, isStrict);
+                _model.CheckAll(query, isReversed ? [.. Enumerable.Reverse(results)] : results, isStrict);
                 return;
             }
         }
 
-        async Task<(bool IsDone, T? Result)> AskAsync<T>(Func<RaftQuery<Item>, Task<T>> ask)
-        {
-            if (AnyWith(index) is not { } silo)
+        Task<(bool IsDone, T? Result)> AskAsync<T>(Func<RaftQuery<Item>, Task<T>> ask) => AskAnyAsync(index, all =>
             {
-                return default;
-            }
-
-            var call = silo.Process.CallAsync(() =>
-            {
-                var all = silo
-                    .Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage)
-                    .Query(index.Declaration);
+                all = isReversed ? all.Reverse() : all;
+                all = isFiltered ? all.Where(query.Filter) : all;
                 return ask(limit(skips ? all.SkipFailedStates() : all));
             });
-            return await Outcomes.OfAsync(call) is Outcome.Done ? (true, call.Result) : default;
-        }
     }
 
-    private (string, Func<RaftQuery<Item>, RaftQuery<Item>>, Func<ModelEntry, bool>) ChooseConditions()
+    private async Task<(bool IsDone, T? Result)> AskAnyAsync<T>(ItemIndex index, Func<RaftQuery<Item>, Task<T>> ask)
     {
-        var (one, other) = (NextText(), NextText());
-        return Random.Next(4) switch
+        if (AnyWith(index) is not { } silo)
         {
-            0 => ($"= {one}", query => query.Equal(one), entry => entry.Text == one),
+            return default;
+        }
+
+        var call = silo.Process.CallAsync(() =>
+            ask(
+                silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage)
+                    .Query(index.Declaration)
+            )
+        );
+        return await Outcomes.OfAsync(call) is Outcome.Done ? (true, call.Result) : default;
+    }
+
+    private (string, Func<RaftQuery<Item>, RaftQuery<Item>>, Func<ModelEntry, bool>) ChooseConditions(ItemIndex index)
+    {
+        var (one, other, third) = (NextText(), NextText(), NextText());
+        var (low, high) = (index.Fold(one), index.Fold(other));
+        return Random.Next(5) switch
+        {
+            0 => ($"= {one}", query => query.Equal(one), entry => entry.Text == low),
             1 => (
                 $"{one} to {other}",
                 query => query.AtLeast(one).AtMost(other),
-                entry => string.CompareOrdinal(entry.Text, one) >= 0 && string.CompareOrdinal(entry.Text, other) <= 0
+                entry => string.CompareOrdinal(entry.Text, low) >= 0 && string.CompareOrdinal(entry.Text, high) <= 0
             ),
             2 => (
                 $"{one}*",
                 query => query.StartsWith(one),
-                entry => entry.Text.StartsWith(one, StringComparison.Ordinal)
+                entry => entry.Text.StartsWith(low, StringComparison.Ordinal)
+            ),
+            3 => (
+                $"in {one}, {other}, {third}",
+                query => query.In(one, other, third),
+                entry => entry.Text == low || entry.Text == high || entry.Text == index.Fold(third)
             ),
             _ => ("all", query => query.StartsWith(_prefix), static _ => true),
         };

@@ -1,3 +1,6 @@
+using System.Security.Cryptography;
+using System.Text;
+
 namespace Orleans.Raft.ClusterSimulation;
 
 [GenerateSerializer]
@@ -12,8 +15,16 @@ internal sealed record Item(string Value, string Owner, int Rank, string[] Tags,
 /// <summary>An entry as the model has it. Entries sort by these members.</summary>
 internal readonly record struct ModelEntry(string Text, int Number, string Key) : IComparable<ModelEntry>
 {
+    /// <summary>Texts that agree in so many characters are sorted by their hashes.</summary>
+    public const int Ordered = 510;
+
+    private string Place =>
+        Text.Length <= Ordered
+            ? Text
+            : Text[..Ordered] + Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(Text)));
+
     public int CompareTo(ModelEntry other) =>
-        Text != other.Text ? string.CompareOrdinal(Text, other.Text)
+        Text != other.Text ? string.CompareOrdinal(Place, other.Place)
         : Number != other.Number ? Number.CompareTo(other.Number)
         : string.CompareOrdinal(Key, other.Key);
 }
@@ -49,10 +60,15 @@ internal sealed record ItemIndex(
     );
 
     private static readonly ItemIndex ByTag = new(
-        Items.OnEach("by-tag", static item => item.Rank == Item.Poison ? throw new FormatException() : item.Tags),
+        Items
+            .OnEach("by-tag", static item => item.Rank == Item.Poison ? throw new FormatException() : item.Tags)
+            .IgnoreCase(),
         "by-tag",
         1,
-        static item => item.Rank == Item.Poison ? null : item.Tags.Distinct().Select(static tag => (tag, 0))
+        static item =>
+            item.Rank == Item.Poison
+                ? null
+                : item.Tags.Select(static tag => tag.ToUpperInvariant()).Distinct().Select(static tag => (tag, 0))
     );
 
     public static ItemIndex[] All { get; } = [ByOwner, ByOwnerChanged, ByTag];
@@ -74,6 +90,9 @@ internal sealed record ItemIndex(
                 .Find(index.Name, index.Version)
                 is not null
         );
+
+    /// <summary>A text as the first column compares it.</summary>
+    public string Fold(string text) => Name == ByTag.Name ? text.ToUpperInvariant() : text;
 
     public IEnumerable<ModelEntry> EntriesOf(string key, Item? item) =>
         ((item is null ? null : Values(item)) ?? []).Select(one => new ModelEntry(one.Text, one.Number, key));

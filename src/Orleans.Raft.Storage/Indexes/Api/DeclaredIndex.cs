@@ -56,12 +56,15 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
 
     /// <summary>The terms of a stored state.</summary>
     /// <exception cref="RaftException">As for a state in memory, or the payload cannot be read.</exception>
-    public byte[][] TermsOf(RaftStateRecord record)
+    public byte[][] TermsOf(RaftStateRecord record) => TermsOf(record.GrainId, StateOf(record));
+
+    /// <summary>Deserializes a stored state.</summary>
+    /// <exception cref="RaftException">The payload cannot be read.</exception>
+    public object? StateOf(RaftStateRecord record)
     {
-        object? state;
         try
         {
-            state = declaration.StateOf(record);
+            return declaration.StateOf(record);
         }
         catch (Exception exception)
         {
@@ -69,13 +72,29 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
             var type = declaration.Target.StateType.Name;
             throw Failed(record.GrainId, $"It cannot be read as {type}: {exception.Message}", exception);
         }
+    }
 
-        return TermsOf(record.GrainId, state);
+    /// <summary>Whether a state has an entry with a term, and that entry's whole values pass a check.</summary>
+    /// <exception cref="RaftException">A selector threw.</exception>
+    public bool HasEntry(GrainId grainId, object? state, ReadOnlyMemory<byte> term, Func<object?[], bool> check)
+    {
+        try
+        {
+            return state is not null
+                && declaration
+                    .ValuesOf(state)
+                    .Any(values => check(values) && term.Span.SequenceEqual(Term.Encode(Columns, values)));
+        }
+        catch (Exception exception)
+        {
+            throw Failed(grainId, $"{exception.GetType().Name}: {exception.Message}", exception);
+        }
     }
 
     public override string ToString() => $"'{Name}' (version {Version})";
 
-    private RaftException Failed(GrainId grainId, string reason, Exception? cause)
+    /// <summary>The error for a state that the index cannot take.</summary>
+    public RaftException Failed(GrainId grainId, string reason, Exception? cause)
     {
         var grain = grainId.ToString() is { Length: > 200 } text ? $"{text.AsSpan(0, 200)}…" : grainId.ToString();
         return new RaftException($"Index {this} cannot take state '{StateName}' of grain {grain}. {reason}", cause);

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Metadata;
+using Orleans.Raft.Hosting;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -31,6 +32,10 @@ internal sealed class DeclaredIndexes
                     index.Target.GrainClass is { } grainClass ? TypeOf(grainClass, services) : index.Target.GrainType
                 ))
         );
+
+    /// <summary>Finds a silo's class of a grain type. Null outside a silo.</summary>
+    public static Func<string, Type?>? ClassesOf(IServiceProvider services) =>
+        services.GetService<GrainClassMap>() is null ? null : new GrainKeys(services).ClassOf;
 
     /// <summary>The indexes on one state, sorted by name and version.</summary>
     public ImmutableArray<DeclaredIndex> Of(GrainType grainType, string stateName) =>
@@ -65,7 +70,8 @@ internal sealed class DeclaredIndexes
     }
 
     /// <summary>Why the declarations cannot be used together; null if they can.</summary>
-    public string? FindProblem()
+    /// <param name="classOf">See <see cref="ClassesOf"/>.</param>
+    public string? FindProblem(Func<string, Type?>? classOf = null)
     {
         if (All.GroupBy(index => (index.Name, index.Version)).FirstOrDefault(same => same.Count() > 1) is { } twins)
         {
@@ -85,6 +91,22 @@ internal sealed class DeclaredIndexes
                 return $"{target} has more than one expiry";
             }
 
+            if (target.GrainClass is null && classOf is not null)
+            {
+                var grainClass = classOf($"{index.GrainType}");
+                if (
+                    (
+                        grainClass is null ? FindMisspelling(index.GrainType, classOf) : target.FindMismatch(grainClass)
+                    ) is
+                    { } mismatch
+                )
+                {
+                    return $"index {index} does not fit its grain. {mismatch}";
+                }
+
+                target = target with { GrainClass = grainClass };
+            }
+
             if (target.ProviderName is { } provider && provider != _provider)
             {
                 return $"index {index} is on {target}, which is kept in the provider '{provider}'. Add the index there";
@@ -92,6 +114,20 @@ internal sealed class DeclaredIndexes
         }
 
         return null;
+    }
+
+    // Other silos may have classes that this one lacks. But the name of a class or an interface is a mistake.
+    private static string? FindMisspelling(GrainType type, Func<string, Type?> classOf)
+    {
+        var name = $"{type}".Split('.')[^1];
+        name = (name is ['I', >= 'A' and <= 'Z', ..] ? name[1..] : name).ToLowerInvariant();
+        name =
+            name.Length > "grain".Length && name.EndsWith("grain", StringComparison.Ordinal)
+                ? name[..^"grain".Length]
+                : name;
+        return name.Length > 0 && classOf(name) is { } meant
+            ? $"No class has the grain type '{type}'. That of {meant.Name} is '{name}'"
+            : null;
     }
 
     // A generic class has one grain type for each set of type arguments.

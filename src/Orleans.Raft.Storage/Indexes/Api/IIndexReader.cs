@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Reads a range of an index from all groups. A keyed service under the provider's name. Typed queries and those of
+/// Reads a range of an index from all groups. A keyed service under the provider's name. The queries of programs and of
 /// operators both end here. Its errors are those that <see cref="RaftQuery{TState}.ToPageAsync"/> documents.
 /// </summary>
 internal interface IIndexReader
@@ -15,18 +15,62 @@ internal interface IIndexReader
 
     /// <summary>Counts the entries.</summary>
     ValueTask<long> CountAsync(IndexQuery query, CancellationToken cancellationToken);
+
+    /// <summary>Counts the states on which a builder has found the selectors to fail.</summary>
+    ValueTask<long> CountFailedAsync(LocalIndex index, CancellationToken cancellationToken);
+}
+
+/// <summary>What the caller wants of each <see cref="IndexHit"/>.</summary>
+internal enum IndexResult
+{
+    /// <summary>The record, with the serialized state.</summary>
+    Record,
+
+    /// <summary>Also the deserialized state. This silo must declare the index.</summary>
+    State,
+
+    /// <summary>Only the record's grain.</summary>
+    Id,
 }
 
 /// <summary>A range of one version of an index.</summary>
 /// <param name="Index">The index's name.</param>
 /// <param name="Version">Its version.</param>
 /// <param name="Terms">The range. It may be empty.</param>
-/// <param name="SkipsFailed">Whether states whose terms cannot be computed are left out, instead of failing the
-/// query.</param>
-internal readonly record struct IndexQuery(string Index, int Version, TermRange Terms, bool SkipsFailed);
+/// <param name="SkipsFailed">Whether states that cannot be read, or whose terms cannot be computed, are left out,
+/// instead of failing the query.</param>
+internal readonly record struct IndexQuery(string Index, int Version, TermRange Terms, bool SkipsFailed)
+{
+    /// <summary>The parts of the range that match, in ascending order; null if all of it does.</summary>
+    public TermRange[]? Parts { get; init; }
+
+    /// <inheritdoc cref="TermFilter.Check"/>
+    public Func<object?[], bool>? Check { get; init; }
+
+    /// <summary>The caller's condition on the state; null for none. This silo must declare the index.</summary>
+    public Func<object?, bool>? Filter { get; init; }
+
+    public bool IsReversed { get; init; }
+
+    public IndexResult Result { get; init; }
+
+    public bool NeedsPayloads => Result is not IndexResult.Id || Filter is not null || Check is not null;
+
+    /// <summary>The query with other conditions on the columns.</summary>
+    public IndexQuery With(TermFilter filter)
+    {
+        var ranges = filter.Ranges;
+        return this with
+        {
+            Terms = ranges.Length == 0 ? default : new TermRange(ranges[0].From, ranges[^1].To),
+            Parts = ranges.Length > 1 ? ranges : null,
+            Check = filter.Check,
+        };
+    }
+}
 
 /// <summary>An entry, with the version of the state that it belongs to.</summary>
-internal readonly record struct IndexHit(ReadOnlyMemory<byte> Term, RaftStateRecord Record);
+internal readonly record struct IndexHit(ReadOnlyMemory<byte> Term, RaftStateRecord Record, object? State = null);
 
 /// <summary>A page of entries. The token is null on the last page.</summary>
 internal sealed record IndexHits(IReadOnlyList<IndexHit> Hits, string? NextToken);

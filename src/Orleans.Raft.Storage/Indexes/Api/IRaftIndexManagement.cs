@@ -11,6 +11,48 @@ public interface IRaftIndexManagement
     /// <exception cref="RaftException">A group could not answer.</exception>
     Task<IReadOnlyList<RaftIndexStatus>> ListAsync(CancellationToken cancellationToken = default);
 
+    /// <summary>Waits until all indexes and expiries that this silo declares are ready.</summary>
+    /// <param name="cancellationToken">Ends the wait, which otherwise lasts as long as the builds.</param>
+    /// <exception cref="RaftIndexNotReadyException">A selector fails on a stored state, so waiting would not help. The
+    /// message names the index, the grain and the cause.</exception>
+    /// <exception cref="RaftException">A group could not answer.</exception>
+    async Task WaitUntilReadyAsync(CancellationToken cancellationToken = default)
+    {
+        var pauses = new Backoff(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(1));
+        for (var attempt = 0; ; attempt++)
+        {
+            var open = (await ListAsync(cancellationToken))
+                .Where(static one => one is { IsDeclared: true, IsReady: false })
+                .ToList();
+            if (open.Count == 0)
+            {
+                return;
+            }
+
+            if (open.Find(static one => one.Failures.Count > 0) is { } failing)
+            {
+                throw new RaftIndexNotReadyException(
+                    $"{failing.Failures[0].Reason.TrimEnd('.')}. So index '{failing.Name}' "
+                        + "does not become ready. Write or clear the state, or correct the selector. "
+                        + "'orleans-raft index list' names more such states."
+                );
+            }
+
+            await Task.Delay(pauses.After(attempt), Platform.Current.Time, cancellationToken);
+        }
+    }
+
+    /// <summary>
+    /// Tries a declaration on the stored states, and reports those that it could not index. No silo needs to have the
+    /// declaration. It changes nothing.
+    /// </summary>
+    /// <param name="index">An index or an expiry.</param>
+    /// <param name="cancellationToken">Ends the trial.</param>
+    /// <exception cref="ArgumentException">The declaration does not fit the grain's class.</exception>
+    /// <exception cref="RaftException">A group could not answer.</exception>
+    Task<RaftIndexVerification> PreviewAsync(RaftIndex index, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException($"{GetType()} cannot try a declaration.");
+
     /// <summary>
     /// Runs this silo's selectors on every state, and compares the results with the index. It changes nothing.
     /// </summary>

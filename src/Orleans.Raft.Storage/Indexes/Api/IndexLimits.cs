@@ -6,14 +6,32 @@ internal static class IndexLimits
     /// <summary>Indexes on one state, each version and the expiry included.</summary>
     public const int MaxIndexes = 8;
 
-    /// <summary>Entries of one state, in all its indexes together.</summary>
+    /// <summary>
+    /// Entries of one state, in all its indexes together. Of an index's versions, the largest counts.
+    /// </summary>
     public const int MaxEntries = 64;
 
     public const int MaxColumns = 8;
-    public const int MaxTermBytes = 512;
+
+    /// <summary>
+    /// A term up to this length has its values in full. A longer one needs the feature level of long values.
+    /// </summary>
+    public const int PlainTermBytes = 512;
+
+    /// <summary>
+    /// No term is longer, so the <see cref="MaxEntries"/> terms of an index fit one <see cref="TermList"/>.
+    /// </summary>
+    public const int MaxTermBytes = 1000;
+
+    /// <summary>The combinations of values that a query can ask for. Each is a seek in every group.</summary>
+    public const int MaxRanges = 256;
+
     public const int MaxGrainKeyBytes = 512;
     public const int MaxNameLength = 100;
     public const int MaxPageSize = 1000;
+
+    /// <summary>The entries that one page examines, however few of them pass its filter.</summary>
+    public const int MaxExamined = 2000;
 
     public static readonly TimeSpan MaxLifetime = TimeSpan.FromDays(36_525);
 }

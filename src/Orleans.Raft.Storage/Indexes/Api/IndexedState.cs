@@ -22,25 +22,24 @@ internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, strin
             );
         }
 
-        if (IsEventSourced(grainClass) && !StatesOf(grainClass).Any(state => state.Name == stateName))
-        {
-            throw new ArgumentException($"{grainClass.Name} is event-sourced, and such states cannot be indexed.");
-        }
+        return FindMismatch(grainClass, stateName, stateType) is { } mismatch
+            ? throw new ArgumentException($"{mismatch}.", nameof(stateName))
+            : new IndexedState(grainClass, default, stateName, stateType);
+    }
 
-        var states = StatesOf(grainClass).ToList();
-        var found = states.Find(state => state.Name == stateName);
-        var problem = found switch
-        {
-            // A class that shows no state may get one from IPersistentStateFactory.
-            null when states.Count == 0 => null,
-            null => $"does not exist. The class has {string.Join(", ", states.Select(state => $"'{state.Name}'"))}",
-            { IsTransactional: true } => "is transactional, and such states cannot be indexed",
-            _ when found.Type != stateType => $"has the type {found.Type.Name}, not {stateType.Name}",
-            _ => null,
-        };
-        return problem is null
-            ? new IndexedState(grainClass, default, stateName, stateType)
-            : throw new ArgumentException($"State '{stateName}' of {grainClass.Name} {problem}.", nameof(stateName));
+    /// <summary>
+    /// For a declaration that names a grain type: why it does not fit that type's class; null if it does. Code that
+    /// cannot refer to the class may know only a base type of the state.
+    /// </summary>
+    public string? FindMismatch(Type grainClass)
+    {
+        var found = StatesOf(grainClass).FirstOrDefault(state => state.Name == StateName);
+        var hasFactory = grainClass
+            .GetConstructors()
+            .SelectMany(static constructor => constructor.GetParameters())
+            .Any(static parameter => parameter.ParameterType == typeof(IPersistentStateFactory));
+        var stateType = found is not null && found.Type.IsAssignableTo(StateType) ? found.Type : StateType;
+        return found is null && hasFactory ? null : FindMismatch(grainClass, StateName, stateType);
     }
 
     /// <summary>The names of the states that a class shows.</summary>
@@ -52,6 +51,27 @@ internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, strin
         GrainClass is null ? null : StatesOf(GrainClass).FirstOrDefault(state => state.Name == StateName)?.Provider;
 
     public override string ToString() => $"state '{StateName}' of {GrainClass?.Name ?? GrainType.ToString()}";
+
+    private static string? FindMismatch(Type grainClass, string stateName, Type stateType)
+    {
+        var states = StatesOf(grainClass).ToList();
+        var found = states.Find(state => state.Name == stateName);
+        if (found is null && IsEventSourced(grainClass))
+        {
+            return $"{grainClass.Name} is event-sourced, and such states cannot be indexed";
+        }
+
+        var problem = found switch
+        {
+            // A class that shows no state may get one from IPersistentStateFactory.
+            null when states.Count == 0 => null,
+            null => $"does not exist. The class has {string.Join(", ", states.Select(state => $"'{state.Name}'"))}",
+            { IsTransactional: true } => "is transactional, and such states cannot be indexed",
+            _ when found.Type != stateType => $"has the type {found.Type.Name}, not {stateType.Name}",
+            _ => null,
+        };
+        return problem is null ? null : $"State '{stateName}' of {grainClass.Name} {problem}";
+    }
 
     private static bool IsEventSourced(Type grainClass) =>
         BasesOf(grainClass).Any(type => type.Namespace == "Orleans.EventSourcing");

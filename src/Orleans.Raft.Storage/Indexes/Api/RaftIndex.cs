@@ -58,7 +58,10 @@ public abstract class RaftIndex
         return new(IndexedState.OfClass(typeof(TGrain), stateName, typeof(TState)));
     }
 
-    /// <summary>Begins a declaration for one state of a grain type, for code that cannot refer to the class.</summary>
+    /// <summary>
+    /// Begins a declaration for one state of a grain type, for code that cannot refer to the class. A silo that has the
+    /// class checks the declaration against it when it starts.
+    /// </summary>
     /// <typeparam name="TState">The type of the state, as the grain declares it.</typeparam>
     /// <param name="grainType">The type in the grains' ids.</param>
     /// <param name="stateName">The name of the state, as in the grain's <c>[PersistentState]</c>.</param>
@@ -76,6 +79,9 @@ public abstract class RaftIndex
 
     /// <summary>Runs the selectors, and returns the distinct terms in ascending order.</summary>
     internal abstract byte[][] TermsOf(object state);
+
+    /// <summary>Runs the selectors of an index, and returns the values of each entry. They share one array.</summary>
+    internal virtual IEnumerable<object?[]> ValuesOf(object state) => [];
 
     /// <summary>Reads a stored state as the type that the selectors take.</summary>
     internal abstract object? StateOf(RaftStateRecord record);

@@ -21,7 +21,7 @@ public sealed class RaftIndexBuilder<TState>
 
     /// <summary>Declares an index whose first column is in ascending order.</summary>
     /// <typeparam name="TValue">A string, character, number, boolean, enum, <see cref="Guid"/>,
-    /// <see cref="DateTimeOffset"/>, <see cref="DateTime"/> in UTC, <see cref="DateOnly"/>, <see cref="TimeOnly"/> or
+    /// <see cref="DateTimeOffset"/>, <see cref="DateTime"/>, <see cref="DateOnly"/>, <see cref="TimeOnly"/> or
     /// <see cref="TimeSpan"/>. It may be nullable.</typeparam>
     /// <param name="name">The index's name within the provider: 1 to 100 ASCII letters, digits, hyphens, underscores
     /// and dots, beginning with a letter or digit.</param>
@@ -82,7 +82,9 @@ public sealed class RaftIndexBuilder<TState>
         return Expiry(span, TimeSpan.Zero, state => selector((TState)state), column);
     }
 
-    /// <summary>Declares that a state is deleted some time after a time that it contains, which must be UTC.</summary>
+    /// <summary>
+    /// Declares that a state is deleted some time after a time that it contains. One without a kind counts as UTC.
+    /// </summary>
     /// <inheritdoc cref="ExpireAfter(TimeSpan, Func{TState, DateTimeOffset?}, string)" path="/*[not(self::summary)]"/>
     public RaftExpiry ExpireAfter(
         TimeSpan span,

@@ -65,6 +65,14 @@ public sealed class RaftIndex<TState> : RaftIndex
     ) => With(RaftIndexColumn.Of(typeof(TValue), column, descending: true, each: true), selector);
 
     /// <summary>
+    /// Makes the last column ignore case, in its order and in the conditions of queries. It compares the results of
+    /// <see cref="string.ToUpperInvariant"/>.
+    /// </summary>
+    /// <exception cref="ArgumentException">The column does not hold strings or characters.</exception>
+    public RaftIndex<TState> IgnoreCase() =>
+        new(Target, Name, VersionNumber, Columns.SetItem(Columns.Length - 1, Columns[^1].WithoutCase()), _selectors);
+
+    /// <summary>
     /// Sets the version, which is 1 by default. Raise it whenever you change the columns or what a selector returns.
     /// Each version is built as a separate index.
     /// </summary>
@@ -77,6 +85,23 @@ public sealed class RaftIndex<TState> : RaftIndex
 
     internal override byte[][] TermsOf(object state)
     {
+        var terms = new SortedSet<byte[]>(Term.Order);
+        foreach (var values in ValuesOf(state))
+        {
+            if (terms.Add(Term.Encode(Columns, values)) && terms.Count > IndexLimits.MaxEntries)
+            {
+                throw new ArgumentException(
+                    $"Column {Columns.First(static column => column.IsCollection).Name} has more than "
+                        + $"{IndexLimits.MaxEntries} distinct members."
+                );
+            }
+        }
+
+        return [.. terms];
+    }
+
+    internal override IEnumerable<object?[]> ValuesOf(object state)
+    {
         var values = new object?[Columns.Length];
         var each = -1;
         for (var at = 0; at < values.Length; at++)
@@ -87,22 +112,15 @@ public sealed class RaftIndex<TState> : RaftIndex
 
         if (each < 0)
         {
-            return [Term.Encode(Columns, values)];
+            yield return values;
+            yield break;
         }
 
-        var terms = new SortedSet<byte[]>(Term.Order);
         foreach (var member in (IEnumerable?)values[each] ?? Array.Empty<object>())
         {
             values[each] = member;
-            if (terms.Add(Term.Encode(Columns, values)) && terms.Count > IndexLimits.MaxEntries)
-            {
-                throw new ArgumentException(
-                    $"Column {Columns[each].Name} has more than {IndexLimits.MaxEntries} distinct members."
-                );
-            }
+            yield return values;
         }
-
-        return [.. terms];
     }
 
     internal override object? StateOf(RaftStateRecord record) => record.GetState<TState>();

@@ -4,13 +4,14 @@ using Orleans.Raft.Storage.Provider;
 namespace Orleans.Raft;
 
 /// <summary>
-/// A query of one index. It fixes leading columns with <see cref="Equal"/>, and may then limit the next column to a
-/// range or a prefix. Queries are immutable: each condition returns a new one.
+/// A query of one index. It fixes leading columns with <see cref="Equal"/> or <see cref="In"/>, and may then limit the
+/// next column to a range or a prefix. Queries are immutable: each condition returns a new one.
 /// </summary>
 /// <remarks>
 /// A query sees every write that was acknowledged before it began, and activates no grain. It is not a snapshot: a
 /// state whose indexed values change while the query runs may be returned twice or not at all. Bounds compare values,
-/// whatever the column's direction, and a range never contains null.
+/// whatever the column's direction, and a range never contains null. The types of values are checked when a condition
+/// is added, and not by the compiler.
 /// </remarks>
 /// <typeparam name="TState">The type of the state.</typeparam>
 public sealed class RaftQuery<TState>
@@ -18,24 +19,39 @@ public sealed class RaftQuery<TState>
     private const int StreamPageSize = 256;
 
     private readonly IIndexReader _reader;
-    private readonly RaftIndex<TState> _index;
     private readonly TermFilter _filter;
-    private readonly bool _skipsFailed;
+    private readonly IndexQuery _query;
 
     internal RaftQuery(IIndexReader reader, RaftIndex<TState> index)
-        : this(reader, index, new TermFilter(index.Name, index.Columns), skipsFailed: false) { }
+        : this(
+            reader,
+            new(index.Name, index.Columns),
+            new(index.Name, index.VersionNumber, TermRange.All, SkipsFailed: false)
+        ) { }
 
-    private RaftQuery(IIndexReader reader, RaftIndex<TState> index, TermFilter filter, bool skipsFailed)
+    private RaftQuery(IIndexReader reader, TermFilter filter, IndexQuery query)
     {
-        (_reader, _index, _filter, _skipsFailed) = (reader, index, filter, skipsFailed);
+        (_reader, _filter, _query) = (reader, filter, query);
     }
-
-    private IndexQuery Query => new(_index.Name, _index.VersionNumber, _filter.Range, _skipsFailed);
 
     /// <summary>Fixes the next column to a value, which may be null.</summary>
     /// <exception cref="ArgumentException">The value does not fit the column, or no column is left for this
     /// condition.</exception>
     public RaftQuery<TState> Equal(object? value) => With(_filter.Equal(value));
+
+    /// <summary>
+    /// Fixes the next column to any of some values. The results stay in the order of the index. Without values, nothing
+    /// matches. A query can have 256 combinations of values.
+    /// </summary>
+    /// <typeparam name="TValue">The type of the values.</typeparam>
+    /// <param name="values">The values, which may include null. A single string is one value.</param>
+    /// <exception cref="ArgumentException">A value does not fit the column, there are too many, or no column is left
+    /// for this condition.</exception>
+    public RaftQuery<TState> In<TValue>(params IEnumerable<TValue> values)
+    {
+        ArgumentNullException.ThrowIfNull(values);
+        return values is string text ? Equal(text) : With(_filter.In(values.Select(static value => (object?)value)));
+    }
 
     /// <summary>Limits the next column to values from one, which is included, up to another, which is not.</summary>
     /// <inheritdoc cref="Equal" path="/exception"/>
@@ -62,9 +78,35 @@ public sealed class RaftQuery<TState>
     public RaftQuery<TState> StartsWith(string prefix) => With(_filter.StartsWith(prefix));
 
     /// <summary>
-    /// Leaves out stored states on which a selector fails. Without this, such a state fails the query.
+    /// Keeps only the results whose state meets a condition. It runs on this silo, on each state that the other
+    /// conditions match. A page examines at most 2,000 states, so it can be short or empty although more results
+    /// follow.
     /// </summary>
-    public RaftQuery<TState> SkipFailedStates() => new(_reader, _index, _filter, skipsFailed: true);
+    /// <param name="predicate">The condition. Its exceptions reach the caller of the query.</param>
+    public RaftQuery<TState> Where(Func<TState, bool> predicate)
+    {
+        ArgumentNullException.ThrowIfNull(predicate);
+        var earlier = _query.Filter;
+        return With(_query with { Filter = state => earlier?.Invoke(state) is not false && predicate((TState)state!) });
+    }
+
+    /// <summary>Returns the results in the opposite order. That costs no more.</summary>
+    public RaftQuery<TState> Reverse() => With(_query with { IsReversed = !_query.IsReversed });
+
+    /// <summary>
+    /// Leaves out stored states that cannot be deserialized, or on which a selector fails. Without this, such a state
+    /// fails the query.
+    /// </summary>
+    public RaftQuery<TState> SkipFailedStates() => With(_query with { SkipsFailed = true });
+
+    /// <summary>Reads the first result; null if there is none.</summary>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="RaftIndexNotReadyException">The index is incomplete.</exception>
+    /// <exception cref="RaftException">A group could not answer, or the state cannot be deserialized.</exception>
+    public async Task<RaftQueryResult<TState>?> FirstOrDefaultAsync(CancellationToken cancellationToken = default) =>
+        await StreamAsync(IndexResult.State, size: 1, cancellationToken)
+            .Select(ResultOf)
+            .FirstOrDefaultAsync(cancellationToken);
 
     /// <summary>Reads one page. Only a null <see cref="RaftQueryPage{TState}.NextToken"/> marks the end.</summary>
     /// <param name="size">The largest number of results, 1 to 1,000.</param>
@@ -73,53 +115,89 @@ public sealed class RaftQuery<TState>
     /// <exception cref="ArgumentException">The size is out of range, or the token is damaged or belongs to another
     /// query.</exception>
     /// <exception cref="RaftIndexNotReadyException">The index is incomplete.</exception>
-    /// <exception cref="RaftException">A group could not answer.</exception>
+    /// <exception cref="RaftException">A group could not answer, or a state cannot be deserialized.</exception>
     public async Task<RaftQueryPage<TState>> ToPageAsync(
         int size,
         string? token = null,
         CancellationToken cancellationToken = default
     )
     {
-        ArgumentOutOfRangeException.ThrowIfLessThan(size, 1);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(size, IndexLimits.MaxPageSize);
-        var page = await _reader.ReadAsync(Query, size, token is "" ? null : token, cancellationToken);
-        var items = new RaftQueryResult<TState>[page.Hits.Count];
-        for (var at = 0; at < items.Length; at++)
-        {
-            var record = page.Hits[at].Record;
-            items[at] = new RaftQueryResult<TState>(record.GrainId, record.ETag, record.GetState<TState>()!);
-        }
+        var page = await ReadAsync(IndexResult.State, size, token, cancellationToken);
+        return new RaftQueryPage<TState>(page.Hits.Select(ResultOf).ToArray(), page.NextToken);
+    }
 
-        return new RaftQueryPage<TState>(items, page.NextToken);
+    /// <summary>
+    /// Reads one page of the grains' ids. It reads no states, unless a condition needs them. Its tokens and those of
+    /// <see cref="ToPageAsync"/> serve for each other.
+    /// </summary>
+    /// <inheritdoc cref="ToPageAsync" path="/*[not(self::summary)]"/>
+    public async Task<RaftQueryIdPage> ToIdPageAsync(
+        int size,
+        string? token = null,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var page = await ReadAsync(IndexResult.Id, size, token, cancellationToken);
+        return new RaftQueryIdPage(page.Hits.Select(static hit => hit.Record.GrainId).ToArray(), page.NextToken);
     }
 
     /// <summary>Streams all results, and reads them a page at a time.</summary>
     /// <param name="cancellationToken">Ends the stream.</param>
     /// <exception cref="RaftIndexNotReadyException">The index is incomplete.</exception>
+    /// <exception cref="RaftException">A group could not answer, or a state cannot be deserialized.</exception>
+    public IAsyncEnumerable<RaftQueryResult<TState>> ToAsyncEnumerable(CancellationToken cancellationToken = default) =>
+        StreamAsync(IndexResult.State, StreamPageSize, cancellationToken).Select(ResultOf);
+
+    /// <summary>Streams the grains' ids. It reads no states, unless a condition needs them.</summary>
+    /// <inheritdoc cref="ToAsyncEnumerable" path="/*[not(self::summary)]"/>
+    public IAsyncEnumerable<GrainId> ToIdAsyncEnumerable(CancellationToken cancellationToken = default) =>
+        StreamAsync(IndexResult.Id, IndexLimits.MaxPageSize, cancellationToken)
+            .Select(static hit => hit.Record.GrainId);
+
+    /// <summary>
+    /// Counts the results. It reads no states, unless a condition needs them. The cost grows with the count.
+    /// </summary>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="RaftIndexNotReadyException">The index is incomplete.</exception>
     /// <exception cref="RaftException">A group could not answer.</exception>
-    public async IAsyncEnumerable<RaftQueryResult<TState>> ToAsyncEnumerable(
-        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    public async Task<long> CountAsync(CancellationToken cancellationToken = default) =>
+        await _reader.CountAsync(_query, cancellationToken);
+
+    private static RaftQueryResult<TState> ResultOf(IndexHit hit) =>
+        new(hit.Record.GrainId, hit.Record.ETag, (TState)hit.State!);
+
+    private ValueTask<IndexHits> ReadAsync(
+        IndexResult result,
+        int size,
+        string? token,
+        CancellationToken cancellationToken
+    )
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(size, 1);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(size, IndexLimits.MaxPageSize);
+        return _reader.ReadAsync(_query with { Result = result }, size, token is "" ? null : token, cancellationToken);
+    }
+
+    private async IAsyncEnumerable<IndexHit> StreamAsync(
+        IndexResult result,
+        int size,
+        [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
         string? token = null;
         do
         {
-            var page = await ToPageAsync(StreamPageSize, token, cancellationToken);
-            foreach (var item in page.Items)
+            var page = await ReadAsync(result, size, token, cancellationToken);
+            foreach (var hit in page.Hits)
             {
-                yield return item;
+                yield return hit;
             }
 
             token = page.NextToken;
         } while (token is not null);
     }
 
-    /// <summary>Counts the results without reading the states. The cost grows with the count.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="RaftIndexNotReadyException">The index is incomplete.</exception>
-    /// <exception cref="RaftException">A group could not answer.</exception>
-    public async Task<long> CountAsync(CancellationToken cancellationToken = default) =>
-        await _reader.CountAsync(Query, cancellationToken);
+    private RaftQuery<TState> With(TermFilter filter) => new(_reader, filter, _query.With(filter));
 
-    private RaftQuery<TState> With(TermFilter filter) => new(_reader, _index, filter, _skipsFailed);
+    private RaftQuery<TState> With(IndexQuery query) => new(_reader, _filter, query);
 }

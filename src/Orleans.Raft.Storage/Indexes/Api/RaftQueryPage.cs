@@ -2,7 +2,7 @@ namespace Orleans.Raft;
 
 /// <summary>A page of a query's results.</summary>
 /// <typeparam name="TState">The type of the state.</typeparam>
-/// <param name="Items">The results, in the order of the index.</param>
+/// <param name="Items">The results, in the order of the query.</param>
 /// <param name="NextToken">Continues the same query after this page, on any silo and at any later time. Null on the
 /// last page.</param>
 [GenerateSerializer]

@@ -55,17 +55,20 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
     private int _retries;
     private bool _hasDefined;
 
+    // Whether the last retry could take long values. States that have failed for one are retried when the level rises.
+    private bool _retriedLongValues;
+
     // Where the passes over the waiting and the failed states continue.
     private ReadOnlyMemory<byte> _waiting = Waiting.From;
     private ReadOnlyMemory<byte> _failed = Failed.From;
 
     public LocalIndex Index => index;
 
-    private bool IsRetryDue => _nextRetry is not { HasPassed: false };
+    private bool IsRetryDue => _nextRetry is not { HasPassed: false } || _retriedLongValues != groups.KnowLongValues;
 
     /// <summary>Looks for work, without waking the group.</summary>
     /// <param name="peek">Reads from a replica, which may lag.</param>
-    /// <param name="isLeader">Whether this silo leads the group.</param>
+    /// <param name="isLeader">Whether this silo leads the group, or has another reason not to wait for others.</param>
     public async Task<BuilderTurn> LookAsync(Func<IndexRead, Task<IndexPage>> peek, bool isLeader)
     {
         var isInCharge = _inCharge is { HasPassed: false };
@@ -186,6 +189,10 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
 
         if (IsRetryDue)
         {
+            _retriedLongValues = _failed.Span.SequenceEqual(Failed.From.Span)
+                ? groups.KnowLongValues
+                : _retriedLongValues;
+            _nextRetry = null;
             (var retry, _failed) = await ResolveAsync(Failed with { From = _failed }, stopping);
             if (retry.HasMore)
             {
@@ -241,7 +248,10 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
                         TermList.Failed,
                         new RaftException($"Grain {IndexGroups.GrainOf(index.Stored, grainKey.Span)}: {damage}.")
                     )
-                : index.Evaluate(await groups.StateOfAsync(group.Id, index.Stored, grainKey, record, stopping));
+                : index.Evaluate(
+                    await groups.StateOfAsync(group.Id, index.Stored, grainKey, record, stopping),
+                    groups.KnowLongValues
+                );
             states.Add(new ComputedTerms(grainKey, record.Version, terms));
             (bytes, first) = (bytes + states[^1].Size, first ?? failure);
         }

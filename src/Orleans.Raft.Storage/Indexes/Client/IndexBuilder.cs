@@ -16,7 +16,8 @@ namespace Orleans.Raft.Storage.Provider;
 /// <para>
 /// A <see cref="GroupBuilder"/> decides whether the work is this silo's, and does it in steps. After a step, it pauses
 /// for as long as that has taken, times the number of groups that the silo works on. So a build has about one request
-/// under way for each silo, and slows down when callers keep the groups busy.
+/// under way for each silo, and slows down when callers keep the groups busy. But queries pay for each pending state,
+/// and fail if there are too many. So a query that meets many makes this silo work on them at once, and without pauses.
 /// </para>
 /// </remarks>
 internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes indexes, LocalRaft raft, ILogger logger)
@@ -27,10 +28,12 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan HurryTime = TimeSpan.FromSeconds(3);
 
     private readonly BackgroundWork _work = new(raft.Time);
     private readonly SortedDictionary<int, Visited> _visited = [];
     private readonly ConcurrentDictionary<int, bool> _watched = new();
+    private readonly ConcurrentDictionary<(int Group, ulong Index), Deadline> _hurried = new();
     private volatile TaskCompletionSource _wake = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _working;
 
@@ -44,6 +47,16 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
         _watched[group.Index] = true;
         _wake.TrySetResult();
     }
+
+    /// <summary>Gives a group's pending states their entries as fast as possible, for a while.</summary>
+    public void Hurry(RaftGroupId group, StoredIndex index)
+    {
+        _hurried[(group.Index, index.Id)] = Deadline.After(HurryTime, raft.Time);
+        Watch(group);
+    }
+
+    private bool IsHurried(RaftGroupId group, GroupBuilder builder) =>
+        _hurried.TryGetValue((group.Index, builder.Index.Id), out var until) && !until.HasPassed;
 
     private async Task RunAsync()
     {
@@ -113,10 +126,13 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
         {
             try
             {
-                var turn = await builder.LookAsync(PeekAsync, replica is { IsLeader: true });
+                var turn = await builder.LookAsync(
+                    PeekAsync,
+                    replica is { IsLeader: true } || IsHurried(group.Id, builder)
+                );
                 if (turn is BuilderTurn.Own)
                 {
-                    await WorkAsync(builder, stopping);
+                    await WorkAsync(group.Id, builder, stopping);
                 }
 
                 if (turn is not BuilderTurn.None)
@@ -145,7 +161,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
                 : IndexPage.Decode(group.Id, await replica.QueryAsync(read.Encode()).WaitAsync(stopping));
     }
 
-    private async Task WorkAsync(GroupBuilder builder, CancellationToken stopping)
+    private async Task WorkAsync(RaftGroupId group, GroupBuilder builder, CancellationToken stopping)
     {
         try
         {
@@ -162,7 +178,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
                     LogStateFailed(failure, groups.Provider, builder.Index.Stored.Name);
                 }
 
-                if (step.HasMore)
+                if (step.HasMore && !IsHurried(group, builder))
                 {
                     var pause = raft.Time.GetElapsedTime(began) * Volatile.Read(ref _working);
                     await Task.Delay(pause < LongestPause ? pause : LongestPause, raft.Time, stopping);

@@ -16,12 +16,19 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
     public const string NeedsUpgrade =
         "indexes need this release on all silos. Upgrade the others, or remove those that are gone";
 
+    /// <summary>The end of a sentence about something that needs <see cref="FeatureLevels.LongValues"/>.</summary>
+    public const string NeedsLongValues =
+        "needs feature level 13. Upgrade all silos to release 0.4.0 or later, and let the level rise";
+
     private const int Parallelism = 16;
 
     public string Provider => provider;
 
     /// <summary>Whether all replicas know the commands and queries of indexes.</summary>
     public bool KnowIndexes => catalog.FeatureLevel >= FeatureLevels.Indexes;
+
+    /// <summary>Whether all silos know long terms, and queries that are reversed or have parts.</summary>
+    public bool KnowLongValues => catalog.FeatureLevel >= FeatureLevels.LongValues;
 
     /// <summary>How long a request may take, and the time by which that is measured.</summary>
     public (TimeSpan Timeout, TimeProvider Time) Budget => catalog.BudgetOf(provider);

@@ -7,7 +7,8 @@ internal sealed class IndexManagement(
     IndexGroups groups,
     LocalIndexes indexes,
     Action<RaftGroupId> needsBuilder,
-    IndexPeers? peers
+    IndexPeers? peers,
+    IServiceProvider services
 ) : IRaftIndexManagement
 {
     /// <summary>The most states that a status or a verification names.</summary>
@@ -44,6 +45,48 @@ internal sealed class IndexManagement(
                 {
                     examples.Add(new RaftIndexFinding(IndexGroups.GrainOf(index.Stored, state.Position.Span), reason));
                 }
+            }
+        }
+
+        return new RaftIndexVerification(states, wrong, examples);
+    }
+
+    /// <inheritdoc/>
+    public async Task<RaftIndexVerification> PreviewAsync(
+        RaftIndex index,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(index);
+        var declared = DeclaredIndexes.Create(groups.Provider, [index], services);
+        var tried = declared.FindProblem(DeclaredIndexes.ClassesOf(services)) is { } problem
+            ? throw new ArgumentException($"Raft grain storage '{groups.Provider}': {problem}.", nameof(index))
+            : new LocalIndex(declared.All[0]);
+        var others = indexes.Of(tried.Declared.GrainType, tried.Declared.StateName) ?? [];
+        LocalIndex[] all = [tried, .. others.Where(other => other.Stored.Name != tried.Stored.Name)];
+        var (prefix, owners) = (tried.Stored.States, await groups.OwnersAsync(cancellationToken));
+        var listing = GrainPage.ListingOf(owners, RangeReading.PageBytes, RaftReadOptions.Linearizable, key =>
+            !key.Span.StartsWith(prefix) && key.Span.SequenceCompareTo(prefix) > 0
+        );
+        var (states, wrong, examples) = (0L, 0L, new List<RaftIndexFinding>());
+        await foreach (var (group, (key, record)) in listing.ReadAsync(SlotMap.All, prefix, cancellationToken))
+        {
+            if (!tried.Stored.Covers(key.Span))
+            {
+                break;
+            }
+
+            states++;
+            var grainKey = key[prefix.Length..];
+            var reason = record.Damage is { } damage
+                ? $"The state can't be read: {damage}."
+                : WhyNotWritable(
+                    all,
+                    await groups.StateOfAsync(group, tried.Stored, grainKey, record, cancellationToken)
+                );
+            if (reason is not null && wrong++ < MaxFindings)
+            {
+                examples.Add(new RaftIndexFinding(IndexGroups.GrainOf(tried.Stored, grainKey.Span), reason));
             }
         }
 
@@ -119,6 +162,19 @@ internal sealed class IndexManagement(
         }
 
         return page.Index is null ? page : throw StillDeclared(index.Name, index.Version, "Another silo");
+    }
+
+    private string? WhyNotWritable(LocalIndex[] all, RaftStateRecord state)
+    {
+        try
+        {
+            var terms = StateTerms.Find(LocalIndexes.Compute(all, state.GrainId, state), all[0].Id) ?? default;
+            return groups.KnowLongValues ? null : all[0].WhyTooLong(state.GrainId, terms)?.Message;
+        }
+        catch (RaftException failure)
+        {
+            return failure.Message;
+        }
     }
 
     private SlotListing<IndexedRecord> ListingOf(SlotOwners owners, LocalIndex index)

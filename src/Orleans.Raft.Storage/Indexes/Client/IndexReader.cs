@@ -7,14 +7,8 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>Answers the queries of one provider: cuts an <see cref="IndexScan"/> into pages, and waits for short builds.</summary>
 /// <param name="groups">The provider's groups.</param>
 /// <param name="indexes">What this silo declares.</param>
-/// <param name="needsBuilder">Told of each group that has work for a builder.</param>
 /// <param name="ledger">Keeps queries away during a restore; null where there is no catalog.</param>
-internal sealed class IndexReader(
-    IndexGroups groups,
-    LocalIndexes indexes,
-    Action<RaftGroupId> needsBuilder,
-    BackupLedger? ledger
-) : IIndexReader
+internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, BackupLedger? ledger) : IIndexReader
 {
     // A page of large states ends early.
     private const int MaxPageBytes = 16 << 20;
@@ -30,6 +24,12 @@ internal sealed class IndexReader(
     /// <summary>Is told how queries end; null where there is no cluster.</summary>
     public IndexWatch? Watch { get; init; }
 
+    /// <inheritdoc cref="IndexScan.Silos"/>
+    public SiloPages? Silos { get; init; }
+
+    /// <inheritdoc cref="IndexScan.Builder"/>
+    public IndexBuilder? Builder { get; init; }
+
     /// <inheritdoc/>
     public async ValueTask<IndexHits> ReadAsync(
         IndexQuery query,
@@ -39,52 +39,133 @@ internal sealed class IndexReader(
     )
     {
         var (index, local) = await FindAsync(query, cancellationToken);
-        var range = RangeOf(query);
-        var from = token is null ? range.From : PageToken.Decode(groups.Provider, index.Id, range, token);
+        var wanted = query.NeedsPayloads ? IndexReadFlags.Payloads : IndexReadFlags.PositionsOnly;
+        var whole = ReadOf(query, IndexReadKind.Entries, index, wanted);
+        var read = token is null ? whole : PageToken.Decode(groups.Provider, whole, token);
+        if (query.Check is not null && local is null)
+        {
+            throw new ArgumentException(
+                $"Index '{index.Name}' has only the beginning of such long strings, and this silo has no selector to "
+                    + "compare the rest. Shorten the bound or the prefix, or ask a silo that declares the index."
+            );
+        }
 
-        // One more shows whether there is a next page.
-        var flags = FlagsOf(query) | IndexReadFlags.Payloads;
-        var read = new IndexRead(IndexReadKind.Entries, index.Id, new(from, range.To), size + 1, Flags: flags);
-        var scan = new IndexScan(groups, index, local, read, needsBuilder);
-        return await WhenReadyAsync(index, ReadPageAsync, cancellationToken);
+        return await WhenReadyAsync(index, local, read, ReadPageAsync, cancellationToken);
 
-        async Task<IndexHits> ReadPageAsync(SlotOwners owners)
+        async Task<IndexHits> ReadPageAsync(IndexScan scan)
         {
             var (hits, bytes, last) = (new List<IndexHit>(), 0L, ReadOnlyMemory<byte>.Empty);
-            await foreach (var (group, (position, record, _)) in scan.ReadAsync(owners, cancellationToken))
+            var most = Math.Max(size, Platform.Current.Limit(IndexLimits.MaxExamined));
+            for (var seen = 0; hits.Count < size && seen < most && bytes < MaxPageBytes; seen++)
             {
-                if (hits.Count == size || bytes >= MaxPageBytes)
+                // The more entries were left out, the more are read ahead.
+                var ahead = Math.Min(size - hits.Count + (2 * (seen - hits.Count)), most - seen);
+                if (await scan.NextAsync(ahead, cancellationToken) is not var (group, (position, record, _)))
                 {
-                    return new(hits, PageToken.Encode(groups.Provider, index.Id, range, IndexKeys.After(last.Span)));
+                    break;
                 }
 
                 var grainKey = IndexKeys.GrainKeyOf(position);
-                var state = await groups.StateOfAsync(group, index, grainKey, record, cancellationToken);
-                hits.Add(new IndexHit(IndexKeys.TermOf(position)[1..], state));
+                var state = query.NeedsPayloads
+                    ? await groups.StateOfAsync(group, index, grainKey, record, cancellationToken)
+                    : new RaftStateRecord(
+                        IndexGroups.GrainOf(index, grainKey.Span),
+                        "",
+                        mark: default,
+                        payload: default
+                    );
+                if (Select(query, local?.Declared, new IndexHit(IndexKeys.TermOf(position)[1..], state)) is { } hit)
+                {
+                    hits.Add(hit);
+                }
+
                 (bytes, last) = (bytes + record.Payload.Length, position);
             }
 
-            return new IndexHits(hits, NextToken: null);
+            return new IndexHits(hits, scan.HasMore ? PageToken.Encode(groups.Provider, whole, last.Span) : null);
         }
     }
 
     /// <inheritdoc/>
     public async ValueTask<long> CountAsync(IndexQuery query, CancellationToken cancellationToken)
     {
+        query = query with { Result = IndexResult.Id, IsReversed = false };
+        if (query.NeedsPayloads)
+        {
+            var (count, token) = (0L, (string?)null);
+            do
+            {
+                var page = await ReadAsync(query, IndexLimits.MaxPageSize, token, cancellationToken);
+                (count, token) = (count + page.Hits.Count, page.NextToken);
+            } while (token is not null);
+
+            return count;
+        }
+
         var (index, local) = await FindAsync(query, cancellationToken);
-        var read = new IndexRead(IndexReadKind.Count, index.Id, RangeOf(query), CountedRows, Flags: FlagsOf(query));
-        var scan = new IndexScan(groups, index, local, read, needsBuilder);
-        return await WhenReadyAsync(index, owners => scan.CountAsync(owners, cancellationToken), cancellationToken);
+        var read = ReadOf(query, IndexReadKind.Count, index, IndexReadFlags.None) with { MaxRows = CountedRows };
+        return await WhenReadyAsync(index, local, read, scan => scan.CountAsync(cancellationToken), cancellationToken);
     }
 
-    private static KeyRange RangeOf(IndexQuery query) =>
-        new(
-            (byte[])[(byte)TermKind.Value, .. query.Terms.From.Span],
-            (byte[])[(byte)TermKind.Value, .. query.Terms.To.Span]
+    /// <inheritdoc/>
+    public async ValueTask<long> CountFailedAsync(LocalIndex index, CancellationToken cancellationToken)
+    {
+        var failed = IndexKeys.Between(TermKind.Failed, TermKind.Failed);
+        var read = new IndexRead(IndexReadKind.Count, index.Id, failed, CountedRows);
+        return await WhenReadyAsync(
+            index.Stored,
+            index,
+            read,
+            scan => scan.CountAsync(cancellationToken),
+            cancellationToken
         );
+    }
 
-    private static IndexReadFlags FlagsOf(IndexQuery query) =>
-        IndexReadFlags.Complete | (query.SkipsFailed ? IndexReadFlags.SkipFailed : IndexReadFlags.None);
+    private static IndexRead ReadOf(IndexQuery query, IndexReadKind kind, StoredIndex index, IndexReadFlags flags)
+    {
+        flags |= query.SkipsFailed ? IndexReadFlags.SkipFailed : IndexReadFlags.None;
+        flags |= query.IsReversed ? IndexReadFlags.Reversed : IndexReadFlags.None;
+        return new IndexRead(kind, index.Id, PositionsOf(query.Terms), Flags: flags | IndexReadFlags.Complete)
+        {
+            Parts = query.Parts is { } parts ? Array.ConvertAll(parts, PositionsOf) : null,
+        };
+    }
+
+    private static KeyRange PositionsOf(TermRange terms) =>
+        new((byte[])[(byte)TermKind.Value, .. terms.From.Span], (byte[])[(byte)TermKind.Value, .. terms.To.Span]);
+
+    // The hit with its state if the query needs that; null if it is to be left out.
+    private static IndexHit? Select(IndexQuery query, DeclaredIndex? index, IndexHit hit)
+    {
+        if (query is { Result: not IndexResult.State, Filter: null, Check: null })
+        {
+            return hit;
+        }
+
+        object? state;
+        try
+        {
+            state = index!.StateOf(hit.Record);
+            if (query.Check is { } check && !index.HasEntry(hit.Record.GrainId, state, hit.Term, check))
+            {
+                return null;
+            }
+        }
+        catch (RaftException) when (query.SkipsFailed)
+        {
+            return null;
+        }
+        catch (RaftException failure)
+        {
+            throw new RaftException(
+                $"{failure.Message.TrimEnd('.')}. Correct the state's class or the selector, or write or "
+                    + $"clear the state, or skip such states ({nameof(RaftQuery<>.SkipFailedStates)}, --skip-failed).",
+                failure.InnerException
+            );
+        }
+
+        return query.Filter?.Invoke(state) is false ? null : hit with { State = state };
+    }
 
     private async ValueTask<(StoredIndex, LocalIndex?)> FindAsync(
         IndexQuery query,
@@ -102,9 +183,22 @@ internal sealed class IndexReader(
                 ),
             };
 
+    private void RequireKnown(StoredIndex index, IndexRead read)
+    {
+        if (read.IsExtended && !groups.KnowLongValues)
+        {
+            throw new RaftException(
+                $"The query of index '{index.Name}' is reversed or asks for several values, which "
+                    + $"{IndexGroups.NeedsLongValues}."
+            );
+        }
+    }
+
     private async Task<T> WhenReadyAsync<T>(
         StoredIndex index,
-        Func<SlotOwners, Task<T>> attempt,
+        LocalIndex? local,
+        IndexRead read,
+        Func<IndexScan, Task<T>> attempt,
         CancellationToken cancellationToken
     )
     {
@@ -118,7 +212,10 @@ internal sealed class IndexReader(
                 ledger?.RequireOpen();
                 if (groups.KnowIndexes)
                 {
-                    var result = await attempt(owners);
+                    RequireKnown(index, read);
+                    var result = await attempt(
+                        new(groups, owners, index, local, read) { Silos = Silos, Builder = Builder }
+                    );
 
                     // A restore may have begun during the query.
                     ledger?.RequireOpen();

@@ -4,134 +4,229 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>One attempt to read a range of an index from all groups (docs/internals/safety.md#index-queries).</summary>
 /// <remarks>
+/// <para>
 /// A group's page covers the positions from where it was asked to begin up to where the next page begins, as of one
 /// moment. It also has the group's pending states at that moment. Their selectors run here, and the terms that fall
 /// between those two positions join the page. So each position is decided once, whether the state's entry exists yet or
 /// not.
+/// </para>
+/// <para>
+/// A <b>cursor</b> stands for some slots, and for the position from which they are unread. An entry is returned once it
+/// lies before all cursors. Cursors at the same position are read together, by <see cref="SiloPages"/> as far as it
+/// can. If a page covers only a part of a cursor's slots, the group has been split, and new cursors continue the rest.
+/// </para>
 /// </remarks>
 /// <param name="groups">The provider's groups.</param>
+/// <param name="owners">Their slots.</param>
 /// <param name="index">The index.</param>
 /// <param name="local">Its selectors; null if this silo does not declare it.</param>
 /// <param name="read">The range, and what is wanted of it.</param>
-/// <param name="needsBuilder">Told of each group that has work for a builder.</param>
 internal sealed class IndexScan(
     IndexGroups groups,
+    SlotOwners owners,
     StoredIndex index,
     LocalIndex? local,
-    IndexRead read,
-    Action<RaftGroupId> needsBuilder
+    IndexRead read
 )
 {
-    private const int Parallelism = 16;
+    private const int Parallelism = 64;
+
+    // With more pending states in a group, a builder must not wait for its turn.
+    private const int ManyPending = 64;
+
+    private readonly PriorityQueue<(RaftGroupId, IndexedRecord), ReadOnlyMemory<byte>> _entries = new(read.Order);
+    private readonly PriorityQueue<Cursor, ReadOnlyMemory<byte>> _cursors = new(
+        owners
+            .PartsOf(SlotMap.All)
+            .Select(static part => (new Cursor(part.Group, part.Slots, default), ReadOnlyMemory<byte>.Empty)),
+        read.Order
+    );
+
+    /// <summary>Null if each group is to be asked by itself.</summary>
+    public SiloPages? Silos { get; init; }
+
+    /// <summary>Null if this silo has none.</summary>
+    public IndexBuilder? Builder { get; init; }
+
+    /// <summary>Whether an entry follows those that were returned.</summary>
+    public bool HasMore => _entries.Count > 0 || _cursors.Count > 0;
 
     /// <summary>
-    /// How many entries a group is asked for, if some are wanted of all groups. Slots are hashes, so a group's part of any
-    /// range is binomial. A group rarely has more than two deviations above the mean, and is then asked again.
+    /// How many entries some slots are asked for, if some are wanted of all slots. Slots are hashes, so their part of
+    /// any range is binomial. They rarely have more than two deviations above the mean, and are then asked again.
     /// </summary>
-    public static int ShareOf(int wanted, SlotRange slots)
+    public static int ShareOf(int wanted, int slots)
     {
-        var part = (double)slots.Count / SlotMap.Count;
+        var part = (double)slots / SlotMap.Count;
         var mean = wanted * part;
         return Math.Min(wanted, (int)Math.Ceiling(mean + (2 * Math.Sqrt(mean * (1 - part)))) + 1);
     }
 
-    /// <summary>The entries in their order. The caller is expected to take <see cref="IndexRead.MaxRows"/> of them.</summary>
+    /// <summary>The next entry; null after the last.</summary>
+    /// <param name="wanted">How many entries the caller expects to take from here on.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="IndexIncompleteException">A builder has yet to complete the index.</exception>
     /// <exception cref="RaftException">A group could not answer, or a selector failed.</exception>
-    public IAsyncEnumerable<(RaftGroupId Group, IndexedRecord Item)> ReadAsync(
-        SlotOwners owners,
-        CancellationToken cancellationToken
-    ) =>
-        new SlotListing<IndexedRecord>(
-            owners,
-            (slots, from) => (read.From(from) with { MaxRows = ShareOf(read.MaxRows, slots) }).Encode(),
-            async (group, from, bytes) =>
-            {
-                var page = Checked(group, bytes);
-                return new(await MatchAsync(group, from, page, cancellationToken), page.Next, page.Next.IsEmpty);
-            },
-            static item => item.Position
-        ).ReadAsync(SlotMap.All, read.Range.From, cancellationToken);
-
-    /// <summary>The number of entries.</summary>
-    /// <inheritdoc cref="ReadAsync" path="/exception"/>
-    public async Task<long> CountAsync(SlotOwners owners, CancellationToken cancellationToken)
-    {
-        var listing = new SlotListing<int>(
-            owners,
-            (_, from) => read.From(from).Encode(),
-            async (group, from, bytes) =>
-            {
-                var page = Checked(group, bytes);
-                var pending = await MatchAsync(group, from, page, cancellationToken);
-                return new([page.Count + pending.Count], page.Next, page.Next.IsEmpty);
-            },
-            static _ => default
-        );
-        var count = 0L;
-        foreach (var parts in owners.PartsOf(SlotMap.All).Chunk(Parallelism))
-        {
-            count += (await Task.WhenAll(parts.Select(part => SumAsync(part.Slots)))).Sum();
-        }
-
-        return count;
-
-        async Task<long> SumAsync(SlotRange slots) =>
-            await listing
-                .ReadAsync(slots, read.Range.From, cancellationToken)
-                .Select(static counted => (long)counted.Item)
-                .SumAsync(cancellationToken);
-    }
-
-    private IndexPage Checked(RaftGroupId group, ReadOnlyMemory<byte> bytes)
-    {
-        var page = IndexPage.Decode(group, bytes);
-        if (page.Verdict is not IndexVerdict.Done || page.Pending.Count > 0)
-        {
-            needsBuilder(group);
-        }
-
-        return page.Verdict is IndexVerdict.Done
-            ? page
-            : throw new IndexIncompleteException(IndexGroups.WhyNotReady(group, page));
-    }
-
-    private async ValueTask<IReadOnlyList<IndexedRecord>> MatchAsync(
-        RaftGroupId group,
-        ReadOnlyMemory<byte> from,
-        IndexPage page,
+    public async ValueTask<(RaftGroupId Group, IndexedRecord Item)?> NextAsync(
+        int wanted,
         CancellationToken cancellationToken
     )
     {
-        if (page.Pending.Count == 0 && !page.Records.Any(static one => one.IsUnconfirmed))
+        cancellationToken.ThrowIfCancellationRequested();
+        while (TakeDue() is [_, ..] due)
         {
-            return page.Records;
+            await FillAsync(due, wanted, cancellationToken);
         }
 
-        var (matches, to) = (new List<IndexedRecord>(), page.Next.IsEmpty ? read.Range.To : page.Next);
+        return _entries.Count > 0 ? _entries.Dequeue() : null;
+    }
+
+    /// <summary>The number of entries.</summary>
+    /// <inheritdoc cref="NextAsync" path="/exception"/>
+    public async Task<long> CountAsync(CancellationToken cancellationToken)
+    {
+        var count = 0L;
+        while (TakeDue() is [_, ..] due)
+        {
+            // The only entries that are returned are those of pending states.
+            count += await FillAsync(due, read.MaxRows, cancellationToken) + _entries.Count;
+            _entries.Clear();
+        }
+
+        return count;
+    }
+
+    // The cursors that may have an entry before the first known one.
+    private List<Cursor>? TakeDue()
+    {
+        var (isKnown, due) = (_entries.TryPeek(out _, out var first), (List<Cursor>?)null);
+        while (_cursors.TryPeek(out _, out var position) && (!isKnown || read.Order.Compare(position, first) <= 0))
+        {
+            (due ??= []).Add(_cursors.Dequeue());
+        }
+
+        return due;
+    }
+
+    // Reads the next page of some cursors, and returns the sum of the pages' counts.
+    private async Task<long> FillAsync(List<Cursor> cursors, int wanted, CancellationToken cancellationToken)
+    {
+        var count = 0L;
+        var alike = cursors.GroupBy(static cursor => cursor.Position.ToArray(), KeyComparer.Instance);
+        foreach (var some in alike.Chunk(Parallelism))
+        {
+            var pages = await Task.WhenAll(some.Select(same => ReadAsync([.. same], wanted, cancellationToken)));
+            foreach (var (cursor, page) in some.Zip(pages).SelectMany(static pair => pair.First.Zip(pair.Second)))
+            {
+                await TakeAsync(cursor, page!, cancellationToken);
+                count += page!.Count;
+            }
+        }
+
+        return count;
+    }
+
+    // Reads the pages of cursors at the same position.
+    private async Task<IndexPage?[]> ReadAsync(Cursor[] cursors, int wanted, CancellationToken cancellationToken)
+    {
+        var rest = RestOf(cursors[0]);
+        var pages =
+            Silos is null || cursors.Length == 1
+                ? new IndexPage?[cursors.Length]
+                : await Silos.ReadAsync(
+                    Array.ConvertAll(cursors, static cursor => (cursor.Group.Id, cursor.Slots.Count)),
+                    ReadOf,
+                    cancellationToken
+                );
+        foreach (
+            var some in Enumerable.Range(0, pages.Length).Where(at => !cursors[at].Takes(pages[at])).Chunk(Parallelism)
+        )
+        {
+            await Task.WhenAll(some.Select(ReadOneAsync));
+        }
+
+        return pages;
+
+        IndexRead ReadOf(int slots) =>
+            rest with
+            {
+                MaxRows = read.Kind is IndexReadKind.Count ? wanted : ShareOf(wanted, slots),
+            };
+
+        async Task ReadOneAsync(int at)
+        {
+            var (cursor, wait) = (cursors[at], (SlotWait?)null);
+            while (
+                !cursor.Takes(
+                    pages[at] = await IndexGroups.ReadAsync(cursor.Group, ReadOf(cursor.Slots.Count), cancellationToken)
+                )
+            )
+            {
+                await (wait ??= owners.BeginWait()).PauseAsync(cursor.Group.Id, cursor.Slots.First, cancellationToken);
+            }
+        }
+    }
+
+    private async Task TakeAsync(Cursor cursor, IndexPage page, CancellationToken cancellationToken)
+    {
+        var group = cursor.Group.Id;
+        if (page.Verdict is IndexVerdict.TooManyPending || page.Pending.Count > ManyPending)
+        {
+            Builder?.Hurry(group, index);
+        }
+        else if (page.Verdict is not IndexVerdict.Done || page.Pending.Count > 0)
+        {
+            Builder?.Watch(group);
+        }
+
+        if (page.Verdict is not IndexVerdict.Done)
+        {
+            throw new IndexIncompleteException(IndexGroups.WhyNotReady(group, page));
+        }
+
+        await MatchAsync(cursor, page, cancellationToken);
+        if (!page.Next.IsEmpty)
+        {
+            _cursors.Enqueue(new Cursor(cursor.Group, page.Slots, page.Next), page.Next);
+        }
+
+        if (page.Slots.Last < cursor.Slots.Last)
+        {
+            await owners.FindFirstAsync(page.Slots.Last + 1, cancellationToken);
+            foreach (var (target, slots) in owners.PartsOf(SlotRange.Of(page.Slots.Last + 1, cursor.Slots.Last)))
+            {
+                _cursors.Enqueue(new Cursor(target, slots, cursor.Position), cursor.Position);
+            }
+        }
+    }
+
+    private IndexRead RestOf(Cursor cursor) => cursor.Position.IsEmpty ? read : read.From(cursor.Position);
+
+    private async ValueTask MatchAsync(Cursor cursor, IndexPage page, CancellationToken cancellationToken)
+    {
+        var group = cursor.Group.Id;
         foreach (var one in page.Records)
         {
             var term = IndexKeys.TermOf(one.Position);
             if (!one.IsUnconfirmed || (await EvaluateAsync(group, one, cancellationToken)).Contains(term.Span))
             {
-                matches.Add(one);
+                _entries.Enqueue((group, one), one.Position);
             }
         }
 
+        var ranges = page.Pending.Count > 0 ? RestOf(cursor).Ranges() : [];
         foreach (var pending in page.Pending)
         {
             foreach (var term in await EvaluateAsync(group, pending, cancellationToken))
             {
                 var position = IndexKeys.WithTerm(pending.Position, term.Span);
-                if (from.Span.SequenceCompareTo(position) <= 0 && to.Span.SequenceCompareTo(position) > 0)
+                var isInPage = page.Next.IsEmpty || read.Order.Compare(position, page.Next) < 0;
+                if (isInPage && ranges.Exists(range => new TermRange(range.From, range.To).Contains(position)))
                 {
-                    matches.Add(pending with { Position = position });
+                    _entries.Enqueue((group, pending with { Position = position }), position);
                 }
             }
         }
-
-        matches.Sort(static (left, right) => left.Position.Span.SequenceCompareTo(right.Position.Span));
-        return matches;
     }
 
     private async ValueTask<TermList> EvaluateAsync(
@@ -163,6 +258,14 @@ internal sealed class IndexScan(
                     + $"correct the selector, or skip such states ({nameof(RaftQuery<>.SkipFailedStates)}, --skip-failed).",
                 failure.InnerException
             );
+    }
+
+    /// <summary>Slots that are unread from a position on, or from the beginning if that is empty.</summary>
+    private sealed record Cursor(IRaftGroup Group, SlotRange Slots, ReadOnlyMemory<byte> Position)
+    {
+        /// <summary>False if the replica is from before a split that this silo knows of, as after a recovery.</summary>
+        public bool Takes(IndexPage? page) =>
+            page is { Verdict: not IndexVerdict.NotOwned } && page.Slots.Last <= Slots.Last;
     }
 }
 

@@ -134,7 +134,10 @@ internal sealed class IndexSurvey(IndexGroups groups, LocalIndexes indexes)
                 record.Damage is { } damage ? $"The state can't be read: {damage}."
                 : LocalOf(index) is { } local
                     ? local
-                        .Evaluate(await groups.StateOfAsync(group.Id, index, grainKey, record, cancellationToken))
+                        .Evaluate(
+                            await groups.StateOfAsync(group.Id, index, grainKey, record, cancellationToken),
+                            groups.KnowLongValues
+                        )
                         .Failure?.Message
                 : "A selector has failed on it. A silo that declares the index can say why.";
             if (reason is not null)

@@ -23,17 +23,42 @@ internal sealed class LocalIndex(DeclaredIndex declared)
     public ulong Id => Stored.Id;
 
     /// <summary>Runs the selectors on a stored state.</summary>
+    /// <param name="record">The state.</param>
+    /// <param name="takesLongValues">False if the terms are to be stored below the feature level of long
+    /// values.</param>
     /// <returns>Its terms, or <see cref="TermList.Failed"/> and the reason.</returns>
-    public (TermList Terms, RaftException? Failure) Evaluate(RaftStateRecord record)
+    public (TermList Terms, RaftException? Failure) Evaluate(RaftStateRecord record, bool takesLongValues = true)
     {
         try
         {
-            return (TermList.Of(declared.TermsOf(record)), null);
+            var terms = TermList.Of(declared.TermsOf(record));
+            return !takesLongValues && WhyTooLong(record.GrainId, terms) is { } failure
+                ? (TermList.Failed, failure)
+                : (terms, null);
         }
         catch (RaftException exception)
         {
             return (TermList.Failed, exception);
         }
+    }
+
+    /// <summary>Why a state's terms can't be stored below the feature level of long values; null if they can.</summary>
+    public RaftException? WhyTooLong(GrainId grainId, TermList terms)
+    {
+        foreach (var term in terms)
+        {
+            if (term.Length > 1 + IndexLimits.PlainTermBytes)
+            {
+                return declared.Failed(
+                    grainId,
+                    $"The values of an entry exceed {IndexLimits.PlainTermBytes} bytes, which "
+                        + $"{IndexGroups.NeedsLongValues}.",
+                    cause: null
+                );
+            }
+        }
+
+        return null;
     }
 
     /// <inheritdoc/>
@@ -46,6 +71,9 @@ internal sealed class LocalIndex(DeclaredIndex declared)
 /// <summary>The indexes that this silo declares for a provider. Computes the terms that its writes carry.</summary>
 internal sealed class LocalIndexes
 {
+    // The size of a command's part, less the term of the write's time.
+    private const int MaxCommandBytes = ushort.MaxValue - 64;
+
     private readonly Dictionary<(GrainType, string), LocalIndex[]> _byState;
     private readonly Func<CancellationToken, ValueTask<DateTimeOffset>> _stamp;
 
@@ -79,23 +107,58 @@ internal sealed class LocalIndexes
     /// <exception cref="RaftException">A selector threw, or a limit is exceeded.</exception>
     public static ReadOnlyMemory<byte> TermsOf(LocalIndex[] indexes, GrainId grainId, object? state)
     {
-        var (terms, entries) = (ReadOnlyMemory<byte>.Empty, 0);
+        try
+        {
+            return Compute(indexes, grainId, state);
+        }
+        catch (RaftException exception)
+        {
+            throw NotWritten(exception);
+        }
+    }
+
+    /// <summary>The same, with errors that do not speak of a write. The indexes are sorted by name.</summary>
+    public static ReadOnlyMemory<byte> Compute(LocalIndex[] indexes, GrainId grainId, object? state)
+    {
+        // The entries of the names before, and of the largest version of this name.
+        var (terms, before, most, name) = (ReadOnlyMemory<byte>.Empty, 0, 0, "");
         foreach (var index in indexes)
         {
-            var values = ValuesOf(index.Declared, grainId, state);
-            entries += index.Stored.IsOfWriteTime ? 1 : values.Length;
-            if (entries > IndexLimits.MaxEntries)
+            var values = state is RaftStateRecord record
+                ? index.Declared.TermsOf(record)
+                : index.Declared.TermsOf(grainId, state);
+            (before, most) = index.Stored.Name == name ? (before, most) : (before + most, 0);
+            (most, name) = (Math.Max(most, index.Stored.IsOfWriteTime ? 1 : values.Length), index.Stored.Name);
+            if (before + most > IndexLimits.MaxEntries)
             {
                 throw new RaftException(
-                    $"With index {index}, state '{index.Declared.StateName}' of grain {grainId} has {entries} index "
-                        + $"entries, and may have {IndexLimits.MaxEntries}. Index fewer members. Nothing was written."
+                    $"With index {index}, state '{index.Declared.StateName}' of grain {grainId} has "
+                        + $"{before + most} index entries, and may have {IndexLimits.MaxEntries}. Index fewer members."
                 );
             }
 
-            terms = index.Stored.IsOfWriteTime ? terms : StateTerms.With(terms, index.Id, TermList.Of(values));
+            // If several versions have more than a command can carry, the state becomes pending in the later ones.
+            var list = TermList.Of(values);
+            if (!index.Stored.IsOfWriteTime && terms.Length + StateTerms.SizeOf(list) <= MaxCommandBytes)
+            {
+                terms = StateTerms.With(terms, index.Id, list);
+            }
         }
 
         return terms;
+    }
+
+    /// <summary>Refuses a write whose terms need the feature level of long values.</summary>
+    /// <exception cref="RaftException">They do.</exception>
+    public static void RequireShort(LocalIndex[] indexes, GrainId grainId, ReadOnlyMemory<byte> terms)
+    {
+        foreach (var index in indexes)
+        {
+            if (index.WhyTooLong(grainId, StateTerms.Find(terms, index.Id) ?? default) is { } failure)
+            {
+                throw NotWritten(failure);
+            }
+        }
     }
 
     /// <summary>Adds the term of an index on the time of the write, if the state has one.</summary>
@@ -112,18 +175,6 @@ internal sealed class LocalIndexes
     public async ValueTask<TermList> WriteTimeAsync(CancellationToken cancellationToken) =>
         TermList.Of([Term.OfInstant(await _stamp(cancellationToken))]);
 
-    private static byte[][] ValuesOf(DeclaredIndex index, GrainId grainId, object? state)
-    {
-        try
-        {
-            return state is RaftStateRecord record ? index.TermsOf(record) : index.TermsOf(grainId, state);
-        }
-        catch (RaftException exception)
-        {
-            throw new RaftException(
-                $"{exception.Message.TrimEnd('.')}. Nothing was written.",
-                exception.InnerException
-            );
-        }
-    }
+    private static RaftException NotWritten(RaftException failure) =>
+        new($"{failure.Message.TrimEnd('.')}. Nothing was written.", failure.InnerException);
 }

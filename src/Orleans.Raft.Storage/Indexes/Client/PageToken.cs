@@ -1,7 +1,6 @@
 using System.Buffers.Text;
 using System.IO.Hashing;
 using System.Text;
-using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -17,24 +16,26 @@ internal static class PageToken
     // Far more than the longest term and grain key take.
     private const int MaxLength = 4096;
 
-    public static string Encode(string provider, ulong index, KeyRange range, ReadOnlySpan<byte> next)
+    public static string Encode(string provider, IndexRead query, ReadOnlySpan<byte> last)
     {
+        // The end of a range is left out, and its beginning is not.
+        var next = query.Wants(IndexReadFlags.Reversed) ? last.ToArray() : IndexKeys.After(last);
         var bytes = new byte[FixedSize + next.Length];
         var writer = new ByteWriter(bytes);
         writer.Byte(Format);
-        writer.UInt64(HashOf(provider, index, range));
+        writer.UInt64(HashOf(provider, query));
         writer.Rest(next);
         writer.UInt64(XxHash64.HashToUInt64(bytes.AsSpan(..^sizeof(ulong))));
         return Base64Url.EncodeToString(bytes);
     }
 
-    /// <summary>The position in a token, which lies within the range.</summary>
+    /// <summary>The part of a query that follows a token.</summary>
     /// <exception cref="ArgumentException">The token is damaged, or belongs to another query.</exception>
-    public static ReadOnlyMemory<byte> Decode(string provider, ulong index, KeyRange range, string token)
+    public static IndexRead Decode(string provider, IndexRead query, string token)
     {
         var bytes = token.Length <= MaxLength && Base64Url.IsValid(token) ? Base64Url.DecodeFromChars(token) : [];
         var reader = new ByteReader(bytes);
-        var (format, query, next) = (reader.Byte(), reader.UInt64(), reader.Bytes(bytes.Length - FixedSize));
+        var (format, hash, next) = (reader.Byte(), reader.UInt64(), reader.Bytes(bytes.Length - FixedSize));
         if (
             reader.UInt64() is var checksum && !reader.IsAtEnd
             || format != Format
@@ -47,24 +48,40 @@ internal static class PageToken
             );
         }
 
-        return query == HashOf(provider, index, range) && next.Span.SequenceCompareTo(range.From.Span) >= 0
-            ? next
+        var (from, to) = query.Range;
+        return
+            hash == HashOf(provider, query)
+            && next.Span.SequenceCompareTo(from.Span) >= 0
+            && next.Span.SequenceCompareTo(to.Span) <= 0
+            ? query with
+            {
+                Range = query.Wants(IndexReadFlags.Reversed) ? new(from, next) : new(next, to),
+            }
             : throw new ArgumentException(
-                "The page token belongs to another query. The index, its version and the conditions must be those of "
-                    + "the previous page.",
+                "The page token belongs to another query. The index, its version, the conditions and the direction "
+                    + "must be those of the previous page.",
                 nameof(token)
             );
     }
 
-    private static ulong HashOf(string provider, ulong index, KeyRange range)
+    private static ulong HashOf(string provider, IndexRead query)
     {
-        var name = Encoding.UTF8.GetBytes(provider);
-        var bytes = new byte[sizeof(ulong) + (2 * sizeof(int)) + name.Length + range.From.Length + range.To.Length];
+        var (name, range) = (Encoding.UTF8.GetBytes(provider), query.Range);
+        var more = query.IsExtended
+            ? new IndexRead(IndexReadKind.Entries, Flags: query.Flags & IndexReadFlags.Reversed)
+            {
+                Parts = query.Parts,
+            }.Encode()
+            : [];
+        var bytes = new byte[
+            sizeof(ulong) + (2 * sizeof(int)) + name.Length + range.From.Length + range.To.Length + more.Length
+        ];
         var writer = new ByteWriter(bytes);
-        writer.UInt64(index);
+        writer.UInt64(query.Index);
         writer.Bytes(name);
         writer.Bytes(range.From.Span);
         writer.Rest(range.To.Span);
+        writer.Rest(more);
         return XxHash64.HashToUInt64(bytes);
     }
 }

@@ -46,10 +46,10 @@ internal readonly record struct IndexedRecord(
 internal sealed record IndexPage(IndexVerdict Verdict, SlotRange Slots = default)
 {
     /// <summary>The most pending states that a page has.</summary>
-    public const int MaxPending = 256;
+    public const int MaxPending = 4096;
 
     /// <summary>The size from which no further pending state fits.</summary>
-    public const int MaxPendingBytes = 1 << 20;
+    public const int MaxPendingBytes = 4 << 20;
 
     private const byte Format = StoredTags.StateMessages.IndexPage;
     private const int HeaderSize = 2 + (2 * sizeof(ushort)) + (5 * sizeof(int));
@@ -58,7 +58,7 @@ internal sealed record IndexPage(IndexVerdict Verdict, SlotRange Slots = default
     /// <summary>The definitions that were asked for, or that of a command's index, or that of an index that is not ready.</summary>
     public IReadOnlyList<StoredIndex> Indexes { get; init; } = [];
 
-    /// <summary>In the order of their positions.</summary>
+    /// <summary>In the query's order of positions.</summary>
     public IReadOnlyList<IndexedRecord> Records { get; init; } = [];
 
     /// <summary>All of the group's pending states, whatever the range is.</summary>

@@ -38,12 +38,19 @@ internal enum IndexReadFlags : byte
 
     /// <summary>Whether each state has the entries that its record names.</summary>
     CheckEntries = 8,
+
+    /// <summary>The positions of entries are enough. Release 0.3.0 sends their records all the same.</summary>
+    PositionsOnly = 16,
+
+    /// <summary>The positions come in descending order.</summary>
+    Reversed = 32,
 }
 
 /// <summary>
 /// A query for the rows of an index, from <see cref="Wire.FeatureLevels.Indexes"/> on. Its answer is an
 /// <see cref="IndexPage"/>. Little-endian: format byte, kind byte, index (8), range (4 + n twice), most rows (4), most
-/// bytes (4), flags byte.
+/// bytes (4), flags byte. From <see cref="Wire.FeatureLevels.LongValues"/> on, a query that is reversed or has parts
+/// continues with their number (4) and each of them (4 + n twice). Earlier releases refuse it for these bytes.
 /// </summary>
 /// <param name="Kind">What it reads.</param>
 /// <param name="Index">The index's id.</param>
@@ -62,6 +69,26 @@ internal readonly record struct IndexRead(
 {
     private const byte Format = StoredTags.StateMessages.IndexRead;
 
+    private static readonly Comparer<ReadOnlyMemory<byte>> Ascending = Comparer<ReadOnlyMemory<byte>>.Create(
+        static (left, right) => left.Span.SequenceCompareTo(right.Span)
+    );
+
+    private static readonly Comparer<ReadOnlyMemory<byte>> Descending = Comparer<ReadOnlyMemory<byte>>.Create(
+        static (left, right) =>
+            left.IsEmpty || right.IsEmpty ? left.Length - right.Length : right.Span.SequenceCompareTo(left.Span)
+    );
+
+    /// <summary>
+    /// Ranges of positions in ascending order, to which it is limited within its range; null for no limit.
+    /// </summary>
+    public KeyRange[]? Parts { get; init; }
+
+    /// <summary>Whether it needs <see cref="Wire.FeatureLevels.LongValues"/>.</summary>
+    public bool IsExtended => Parts is not null || Wants(IndexReadFlags.Reversed);
+
+    /// <summary>The order in which it meets positions. An empty one stands for the beginning.</summary>
+    public Comparer<ReadOnlyMemory<byte>> Order => Wants(IndexReadFlags.Reversed) ? Descending : Ascending;
+
     /// <summary>Decodes a query; false if the bytes are none.</summary>
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out IndexRead read)
     {
@@ -75,6 +102,17 @@ internal readonly record struct IndexRead(
         var (kind, index) = ((IndexReadKind)reader.Byte(), reader.UInt64());
         var range = new KeyRange(reader.Bytes(), reader.Bytes());
         read = new IndexRead(kind, index, range, reader.Int32(), reader.Int32(), (IndexReadFlags)reader.Byte());
+        if (!reader.IsAtEnd)
+        {
+            var parts = new List<KeyRange>();
+            for (var count = reader.Int32(); parts.Count < count && !reader.IsBroken; )
+            {
+                parts.Add(new KeyRange(reader.Bytes(), reader.Bytes()));
+            }
+
+            read = read with { Parts = parts.Count > 0 ? [.. parts] : null };
+        }
+
         return reader.IsAtEnd && Enum.IsDefined(kind) && read is { MaxRows: > 0, MaxBytes: > 0 };
     }
 
@@ -82,11 +120,41 @@ internal readonly record struct IndexRead(
     public bool Wants(IndexReadFlags flag) => (Flags & flag) != 0;
 
     /// <summary>The same query from another position or grain key on.</summary>
-    public IndexRead From(ReadOnlyMemory<byte> next) => this with { Range = Range with { From = next } };
+    public IndexRead From(ReadOnlyMemory<byte> next) =>
+        this with
+        {
+            Range = Wants(IndexReadFlags.Reversed) ? new(Range.From, IndexKeys.After(next.Span)) : new(next, Range.To),
+        };
+
+    /// <summary>The ranges of positions that it covers, in its order. None is empty.</summary>
+    public List<KeyRange> Ranges()
+    {
+        var ranges = new List<KeyRange>();
+        foreach (var part in Parts ?? [Range])
+        {
+            var from = Ascending.Compare(part.From, Range.From) > 0 ? part.From : Range.From;
+            var to = Ascending.Compare(part.To, Range.To) < 0 ? part.To : Range.To;
+            if (Ascending.Compare(from, to) < 0)
+            {
+                ranges.Add(new KeyRange(from, to));
+            }
+        }
+
+        if (Wants(IndexReadFlags.Reversed))
+        {
+            ranges.Reverse();
+        }
+
+        return ranges;
+    }
 
     public byte[] Encode()
     {
-        var bytes = new byte[3 + sizeof(ulong) + (4 * sizeof(int)) + Range.From.Length + Range.To.Length];
+        var parts = Parts ?? [];
+        var more = IsExtended
+            ? sizeof(int) + parts.Sum(static one => (2 * sizeof(int)) + one.From.Length + one.To.Length)
+            : 0;
+        var bytes = new byte[3 + sizeof(ulong) + (4 * sizeof(int)) + Range.From.Length + Range.To.Length + more];
         var writer = new ByteWriter(bytes);
         writer.Byte(Format);
         writer.Byte((byte)Kind);
@@ -96,6 +164,17 @@ internal readonly record struct IndexRead(
         writer.Int32(MaxRows);
         writer.Int32(MaxBytes);
         writer.Byte((byte)Flags);
+        if (IsExtended)
+        {
+            writer.Int32(parts.Length);
+        }
+
+        foreach (var part in parts)
+        {
+            writer.Bytes(part.From.Span);
+            writer.Bytes(part.To.Span);
+        }
+
         return bytes;
     }
 }

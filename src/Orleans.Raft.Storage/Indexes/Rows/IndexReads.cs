@@ -9,18 +9,21 @@ internal sealed class IndexReads
     // A longer query leaves the replica's loop. So does one for pending states, among which many rows may be deleted.
     private const int FewRows = 64;
 
-    private readonly IStateReader _rows;
-    private readonly IRowLayout _layout;
+    // Of each group in a count of several.
+    private const int LeastCounted = 256;
+
+    private readonly GenerationRows _rows;
     private readonly SlotRange _owned;
     private readonly StoredIndex _index;
 
-    private IndexReads(IStateReader rows, IRowLayout layout, SlotRange owned, StoredIndex index) =>
-        (_rows, _layout, _owned, _index) = (rows, layout, owned, index);
+    private IndexReads(GenerationRows rows, SlotRange owned, StoredIndex index) =>
+        (_rows, _owned, _index) = (rows, owned, index);
 
     /// <summary>How much a query reads.</summary>
     public static QueryReach ReachOf(in IndexRead read) =>
         read.Kind is IndexReadKind.Definition ? QueryReach.Row
-        : read is { MaxRows: <= FewRows, Range.From.Span: [] or [(byte)TermKind.Value, ..] } ? QueryReach.Ranges
+        : read is { MaxRows: <= FewRows, Parts: null, Range.From.Span: [] or [(byte)TermKind.Value, ..] }
+            ? QueryReach.Ranges
         : QueryReach.Page;
 
     /// <summary>Answers a query, and says which slots the answer covers.</summary>
@@ -36,14 +39,9 @@ internal sealed class IndexReads
     }
 
     /// <summary>Reads a page. Payloads that are kept elsewhere are filled in afterwards.</summary>
-    public static IndexPage Read(IStateReader rows, GroupFacts facts, IRowLayout layout, IndexRead read)
+    public static IndexPage Read(GenerationRows rows, GroupFacts facts, IRowLayout layout, IndexRead read)
     {
-        if (facts.Slots is not [var owned])
-        {
-            return new IndexPage(IndexVerdict.NotOwned);
-        }
-
-        if (read.Kind is IndexReadKind.Definitions)
+        if (read.Kind is IndexReadKind.Definitions && facts.Slots is [var owned])
         {
             var all = rows.Scan(IndexKeys.Definitions.From, IndexKeys.Definitions.To);
             return new(IndexVerdict.Done, owned)
@@ -52,97 +50,210 @@ internal sealed class IndexReads
             };
         }
 
+        var (reads, page) = Open(rows, facts, read);
+        return reads is null
+            ? page
+            : read.Kind switch
+            {
+                IndexReadKind.Definitions or IndexReadKind.Definition => reads.Verdict(IndexVerdict.Done),
+                IndexReadKind.States => reads.States(read, layout),
+                IndexReadKind.Entries or IndexReadKind.Count => Entries([reads], read)[0] with
+                {
+                    Pending = page.Pending,
+                },
+            };
+    }
+
+    /// <summary>
+    /// Reads or counts the entries of several groups, with the query's limits for all of them together. The page is
+    /// null for a group that has applied no command yet, because only its state machine knows its slots.
+    /// </summary>
+    public static IndexPage?[] ReadTogether(GenerationRows[] groups, IndexRead read)
+    {
+        var (pages, ready) = (new IndexPage?[groups.Length], new List<(int At, IndexReads Reads)>());
+        foreach (var (at, rows) in groups.Index())
+        {
+            if (rows.Get(GroupFacts.Key) is { } facts)
+            {
+                (var reads, pages[at]) = Open(rows, GroupFacts.Decode(facts), read);
+                if (reads is not null)
+                {
+                    ready.Add((at, reads));
+                }
+            }
+        }
+
+        foreach (var ((at, _), page) in ready.Zip(Entries([.. ready.Select(static one => one.Reads)], read)))
+        {
+            pages[at] = page with { Pending = pages[at]!.Pending };
+        }
+
+        return pages;
+    }
+
+    // Returns the index with a page of the pending states that the query needs, or else null and the refusal.
+    private static (IndexReads? Reads, IndexPage Page) Open(GenerationRows rows, GroupFacts facts, IndexRead read)
+    {
+        if (facts.Slots is not [var owned])
+        {
+            return (null, new IndexPage(IndexVerdict.NotOwned));
+        }
+
         if (rows.Get(IndexKeys.DefinitionOf(read.Index)) is not { } definition)
         {
-            return new IndexPage(IndexVerdict.NotReady, owned);
+            return (null, new IndexPage(IndexVerdict.NotReady, owned));
         }
 
         var index = StoredIndex.Decode(definition, owned);
-        var reads = new IndexReads(rows, layout, owned, index);
+        var reads = new IndexReads(rows, owned, index);
         if (read.Wants(IndexReadFlags.Complete) && index.Stage is not IndexStage.Ready)
         {
-            return reads.Verdict(IndexVerdict.NotReady);
+            return (null, reads.Verdict(IndexVerdict.NotReady));
         }
 
-        return read.Kind switch
+        var page = reads.Pending(read);
+        return (page.Verdict is IndexVerdict.Done ? reads : null, page);
+    }
+
+    // Merges the entries, and reads a state only when its entry is taken. All pages end before the same position.
+    private static IndexPage[] Entries(IndexReads[] groups, IndexRead read)
+    {
+        var ranges = read.Ranges();
+        if (read.Kind is IndexReadKind.Count)
         {
-            IndexReadKind.Definitions or IndexReadKind.Definition => reads.Verdict(IndexVerdict.Done),
-            IndexReadKind.States => reads.States(read),
-            IndexReadKind.Entries or IndexReadKind.Count => reads.WithPending(read),
-        };
+            var most = Math.Min(read.MaxRows, Math.Max(read.MaxRows / Math.Max(groups.Length, 1), LeastCounted));
+            return Array.ConvertAll(groups, group => group.Count(group.Positions(ranges, read), most));
+        }
+
+        var scans = Array.ConvertAll(groups, group => group.Positions(ranges, read).GetEnumerator());
+        var records = Array.ConvertAll(groups, static _ => new List<IndexedRecord>());
+        var pages = Array.ConvertAll(groups, static group => new IndexPage(IndexVerdict.Done, group._owned));
+        var heads = new PriorityQueue<int, ReadOnlyMemory<byte>>(read.Order);
+        try
+        {
+            for (var at = 0; at < groups.Length; at++)
+            {
+                Advance(at);
+            }
+
+            var (count, bytes) = (0, 0L);
+            while (count < read.MaxRows && bytes < read.MaxBytes && heads.TryDequeue(out var at, out var position))
+            {
+                if (groups[at].Find(position, read) is not { } record)
+                {
+                    pages[at] = groups[at]
+                        .Verdict(groups[at]._index.IsMaintained ? IndexVerdict.Damaged : IndexVerdict.NotReady);
+                    records[at].Clear();
+                    continue;
+                }
+
+                records[at].Add(new IndexedRecord(position, record));
+                (count, bytes) = (count + 1, bytes + position.Length + record.Payload.Length);
+                Advance(at);
+            }
+        }
+        finally
+        {
+            Array.ForEach(scans, static scan => scan.Dispose());
+        }
+
+        heads.TryPeek(out _, out var next);
+        foreach (var (unfinished, _) in heads.UnorderedItems)
+        {
+            pages[unfinished] = pages[unfinished] with { Next = next };
+        }
+
+        return [.. pages.Zip(records, static (page, own) => page with { Records = own, Count = own.Count })];
+
+        void Advance(int group)
+        {
+            if (scans[group].MoveNext())
+            {
+                heads.Enqueue(group, scans[group].Current);
+            }
+        }
     }
 
     private IndexPage Verdict(IndexVerdict verdict) => new(verdict, _owned) { Indexes = [_index] };
 
-    private IndexPage WithPending(IndexRead read)
+    private IndexPage Pending(IndexRead read)
     {
-        if (!read.Wants(IndexReadFlags.Complete) || _index.IsResolved)
+        if (!read.Wants(IndexReadFlags.Complete) || read.Kind is IndexReadKind.States || _index.IsResolved)
         {
-            return Entries(read);
+            return new IndexPage(IndexVerdict.Done, _owned);
         }
 
         var last = read.Wants(IndexReadFlags.SkipFailed) ? TermKind.Waiting : TermKind.Failed;
-        var pending = Entries(
-            new IndexRead(
-                IndexReadKind.Entries,
-                read.Index,
-                IndexKeys.Between(TermKind.Waiting, last),
-                IndexPage.MaxPending,
-                IndexPage.MaxPendingBytes,
-                IndexReadFlags.Payloads
-            )
+        var all = new IndexRead(
+            IndexReadKind.Entries,
+            read.Index,
+            IndexKeys.Between(TermKind.Waiting, last),
+            IndexPage.MaxPending,
+            IndexPage.MaxPendingBytes,
+            IndexReadFlags.Payloads
         );
+
+        // Queries keep asking while there are too many, and should not read the states each time.
+        var counted = Count(Positions(all.Ranges(), all), all.MaxRows);
+        var pending = counted is { Count: > 0, Next.IsEmpty: true } ? Entries([this], all)[0] : counted;
         return pending.Verdict is not IndexVerdict.Done ? pending
             : !pending.Next.IsEmpty ? Verdict(IndexVerdict.TooManyPending)
-            : Entries(read) with { Pending = pending.Records };
+            : new IndexPage(IndexVerdict.Done, _owned) { Pending = pending.Records };
     }
 
-    private IndexPage Entries(IndexRead read)
+    private IEnumerable<ReadOnlyMemory<byte>> Positions(List<KeyRange> ranges, IndexRead read)
     {
-        var records = new List<IndexedRecord>();
-        var (count, bytes, next) = (0, 0L, ReadOnlyMemory<byte>.Empty);
-        var (from, to) = (IndexKeys.At(_index.Id, read.Range.From.Span), IndexKeys.At(_index.Id, read.Range.To.Span));
-        foreach (var entry in from.AsSpan().SequenceCompareTo(to) < 0 ? _rows.Scan(from, to) : [])
+        foreach (var range in ranges)
         {
-            if (!_owned.Contains(_layout.SlotOf(entry.Key)))
+            var (from, to) = (IndexKeys.At(_index.Id, range.From.Span), IndexKeys.At(_index.Id, range.To.Span));
+            foreach (
+                var entry in read.Wants(IndexReadFlags.Reversed) ? _rows.ScanBackward(from, to) : _rows.Scan(from, to)
+            )
             {
-                continue;
+                if (_owned.Contains(IndexKeys.SlotOf(entry.Key)!.Value))
+                {
+                    yield return entry.Key.AsMemory(IndexKeys.HeaderSize);
+                }
             }
+        }
+    }
 
-            var position = entry.Key.AsMemory(IndexKeys.HeaderSize);
-            if (count == read.MaxRows || bytes >= read.MaxBytes)
+    private IndexPage Count(IEnumerable<ReadOnlyMemory<byte>> positions, int most)
+    {
+        var (count, next) = (0, ReadOnlyMemory<byte>.Empty);
+        foreach (var position in positions)
+        {
+            if (count == most)
             {
                 next = position;
                 break;
             }
 
             count++;
-            if (read.Kind is IndexReadKind.Count)
-            {
-                continue;
-            }
-
-            if (
-                RecordRow.Find(_rows, _index.RowOf(IndexKeys.GrainKeyOf(position).Span)) is not { } record
-                || StateTerms.Find(record.Terms, _index.Id)?.Contains(IndexKeys.TermOf(position).Span) is not true
-            )
-            {
-                return Verdict(_index.IsMaintained ? IndexVerdict.Damaged : IndexVerdict.NotReady);
-            }
-
-            records.Add(new IndexedRecord(position, Wanted(record, read) with { Terms = default }));
-            bytes += position.Length + records[^1].Record.Payload.Length;
         }
 
-        return new IndexPage(IndexVerdict.Done, _owned)
-        {
-            Records = records,
-            Count = count,
-            Next = next,
-        };
+        return new IndexPage(IndexVerdict.Done, _owned) { Count = count, Next = next };
     }
 
-    private IndexPage States(IndexRead read)
+    // What the query wants of an entry's record; null if the record does not have the entry's term.
+    private GrainRecord? Find(ReadOnlyMemory<byte> position, IndexRead read)
+    {
+        if (read.Wants(IndexReadFlags.PositionsOnly))
+        {
+            return default(GrainRecord);
+        }
+
+        return
+            RecordRow.Find(_rows, _index.RowOf(IndexKeys.GrainKeyOf(position).Span)) is { } record
+            && StateTerms.Find(record.Terms, _index.Id)?.Contains(IndexKeys.TermOf(position).Span) is true
+            ? Wanted(record, read) with
+            {
+                Terms = default,
+            }
+            : null;
+    }
+
+    private IndexPage States(IndexRead read, IRowLayout layout)
     {
         var records = new List<IndexedRecord>();
         var (seen, bytes, next) = (0, 0L, ReadOnlyMemory<byte>.Empty);
@@ -155,7 +266,7 @@ internal sealed class IndexReads
                 break;
             }
 
-            var (record, slot) = (RecordRow.Decode(row.Value), _layout.SlotOf(row.Key));
+            var (record, slot) = (RecordRow.Decode(row.Value), layout.SlotOf(row.Key));
             if (record.Exists && _owned.Contains(slot))
             {
                 var lacksEntry = read.Wants(IndexReadFlags.CheckEntries) && !HasEntries(record, grainKey, (ushort)slot);

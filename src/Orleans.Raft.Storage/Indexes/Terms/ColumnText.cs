@@ -20,7 +20,7 @@ internal static class ColumnText
 
     /// <exception cref="ArgumentException">The text is no value of the column. The message shows the form.</exception>
     public static object Parse(RaftIndexColumn column, string text) =>
-        column.Kind == ColumnType.Text ? text
+        column.IsText ? text
         : TryParse(column, text.Trim()) is not { } value
             ? throw new ArgumentException($"'{text}' is no value for column {column.Name}. Type {FormOf(column)}.")
         : IsOutOfRange(value, text)
@@ -45,6 +45,7 @@ internal static class ColumnText
         column.Kind switch
         {
             ColumnType.Text => "any text",
+            ColumnType.CaselessText => "any text, in upper or lower case",
             ColumnType.Integer when !column.Members.IsEmpty =>
                 $"one of {string.Join(", ", column.Members.Select(member => member.Name))}, or a whole number",
             ColumnType.Integer => "a whole number such as 42",
@@ -63,10 +64,8 @@ internal static class ColumnText
             ColumnType.Integer when Int128.TryParse(text, NumberStyles.Integer, Invariant, out var whole) =>
                 ColumnValues.IntegerOf(whole),
             ColumnType.Integer => MemberOf(column, text),
-            ColumnType.Single when float.TryParse(text, Real, Invariant, out var number) && !float.IsNaN(number) =>
-                number,
-            ColumnType.Double when double.TryParse(text, Real, Invariant, out var number) && !double.IsNaN(number) =>
-                number,
+            ColumnType.Single when float.TryParse(text, Real, Invariant, out var number) => number,
+            ColumnType.Double when double.TryParse(text, Real, Invariant, out var number) => number,
             ColumnType.Decimal when decimal.TryParse(text, Real, Invariant, out var number) => number,
             ColumnType.Boolean when bool.TryParse(text, out var truth) => truth,
             ColumnType.Guid when Guid.TryParse(text, out var guid) => guid,

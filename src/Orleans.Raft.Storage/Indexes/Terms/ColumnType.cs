@@ -38,4 +38,10 @@ internal enum ColumnType : byte
 
     /// <summary>A <see cref="TimeSpan"/>.</summary>
     Duration = 11,
+
+    /// <summary>
+    /// A <see cref="string"/> in upper case. It is a type and not a flag, so that release 0.3.0 refuses conditions on
+    /// it.
+    /// </summary>
+    CaselessText = 12,
 }

@@ -31,9 +31,6 @@ internal static class ColumnValues
     public static object Convert(RaftIndexColumn column, object value) =>
         (column.Kind, value) switch
         {
-            (_, double.NaN or float.NaN) => throw new ArgumentException(
-                $"Column {column.Name} cannot take NaN, which has no place in an order. Use null instead."
-            ),
             (_, Enum)
                 when column.Kind != ColumnType.Integer || (column.EnumType ?? value.GetType()) != value.GetType() =>
                 null,
@@ -58,10 +55,11 @@ internal static class ColumnValues
             (ColumnType.Time, TimeOnly)
             or (ColumnType.Duration, TimeSpan) => value,
             (ColumnType.Text, char letter) => letter.ToString(),
+            (ColumnType.CaselessText, string or char) => value.ToString()!.ToUpperInvariant(),
             (ColumnType.Instant, DateTime time) => InstantOf(time),
             (ColumnType.Integer, _) => IntegerOf(value),
             (ColumnType.Double, float number) => (double)number,
-            (ColumnType.Single, double number) when (float)number == number => (float)number,
+            (ColumnType.Single, double number) when number.Equals((float)number) => (float)number,
             (ColumnType.Single, _) when IntegerOf(value) is { } whole && (Int128)(float)whole == whole => (float)whole,
             (ColumnType.Double, _) when IntegerOf(value) is { } whole && (Int128)(double)whole == whole =>
                 (double)whole,
@@ -88,21 +86,22 @@ internal static class ColumnValues
         };
 
     /// <summary>
-    /// The instant of a UTC time. Any other kind depends on the silo's time zone, except for the two extreme values,
-    /// which stand for "not set" and "never".
+    /// The instant of a time. Serializers keep the instant of a local time, so all silos find the same. A time without
+    /// a kind counts as UTC, because silos can have different time zones. The extreme values stand for "not set" and
+    /// "never".
     /// </summary>
     public static DateTimeOffset InstantOf(DateTime time) =>
-        time.Kind == DateTimeKind.Utc || time == DateTime.MinValue || time == DateTime.MaxValue
-            ? new DateTimeOffset(time.Ticks, TimeSpan.Zero)
-            : throw new ArgumentException(
-                $"The DateTime {time:s} has the kind {time.Kind}, and must be UTC, because silos can have different "
-                    + "time zones. Use DateTimeKind.Utc, a DateTimeOffset or a DateOnly."
-            );
+        new(
+            time.Kind is DateTimeKind.Local && time != DateTime.MinValue && time != DateTime.MaxValue
+                ? time.ToUniversalTime().Ticks
+                : time.Ticks,
+            TimeSpan.Zero
+        );
 
     private static string TypeNameOf(ColumnType kind) =>
         kind switch
         {
-            ColumnType.Text => "a string",
+            ColumnType.Text or ColumnType.CaselessText => "a string",
             ColumnType.Integer => "an integer",
             ColumnType.Single => "a float",
             ColumnType.Double => "a double",

@@ -26,7 +26,10 @@ public sealed class RaftIndexColumn
     /// What the column holds: <c>text</c>, <c>integer</c>, <c>enum</c>, <c>single</c>, <c>double</c>, <c>decimal</c>,
     /// <c>boolean</c>, <c>guid</c>, <c>instant</c>, <c>date</c>, <c>time</c> or <c>duration</c>.
     /// </summary>
-    public string Type => Members.IsEmpty ? Kind.ToString().ToLowerInvariant() : "enum";
+    public string Type =>
+        IsText ? "text"
+        : Members.IsEmpty ? Kind.ToString().ToLowerInvariant()
+        : "enum";
 
     /// <summary>Whether greater values come first.</summary>
     public bool IsDescending => (_flags & Descending) != 0;
@@ -34,7 +37,12 @@ public sealed class RaftIndexColumn
     /// <summary>Whether the column has an entry for each member of a collection.</summary>
     public bool IsCollection => (_flags & Collection) != 0;
 
+    /// <summary>Whether the column holds text, and compares it without regard to case.</summary>
+    public bool IgnoresCase => Kind is ColumnType.CaselessText;
+
     internal ColumnType Kind { get; }
+
+    internal bool IsText => Kind is ColumnType.Text or ColumnType.CaselessText;
 
     /// <summary>The names of an enum's values, so that operators can type them. Terms hold only the numbers.</summary>
     internal ImmutableArray<(string Name, Int128 Value)> Members { get; }
@@ -44,7 +52,8 @@ public sealed class RaftIndexColumn
 
     /// <inheritdoc/>
     public override string ToString() =>
-        $"{(IsCollection ? "each of " : "")}{Name} ({Type}{(IsDescending ? ", descending" : "")})";
+        $"{(IsCollection ? "each of " : "")}{Name} ({Type}{(IgnoresCase ? ", ignoring case" : "")}"
+        + $"{(IsDescending ? ", descending" : "")})";
 
     /// <summary>The column for a selector, from its result type and its source text.</summary>
     /// <exception cref="ArgumentException">The type cannot be indexed.</exception>
@@ -63,6 +72,16 @@ public sealed class RaftIndexColumn
         var flags = (byte)((descending ? Descending : 0) | (each ? Collection : 0));
         return new RaftIndexColumn(name, kind, flags, [.. members]) { EnumType = type.IsEnum ? type : null };
     }
+
+    /// <summary>This column, ignoring case.</summary>
+    /// <exception cref="ArgumentException">It does not hold text.</exception>
+    internal RaftIndexColumn WithoutCase() =>
+        IsText
+            ? new(Name, ColumnType.CaselessText, _flags, Members)
+            : throw new ArgumentException(
+                $"Only a column of text can ignore case, and the last one is {this}. Call IgnoreCase "
+                    + "directly after the method that adds the column."
+            );
 
     /// <summary>Whether two lists of columns encode values in the same way. Names do not count.</summary>
     internal static bool AreAlike(IReadOnlyList<RaftIndexColumn> some, IReadOnlyList<RaftIndexColumn> others) =>

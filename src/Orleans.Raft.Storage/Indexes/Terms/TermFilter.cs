@@ -1,65 +1,101 @@
 using System.Collections.Immutable;
+using System.Text;
 
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Turns the conditions of a query into one range of terms. Equal values for leading columns are a common prefix of the
-/// terms, and each condition on the next column narrows the range within that prefix.
+/// Turns the conditions of a query into ranges of terms. Each combination of values for the leading columns is a common
+/// prefix of some terms, and each condition on the next column narrows the range within each prefix.
 /// </summary>
 /// <remarks>Every method throws <see cref="ArgumentException"/> for a condition that the index cannot answer.</remarks>
 internal sealed record TermFilter(string Index, IReadOnlyList<RaftIndexColumn> Columns)
 {
-    public TermRange Range { get; private init; } = TermRange.All;
+    /// <summary>The ranges in ascending order. They are not empty, and do not overlap.</summary>
+    public TermRange[] Ranges => [.. Branches.Select(static one => one.Range).Where(static range => !range.IsEmpty)];
+
+    /// <summary>
+    /// Null if all terms in the ranges match. Otherwise a bound or a prefix was cut, and this tells from an entry's
+    /// whole values whether it matches.
+    /// </summary>
+    public Func<object?[], bool>? Check { get; private init; }
 
     /// <summary>The column to which the next condition applies.</summary>
     public RaftIndexColumn Next =>
-        Fixed.Length < Columns.Count
-            ? Columns[Fixed.Length]
+        Fixed < Columns.Count
+            ? Columns[Fixed]
             : throw new ArgumentException(
                 $"The query has more conditions than index '{Index}' has columns: {string.Join(", ", Columns)}."
             );
 
-    private ImmutableArray<object?> Fixed { get; init; } = [];
+    private ImmutableArray<Branch> Branches { get; init; } = [new([], TermRange.All)];
+
+    private int Fixed { get; init; }
 
     private bool HasLower { get; init; }
 
     private bool HasUpper { get; init; }
 
-    public TermFilter Equal(object? value)
+    public TermFilter Equal(object? value) => In([value]);
+
+    public TermFilter In(IEnumerable<object?> values)
     {
         RequireOpen(!HasLower && !HasUpper);
-        return this with { Fixed = Fixed.Add(value), Range = TermRange.OfPrefix(Encode(value)) };
+        var branches = new SortedDictionary<byte[], object?[]>(Term.Order);
+        foreach (var value in values)
+        {
+            foreach (var branch in Branches)
+            {
+                branches[Encode(branch, value, out _)] = [.. branch.Values, value];
+            }
+
+            if (branches.Count > IndexLimits.MaxRanges)
+            {
+                throw new ArgumentException(
+                    $"Index '{Index}': with column {Next.Name}, the query has more than {IndexLimits.MaxRanges} "
+                        + "combinations of values. Divide them among several queries."
+                );
+            }
+        }
+
+        return this with
+        {
+            Fixed = Fixed + 1,
+            Branches = [.. branches.Select(static one => new Branch(one.Value, TermRange.OfPrefix(one.Key)))],
+        };
     }
 
     public TermFilter Above(object value, bool inclusive)
     {
         RequireOpen(!HasLower);
-        return this with { HasLower = true, Range = Bounded(value, inclusive, keepsLater: !Next.IsDescending) };
+        return Bounded(value, inclusive, side: 1) with { HasLower = true };
     }
 
     public TermFilter Below(object value, bool inclusive)
     {
         RequireOpen(!HasUpper);
-        return this with { HasUpper = true, Range = Bounded(value, inclusive, keepsLater: Next.IsDescending) };
+        return Bounded(value, inclusive, side: -1) with { HasUpper = true };
     }
 
     public TermFilter StartsWith(string prefix)
     {
         ArgumentNullException.ThrowIfNull(prefix);
         RequireOpen(!HasLower && !HasUpper);
-        return Next.Kind == ColumnType.Text
-            ? this with
-            {
-                HasLower = true,
-                HasUpper = true,
+        if (!Next.IsText)
+        {
+            throw new ArgumentException($"Index '{Index}': a prefix needs a column of text, and the next is {Next}.");
+        }
 
-                // Without the byte that ends the text.
-                Range = TermRange.OfPrefix(Encode(prefix)[..^1]),
-            }
-            : throw new ArgumentException($"Index '{Index}': a prefix needs a column of text, and the next is {Next}.");
+        // Without the byte that ends the text.
+        var narrowed = Narrowed(
+            prefix,
+            static (_, bytes, isCut) => TermRange.OfPrefix(isCut ? bytes : bytes[..^1]),
+            static (text, start) => text.AsSpan().StartsWith(start)
+        );
+        return narrowed with { HasLower = true, HasUpper = true };
     }
 
-    private TermRange Bounded(object value, bool inclusive, bool keepsLater)
+    // The side is 1 for the values above the bound, and -1 for those below.
+    private TermFilter Bounded(object value, bool inclusive, int side)
     {
         if (value is null)
         {
@@ -69,28 +105,56 @@ internal sealed record TermFilter(string Index, IReadOnlyList<RaftIndexColumn> C
             );
         }
 
-        var bound = Encode(value);
-        var (equal, all) = (TermRange.OfPrefix(bound), TermRange.All);
+        var keepsLater = Next.IsDescending ? side < 0 : side > 0;
+        return Narrowed(value, RangeOf, (text, bound) =>
+            side * Math.Sign(text.AsSpan().SequenceCompareTo(bound)) >= (inclusive ? 0 : 1)
+        );
 
-        // The first byte of the column tells values from null.
-        var present = TermRange.OfPrefix(bound[..Encode(null).Length]);
-        var side = keepsLater
-            ? all with
-            {
-                From = inclusive ? equal.From : equal.To,
-            }
-            : all with
-            {
-                To = inclusive ? equal.To : equal.From,
-            };
-        return Range.Intersect(present).Intersect(side);
+        TermRange RangeOf(Branch branch, byte[] bound, bool isCut)
+        {
+            var (equal, keepsEqual) = (TermRange.OfPrefix(bound), inclusive || isCut);
+
+            // The first byte of the column tells values from null.
+            var present = TermRange.OfPrefix(bound[..Encode(branch, null, out _).Length]);
+            return present.Intersect(
+                keepsLater
+                    ? new TermRange(keepsEqual ? equal.From : equal.To, TermRange.All.To)
+                    : new TermRange(default, keepsEqual ? equal.To : equal.From)
+            );
+        }
     }
 
-    private byte[] Encode(object? value)
+    // The hash of a cut text says nothing about its order. So the range gets the bytes before the hash, and covers all
+    // texts that are cut alike.
+    private TermFilter Narrowed(
+        object value,
+        Func<Branch, byte[], bool, TermRange> rangeOf,
+        Func<byte[], byte[], bool> matches
+    )
+    {
+        var (branches, needsCheck) = (new List<Branch>(), false);
+        foreach (var branch in Branches)
+        {
+            var bytes = Encode(branch, value, out var isCut);
+            var range = rangeOf(branch, isCut ? bytes[..^Term.HashBytes] : bytes, isCut);
+            branches.Add(branch with { Range = branch.Range.Intersect(range) });
+            needsCheck |= isCut;
+        }
+
+        var given = needsCheck ? BytesOf(value) : null;
+        return this with { Branches = [.. branches], Check = given is null ? Check : Meets };
+
+        bool Meets(object?[] values) =>
+            Check?.Invoke(values) is not false && values[Fixed] is { } found && matches(BytesOf(found), given!);
+    }
+
+    private byte[] BytesOf(object text) => Encoding.UTF8.GetBytes((string)ColumnValues.Convert(Next, text));
+
+    private byte[] Encode(Branch branch, object? value, out bool isCut)
     {
         try
         {
-            return Term.Encode(Columns, [.. Fixed, value]);
+            return Term.Encode(Columns, [.. branch.Values, value], out isCut);
         }
         catch (ArgumentException exception)
         {
@@ -109,4 +173,7 @@ internal sealed record TermFilter(string Index, IReadOnlyList<RaftIndexColumn> C
             );
         }
     }
+
+    /// <summary>One combination of values for the fixed columns, and the terms that match with it.</summary>
+    private sealed record Branch(object?[] Values, TermRange Range);
 }

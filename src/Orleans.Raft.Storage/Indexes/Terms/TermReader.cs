@@ -20,7 +20,7 @@ internal ref struct TermReader(ReadOnlySpan<byte> term)
             ? null
             : column.Kind switch
             {
-                ColumnType.Text => Encoding.UTF8.GetString(UntilZero()),
+                ColumnType.Text or ColumnType.CaselessText => ReadText(),
                 ColumnType.Integer => ReadInteger(),
                 ColumnType.Single => (float)ReadDouble(),
                 ColumnType.Double => ReadDouble(),
@@ -33,6 +33,20 @@ internal ref struct TermReader(ReadOnlySpan<byte> term)
                 ColumnType.Duration => (object)new TimeSpan((long)ReadInteger()),
                 _ => throw new InvalidDataException($"Column {column.Name} has a type of a later release."),
             };
+    }
+
+    private string ReadText()
+    {
+        var text = Encoding.UTF8.GetString(UntilEnd(out var isCut));
+        if (!isCut)
+        {
+            return text;
+        }
+
+        _ = ReadBytes(Term.HashBytes);
+
+        // The cut may be within a character.
+        return $"{text.TrimEnd('\uFFFD')}…";
     }
 
     private Int128 ReadInteger()
@@ -56,7 +70,7 @@ internal ref struct TermReader(ReadOnlySpan<byte> term)
             return 0;
         }
 
-        var text = $"{(negative ? "-" : "")}0.{string.Concat(UntilZero())}E";
+        var text = $"{(negative ? "-" : "")}0.{string.Concat(UntilEnd(out _))}E";
         var point = (head - Term.DecimalPoint).ToString(CultureInfo.InvariantCulture);
         return decimal.Parse(text + point, NumberStyles.Float, CultureInfo.InvariantCulture);
     }
@@ -93,14 +107,15 @@ internal ref struct TermReader(ReadOnlySpan<byte> term)
         return number;
     }
 
-    private byte[] UntilZero()
+    private byte[] UntilEnd(out bool isCut)
     {
-        var bytes = new List<byte>();
-        for (var part = Next(); part != 0; part = Next())
+        var (bytes, part) = (new List<byte>(), Next());
+        for (; part is not (0 or Term.Cut); part = Next())
         {
             bytes.Add((byte)(part - 1));
         }
 
+        isCut = part == Term.Cut;
         return [.. bytes];
     }
 

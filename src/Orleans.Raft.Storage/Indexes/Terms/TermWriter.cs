@@ -1,8 +1,8 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using System.Globalization;
 using System.Numerics;
-using System.Text.Unicode;
+using System.Security.Cryptography;
+using System.Text;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -11,14 +11,16 @@ internal ref struct TermWriter(Span<byte> buffer)
 {
     private readonly Span<byte> _buffer = buffer;
     private int _length;
-    private string _column = "";
 
     public readonly ReadOnlySpan<byte> Written => _buffer[.._length];
+
+    /// <summary>Whether the last value is a text that was cut.</summary>
+    public bool EndsCut { get; private set; }
 
     public void Write(RaftIndexColumn column, object? value)
     {
         var start = _length;
-        _column = column.Name;
+        EndsCut = false;
         Take(1)[0] = value is null ? Term.Null : Term.Present;
         if (value is not null)
         {
@@ -63,20 +65,23 @@ internal ref struct TermWriter(Span<byte> buffer)
     // UTF-8 has no byte above 244, so adding 1 frees the byte 0 to end the text.
     private void WriteText(string text)
     {
-        var status = Utf8.FromUtf16(text, _buffer[_length..], out _, out var count, replaceInvalidSequences: false);
-        if (status != OperationStatus.Done)
+        var (bytes, room) = (
+            Encoding.UTF8.GetBytes(text),
+            Math.Max(IndexLimits.PlainTermBytes - _length - 1, Term.LeastTextBytes)
+        );
+        var kept = Take(Math.Min(bytes.Length, room));
+        for (var at = 0; at < kept.Length; at++)
         {
-            throw status == OperationStatus.DestinationTooSmall
-                ? TooLong()
-                : new ArgumentException($"The string for column {_column} has an unpaired surrogate.");
+            kept[at] = (byte)(bytes[at] + 1);
         }
 
-        foreach (ref var part in Take(count))
+        EndsCut = bytes.Length > room;
+        Take(1)[0] = EndsCut ? Term.Cut : (byte)0;
+        if (EndsCut)
         {
-            part++;
+            // Users choose the texts, and must not be able to make one that is found as another.
+            SHA256.HashData(bytes).AsSpan(0, Term.HashBytes).CopyTo(Take(Term.HashBytes));
         }
-
-        Take(1)[0] = 0;
     }
 
     private void WriteInteger(Int128 number)
@@ -95,7 +100,12 @@ internal ref struct TermWriter(Span<byte> buffer)
     {
         // Negative zero equals zero.
         var bits = number == 0 ? 0 : BitConverter.DoubleToUInt64Bits(number);
-        BinaryPrimitives.WriteUInt64BigEndian(Take(8), number < 0 ? ~bits : bits | (1ul << 63));
+        BinaryPrimitives.WriteUInt64BigEndian(
+            Take(8),
+            double.IsNaN(number) ? 0
+                : number < 0 ? ~bits
+                : bits | (1ul << 63)
+        );
     }
 
     private void WriteDecimal(decimal number)
@@ -135,18 +145,7 @@ internal ref struct TermWriter(Span<byte> buffer)
 
     private Span<byte> Take(int count)
     {
-        if (count > _buffer.Length - _length)
-        {
-            throw TooLong();
-        }
-
         _length += count;
         return _buffer.Slice(_length - count, count);
     }
-
-    private readonly ArgumentException TooLong() =>
-        new(
-            $"With column {_column}, the values exceed the {_buffer.Length} bytes that an index entry may have. Index "
-                + "the beginning of a long string, or a hash of it."
-        );
 }

@@ -81,9 +81,9 @@ public sealed class IndexBuildTests : IDisposable
 
             await _plain.FillAsync(IndexPage.MaxPending + 1);
             await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => _knowing.QueryAsync());
-            Assert.Equal(258, Assert.Single(await _knowing.Management.ListAsync()).PendingStates);
+            Assert.Equal(IndexPage.MaxPending + 1, Assert.Single(await _knowing.Management.ListAsync()).PendingStates);
             await _knowing.BuildAsync();
-            Assert.Equal(await _plain.ListAsync(), await _knowing.QueryAsync());
+            Assert.Equal(await _plain.ListAsync(), await _knowing.QueryAsync(size: 1000));
             Assert.Equal(0, Assert.Single(await _knowing.Management.ListAsync()).PendingStates);
         });
 
@@ -103,6 +103,8 @@ public sealed class IndexBuildTests : IDisposable
             await _plain.WriteAsync(4, "e");
             var page = await silo.Catalog.Query(byInitial).ToPageAsync(10);
             Assert.Equal("abdef", string.Concat(page.Items.Select(static one => one.State.Text[0])));
+            page = await silo.Catalog.Query(byInitial).Reverse().ToPageAsync(10);
+            Assert.Equal("fedba", string.Concat(page.Items.Select(static one => one.State.Text[0])));
         });
 
     [Fact]

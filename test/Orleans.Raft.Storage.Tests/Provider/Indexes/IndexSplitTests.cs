@@ -130,9 +130,11 @@ public sealed class IndexSplitTests
     [Fact]
     public void A_page_fetches_few_more_states_than_it_returns()
     {
-        var shares = Enumerable.Range(0, 16).Sum(static group => IndexScan.ShareOf(51, SlotMap.SlotsOf(group, 16)));
+        var shares = Enumerable
+            .Range(0, 16)
+            .Sum(static group => IndexScan.ShareOf(51, SlotMap.SlotsOf(group, 16).Count));
         Assert.InRange(shares, 51, 3 * 51);
-        Assert.Equal(51, IndexScan.ShareOf(51, SlotMap.All));
+        Assert.Equal(51, IndexScan.ShareOf(51, SlotMap.Count));
     }
 
     private static void Recover(SplitModel model)

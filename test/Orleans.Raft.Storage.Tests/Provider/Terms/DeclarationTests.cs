@@ -53,7 +53,6 @@ public sealed class DeclarationTests
         Assert.Equal(64, index.TermsOf(Id, new Post("", many[1..])).Length);
         AssertFails("'by-tag' (version 1) cannot take state 'post' of grain post/1. ArgumentNull", Id, null);
         AssertFails("more than 64 distinct", Id, many);
-        AssertFails("512 bytes", Id, [new string('x', 600)]);
         AssertFails("key has 513 bytes", GrainId.Create("post", new string('k', 513)), []);
 
         void AssertFails(string text, GrainId id, string[]? tags) =>
@@ -65,7 +64,7 @@ public sealed class DeclarationTests
     }
 
     [Fact]
-    public void An_expiry_ignores_a_time_that_was_never_set_and_refuses_a_local_one()
+    public void An_expiry_ignores_a_time_that_was_never_set_and_takes_the_instant_of_a_local_one()
     {
         var expiry = Declare(Posts.ExpireAfter(TimeSpan.Zero, post => post.Due));
         Assert.Equal("expiry:post:post", expiry.Name);
@@ -73,7 +72,7 @@ public sealed class DeclarationTests
         Assert.Empty(expiry.TermsOf(Id, post));
         var term = Assert.Single(expiry.TermsOf(Id, post with { Due = DateTime.UnixEpoch }));
         Assert.Equal(DateTimeOffset.UnixEpoch, Term.ToInstant(term));
-        Assert.Throws<RaftException>(() => expiry.TermsOf(Id, post with { Due = new DateTime(2027, 1, 5) }));
+        Assert.Equal(term, Assert.Single(expiry.TermsOf(Id, post with { Due = DateTime.UnixEpoch.ToLocalTime() })));
     }
 
     [Fact]
@@ -82,6 +81,7 @@ public sealed class DeclarationTests
         AssertRefused("cannot name an index", () => Posts.On("by author", post => post.Author));
         AssertRefused("use OnEach", () => Posts.On("by-tag", post => post.Tags));
         AssertRefused("only one", () => Posts.OnEach("by-tag", post => post.Tags).ThenByEach(post => post.Tags));
+        AssertRefused("Only a column of text", () => Posts.On("by-due", post => post.Due).IgnoreCase());
         AssertRefused("span", () => Posts.ExpireAfter(TimeSpan.Zero));
         AssertRefused("interface", () => RaftIndex.For<IGrainWithStringKey, Post>("post"));
         AssertRefused("The class has 'post'", () => RaftIndex.For<PostGrain, Post>("posts"));

@@ -31,7 +31,16 @@ internal static class SampleValues
     ];
 
     private static readonly string[] Letters = ["\0", "\u0001", "a", "I", "i", "İ", "ı", "\uFFFF", "😀", "\U0010FFFF"];
-    private static readonly double[] Reals = [0.0, -0.0, double.Epsilon, double.MaxValue, double.PositiveInfinity, 0.1];
+    private static readonly double[] Reals =
+    [
+        0.0,
+        -0.0,
+        double.Epsilon,
+        double.MaxValue,
+        double.PositiveInfinity,
+        0.1,
+        double.NaN,
+    ];
     private static readonly decimal[] Decimals = [0m, 0.00m, 1m, 1.0m, 10m, 100.00m, 1e-28m, decimal.MaxValue, 0.1m];
 
     /// <summary>Small values and extremes are frequent, so that equal values and neighbors meet.</summary>

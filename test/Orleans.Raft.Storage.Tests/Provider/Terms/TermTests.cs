@@ -79,10 +79,56 @@ public sealed class TermTests : IDisposable
             foreach (var row in rows)
             {
                 var (term, matches) = (Term.Encode(columns, row), conditions.TrueForAll(condition => condition(row)));
-                Assert.Equal(matches, filter.Range.Contains(term));
-                Assert.Equal(matches, filter.Range.Contains([.. term, byte.MaxValue, byte.MaxValue]));
+                Assert.Equal(matches, filter.Ranges.Any(range => range.Contains(term)));
+                Assert.Equal(
+                    matches,
+                    filter.Ranges.Any(range => range.Contains([.. term, byte.MaxValue, byte.MaxValue]))
+                );
             }
         }
+    }
+
+    [Fact]
+    public void Conditions_on_long_texts_match_exactly_the_values_that_meet_them_in_any_column()
+    {
+        for (var round = 0; round < 1000; round++)
+        {
+            RaftIndexColumn[] columns =
+            [
+                Column(typeof(string), _random.Next(2) == 0),
+                Column(typeof(string), _random.Next(2) == 0),
+                Column(typeof(long)),
+            ];
+            var rows = new object?[20][];
+            for (var row = 0; row < rows.Length; row++)
+            {
+                rows[row] = [row > 2 ? rows[_random.Next(3)][0] : NextText(), NextText(), (long)_random.Next(2)];
+            }
+
+            var (filter, conditions) = NextQuery(columns, rows);
+            foreach (var row in rows)
+            {
+                var term = Term.Encode(columns, row);
+                var isFound =
+                    filter.Ranges.Any(range => range.Contains(term)) && filter.Check?.Invoke(row) is not false;
+                Assert.Equal(conditions.TrueForAll(condition => condition(row)), isFound);
+                Assert.Equal((Int128)(long)row[2]!, Term.Decode(columns, term)[2]);
+            }
+        }
+
+        // Around the lengths at which a text is cut.
+        string NextText() =>
+            new string('m', _random.GetItems((int[])[0, 46, 47, 48, 505, 508, 509, 510, 2000], 1)[0])
+            + string.Concat(_random.GetItems((string[])["a", "m", "z", "語"], _random.Next(3)));
+    }
+
+    [Fact]
+    public void The_longest_terms_of_a_state_fit_one_list()
+    {
+        var columns = Enumerable.Repeat(Column(typeof(string)), IndexLimits.MaxColumns).ToArray();
+        var term = Term.Encode(columns, [.. columns.Select(static _ => (object?)new string('語', 100_000))]);
+        Assert.True(TermList.Of([.. Enumerable.Repeat(term, IndexLimits.MaxEntries)]).IsWellFormed);
+        Assert.Equal($"{new string('語', 170)}…", Term.Decode(columns, term)[0]);
     }
 
     [Fact]
@@ -104,12 +150,21 @@ public sealed class TermTests : IDisposable
             (1.0, "02BFF0000000000000"),
             (-2f, "023FFFFFFFFFFFFFFF"),
             (-0.0, "028000000000000000"),
+            (double.NaN, "020000000000000000"),
+            ("\ud83d", "02F0C0BE00"),
+            (new string('a', 510), $"02{string.Concat(Enumerable.Repeat("62", 510))}00"),
+            (
+                new string('a', 511),
+                $"02{string.Concat(Enumerable.Repeat("62", 510))}FF058FC5084B6355A06099BFEF3DE8E360"
+            ),
             (0.00m, "0280"),
             (19.950m, "02C2020A0A0600"),
             (-0.05m, "0240F9FF"),
             (Guid.Parse("0f8fad5b-d9cb-469f-a165-70867728950e"), "020F8FAD5BD9CB469FA16570867728950E"),
             (DateTimeOffset.UnixEpoch.ToOffset(TimeSpan.FromHours(2)), "0288089F7FF5F7B58000"),
             (DateTime.UnixEpoch, "0288089F7FF5F7B58000"),
+            (DateTime.UnixEpoch.ToLocalTime(), "0288089F7FF5F7B58000"),
+            (new DateTime(1970, 1, 1), "0288089F7FF5F7B58000"),
             (default(DateTime), "0280"),
             (new DateOnly(1970, 1, 1), "02830AF93A"),
             (new TimeOnly(0, 0, 1), "0283989680"),
@@ -140,18 +195,13 @@ public sealed class TermTests : IDisposable
         Assert.Equal(512, Encode(typeof(string), new string('x', 510)).Length);
         (Type Type, object Value, string Error)[] refused =
         [
-            (typeof(string), new string('x', 511), "512 bytes"),
-            (typeof(string), new string('é', 10_000), "512 bytes"),
-            (typeof(string), "\ud800", "unpaired surrogate"),
             (typeof(string), 5, "takes a string"),
             (typeof(int), "5", "takes an integer"),
             (typeof(int), 5.5, "takes an integer"),
             (typeof(float), 0.1, "takes a float"),
             (typeof(double), long.MaxValue - 1, "takes a double"),
-            (typeof(double), double.NaN, "NaN"),
             (typeof(decimal), 0.1, "takes a decimal"),
             (typeof(Payment), DayOfWeek.Monday, "takes Payment"),
-            (typeof(DateTime), new DateTime(2027, 1, 5), "must be UTC"),
             (typeof(DateTimeOffset), new DateOnly(2027, 1, 5), "takes a DateTimeOffset"),
         ];
         Assert.All(refused, one => AssertRefused(one.Error, () => Encode(one.Type, one.Value)));
@@ -183,7 +233,6 @@ public sealed class TermTests : IDisposable
     [InlineData(typeof(int), "99999999999999999999", "whole number")]
     [InlineData(typeof(Payment), "shipped", "one of Open, Paid, Lost")]
     [InlineData(typeof(decimal), "19,95", "19.95")]
-    [InlineData(typeof(double), "NaN", "19.95")]
     [InlineData(typeof(DateTime), "01/05/2027", "2027-01-05")]
     [InlineData(typeof(DateOnly), "2027-02-30", "2027-01-05")]
     [InlineData(typeof(TimeSpan), "90", "01:30:00")]
@@ -201,6 +250,7 @@ public sealed class TermTests : IDisposable
         AssertRefused("already limited", () => filter.Above("a", true).Above("b", true));
         AssertRefused("already limited", () => filter.StartsWith("a").Below("b", true));
         AssertRefused("column of text", () => filter.Equal("a").StartsWith("1"));
+        AssertRefused("combinations", () => filter.In(["a", "b"]).In(Enumerable.Range(0, 129).Cast<object?>()));
         AssertRefused("is null", () => filter.Above(null!, true));
         AssertRefused("Index 'by-x'", () => filter.Equal(1));
     }
@@ -238,8 +288,9 @@ public sealed class TermTests : IDisposable
         var next = _random.Next(columns.Length + 1);
         foreach (var at in Enumerable.Range(0, next))
         {
-            filter = filter.Equal(rows[0][at]);
-            conditions.Add(row => SampleValues.Compare(row[at], rows[0][at]) == 0);
+            var values = Array.ConvertAll(rows[.._random.Next(1, 4)], row => row[at]);
+            filter = values is [var only] ? filter.Equal(only) : filter.In(values);
+            conditions.Add(row => values.Any(value => SampleValues.Compare(row[at], value) == 0));
         }
 
         if (next < columns.Length && rows[1][next] is string prefix && _random.Next(2) == 0)

@@ -1,0 +1,222 @@
+using Orleans.Storage;
+using Xunit;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>What queries cost, and what they see on replicas that lag and during a deployment.</summary>
+internal static class QueryScenarios
+{
+    private static readonly RaftIndex<Item> Old = ItemIndex.All[0].Declaration;
+    private static readonly RaftIndex<Item> New = ItemIndex.All[1].Declaration;
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_page_of_16_groups_takes_one_round_one_view_and_only_its_own_states(World world)
+    {
+        var cluster = await StartAsync(world, silos: 3, groups: 16);
+        await WriteAsync(cluster["s1"], "item", 200);
+        var silo = cluster["s2"];
+
+        var first = await MeasureAsync(silo, "the first", static query => query.FirstOrDefaultAsync());
+        var page = await MeasureAsync(silo, "a page of 50", static query => query.Reverse().ToPageAsync(50));
+        var ids = await MeasureAsync(silo, "50 ids", static query => query.In("", "other").ToIdPageAsync(50));
+        var count = await MeasureAsync(silo, "a count", static query => query.CountAsync());
+        var many = await MeasureAsync(silo, "20 at once", static query =>
+            Task.WhenAll(Enumerable.Range(0, 20).Select(_ => query.FirstOrDefaultAsync()))
+        );
+
+        // A probe for each group, and no further read.
+        Assert.Equal(new Cost(Reads: 16, Requests: 0, Views: 1, States: 1), first with { Batches = 0 });
+        Assert.Equal(new Cost(Reads: 16, Requests: 0, Views: 1, States: 50), page with { Batches = 0 });
+        Assert.Equal(new Cost(Reads: 16, Requests: 0, Views: 1, States: 0), ids with { Batches = 0 });
+        Assert.Equal(new Cost(Reads: 16, Requests: 0, Views: 1, States: 0), count with { Batches = 0 });
+        Assert.InRange(many.Reads, 16, 2 * 16);
+
+        // Alone, each group would take four or six messages. Together they take a few for each other silo.
+        Assert.InRange(first.Batches, 1, 12);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_page_of_64_groups_on_nine_silos_asks_few_of_them_once_and_needs_none_in_particular(
+        World world
+    )
+    {
+        var cluster = await StartAsync(world, silos: 9, groups: 64);
+        await WriteAsync(cluster["s1"], "item", 200);
+        var silo = cluster["s9"];
+
+        var first = await MeasureAsync(silo, "the first", static query => query.FirstOrDefaultAsync());
+        var page = await MeasureAsync(silo, "a page of 50", static query => query.ToPageAsync(50));
+
+        Assert.InRange(first.Requests, 2, 6);
+        Assert.InRange(first.Views, 3, 9);
+        Assert.InRange(first.States, 1, first.Requests + 1);
+        Assert.InRange(page.States, 45, 100);
+
+        cluster["s4"].Kill();
+        var found = await QueryAsync(silo, static query => query.ToIdAsyncEnumerable().ToListAsync().AsTask());
+        Assert.Equal(Enumerable.Range(0, 200).Select(static key => IdOf("item", key)), found);
+    }
+
+    /// <summary>The second query arrives while the round of the first one waits for a group.</summary>
+    [Scenario(Seeds = 2)]
+    public static async Task A_query_sees_the_writes_that_its_own_replicas_lack_also_beside_an_earlier_query(
+        World world
+    )
+    {
+        var cluster = await StartAsync(world, silos: 3, groups: 2);
+        var (writer, reader) = (cluster["s1"], cluster["s2"]);
+        RaftGroupId[] groups = [new(SiloServices.Storage, 0), new(SiloServices.Storage, 1)];
+        foreach (var group in groups)
+        {
+            await writer.Silo!.Process.CallAsync(() =>
+                writer.Silo.Local.Groups.Get(group).TransferLeadershipAsync("s1", default)
+            );
+        }
+
+        await WriteAsync(writer, "seen", 16);
+        Assert.Equal(16, await QueryAsync(reader, static query => query.CountAsync()));
+        cluster.Network.Lagging.Add((reader, groups[0]));
+        await WriteAsync(writer, "early", 16);
+        var earlier = QueryAsync(reader, static query => query.CountAsync());
+        await world.WaitAsync(Millis(10));
+        cluster.Network.Lagging.Add((reader, groups[1]));
+        await WriteAsync(writer, "late", 16);
+
+        Assert.Equal(48, await QueryAsync(reader, static query => query.CountAsync()));
+        Assert.InRange(await earlier, 32, 48);
+    }
+
+    /// <summary>
+    /// The last silo with the old version leads no group, so its builder would wait for the leaders' silos.
+    /// </summary>
+    [Scenario(Seeds = 1)]
+    public static async Task Queries_of_an_old_version_work_beside_a_burst_of_writes_that_lack_it(World world)
+    {
+        const int Burst = 1500;
+        var cluster = await StartAsync(world, silos: 3, groups: 1, static silo => silo == "s2" ? [Old, New] : [New]);
+        var (writer, reader) = (cluster["s1"], cluster["s2"]);
+        await writer.Silo!.Process.CallAsync(() =>
+            writer.Silo.Local.Groups.Get(new(SiloServices.Storage, 0)).TransferLeadershipAsync("s1", default)
+        );
+        await world.WaitAsync(Seconds(5));
+        await WriteAsync(writer, "item", Burst);
+
+        var began = world.Now;
+        Assert.Equal(Burst, await QueryAsync(reader, static query => query.CountAsync()));
+        Assert.InRange(world.Now - began, TimeSpan.Zero, Millis(100));
+        await world.UntilAsync("the states stay pending", Millis(900), async () =>
+            (await reader.Silo!.Process.CallAsync(() => ManagementOf(reader).ListAsync()))[0].PendingStates
+                is > 0
+                    and var left
+                ? $"{left} are left"
+                : null
+        );
+    }
+
+    private static async Task<SimCluster> StartAsync(
+        World world,
+        int silos,
+        int groups,
+        Func<string, RaftIndex[]>? declared = null
+    )
+    {
+        var mix = new Mix
+        {
+            Silos = silos,
+            Founders = silos,
+            Groups = groups,
+            ConfigureMore = silo =>
+                silo.Services.AddOptions<Configuration.RaftGrainStorageOptions>(SiloServices.Storage)
+                    .Configure<SimSilo>(
+                        (storage, own) => Array.ForEach(declared?.Invoke(own.Name) ?? [Old], storage.Indexes.Add)
+                    ),
+        };
+        var cluster = new SimCluster(world, mix, new SimSink(world));
+        await Health.AwaitAsync(cluster);
+        await cluster["s2"].Silo!.Process.CallAsync(() => ManagementOf(cluster["s2"]).WaitUntilReadyAsync());
+        return cluster;
+    }
+
+    private static GrainId IdOf(string name, int key) => GrainId.Create(ItemIndex.State, $"{name}{key:d4}");
+
+    private static IRaftIndexManagement ManagementOf(SimMachine machine) =>
+        machine.Silo!.Services.GetRequiredKeyedService<IRaftIndexManagement>(SiloServices.Storage);
+
+    private static Task WriteAsync(SimMachine machine, string name, int count)
+    {
+        var storage = machine.Silo!.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage);
+        return machine.Silo.Process.CallAsync(() =>
+            Task.WhenAll(
+                Enumerable
+                    .Range(0, count)
+                    .Select(key =>
+                        storage.WriteStateAsync(ItemIndex.State, IdOf(name, key), new GrainState<Item>(Item.None))
+                    )
+            )
+        );
+    }
+
+    private static Task<T> QueryAsync<T>(SimMachine machine, Func<RaftQuery<Item>, Task<T>> ask) =>
+        machine.Silo!.Process.CallAsync(() =>
+            ask(machine.Silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage).Query(Old))
+        );
+
+    // Timers add work of their own now and then, so each number is the least of some runs.
+    private static async Task<Cost> MeasureAsync<T>(
+        SimMachine machine,
+        string title,
+        Func<RaftQuery<Item>, Task<T>> ask
+    )
+    {
+        var (cluster, runs) = (machine.Cluster, new List<Cost>());
+        for (var run = 0; run < 5; run++)
+        {
+            await cluster.World.WaitAsync(Millis(130));
+            var (traffic, before) = (cluster.Network.Traffic = new Traffic(cluster.World), Totals());
+            await QueryAsync(machine, ask);
+            var after = Totals();
+            runs.Add(
+                new(
+                    after.Reads - before.Reads,
+                    traffic.Messages("IndexPages") / 2,
+                    after.Views - before.Views,
+                    after.States - before.States
+                )
+                {
+                    Batches = traffic.Messages("Channels"),
+                }
+            );
+        }
+
+        var least = new Cost(
+            runs.Min(static one => one.Reads),
+            runs.Min(static one => one.Requests),
+            runs.Min(static one => one.Views),
+            runs.Min(static one => one.States)
+        )
+        {
+            Batches = runs.Min(static one => one.Batches),
+        };
+        cluster.World.Tell($"{title}: {least}");
+        return least;
+
+        Cost Totals() =>
+            new(
+                cluster
+                    .Active.SelectMany(static silo => silo.Local.Opened.Groups.All)
+                    .Where(static group => group.Descriptor.Id.Name == SiloServices.Storage)
+                    .Sum(static group => group.Client.Done.Reads),
+                Requests: 0,
+                cluster.Machines.Sum(static one => one.Disk.States!.Snapshots),
+                cluster.Machines.Sum(static one => one.Disk.States!.JointRecords)
+            );
+    }
+
+    /// <summary>The work of all silos.</summary>
+    /// <param name="Reads">Reads of single groups, probes included.</param>
+    /// <param name="Requests">Requests for the pages of another silo.</param>
+    /// <param name="Views">Snapshots of stores.</param>
+    /// <param name="States">States that were read from joint views.</param>
+    /// <param name="Batches">Messages on the channels.</param>
+    private sealed record Cost(long Reads, long Requests, long Views, long States, long Batches = 0);
+}
