@@ -18,13 +18,13 @@ internal readonly record struct ListedPage<T>(IReadOnlyList<T> Items, ReadOnlyMe
 /// </para>
 /// </summary>
 /// <param name="owners">The family's groups.</param>
-/// <param name="queryAfter">Encodes the query for some slots' page after a key.</param>
-/// <param name="decode">Decodes a group's answer to the query after a key.</param>
+/// <param name="queryAfter">Encodes the query for the page after a key.</param>
+/// <param name="decode">Decodes a group's answer.</param>
 /// <param name="keyOf">Gets an item's key.</param>
 internal sealed class SlotListing<T>(
     SlotOwners owners,
-    Func<SlotRange, ReadOnlyMemory<byte>, byte[]> queryAfter,
-    Func<RaftGroupId, ReadOnlyMemory<byte>, ReadOnlyMemory<byte>, ValueTask<ListedPage<T>>> decode,
+    Func<ReadOnlyMemory<byte>, byte[]> queryAfter,
+    Func<RaftGroupId, ReadOnlyMemory<byte>, ListedPage<T>> decode,
     Func<T, ReadOnlyMemory<byte>> keyOf
 )
 {
@@ -33,15 +33,6 @@ internal sealed class SlotListing<T>(
     private static readonly Comparer<ReadOnlyMemory<byte>> KeyOrder = Comparer<ReadOnlyMemory<byte>>.Create(
         static (left, right) => left.Span.SequenceCompareTo(right.Span)
     );
-
-    /// <summary>A listing that asks all groups alike, and whose pages need nothing else to be decoded.</summary>
-    public SlotListing(
-        SlotOwners owners,
-        Func<ReadOnlyMemory<byte>, byte[]> queryAfter,
-        Func<RaftGroupId, ReadOnlyMemory<byte>, ListedPage<T>> decode,
-        Func<T, ReadOnlyMemory<byte>> keyOf
-    )
-        : this(owners, (_, after) => queryAfter(after), (group, _, bytes) => new(decode(group, bytes)), keyOf) { }
 
     /// <summary>How pages are read.</summary>
     public RaftReadOptions Options { get; init; } = RaftReadOptions.Linearizable;
@@ -104,14 +95,14 @@ internal sealed class SlotListing<T>(
     private async Task<Cursor[]> FillAsync(Cursor cursor, CancellationToken cancellationToken)
     {
         var (group, wanted, after) = (cursor.Group, cursor.Slots, cursor.Page.End);
-        var (query, options, wait) = (queryAfter(wanted, after), Options, (SlotWait?)null);
+        var (query, options, wait) = (queryAfter(after), Options, (SlotWait?)null);
         while (true)
         {
             var bytes = await group.ReadAsync(query, options, cancellationToken);
             var shown = SplitCodec.TryUnlabel(ref bytes, out var named) ? named : owners.Family.FirstSlotsOf(group.Id);
             if (shown is { } slots && slots.Last <= wanted.Last)
             {
-                (cursor.Slots, cursor.Page, cursor.Position) = (slots, await decode(group.Id, after, bytes), 0);
+                (cursor.Slots, cursor.Page, cursor.Position) = (slots, decode(group.Id, bytes), 0);
                 if (slots.Last == wanted.Last)
                 {
                     return [];
