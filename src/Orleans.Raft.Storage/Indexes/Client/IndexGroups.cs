@@ -18,7 +18,7 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
 
     /// <summary>The end of a sentence about something that needs <see cref="FeatureLevels.LongValues"/>.</summary>
     public const string NeedsLongValues =
-        "needs feature level 13. Upgrade all silos to release 0.4.0 or later, and let the level rise";
+        "needs feature level 13. Upgrade all silos, and run 'orleans-raft upgrade finish' if the upgrade is held";
 
     private const int Parallelism = 16;
 
