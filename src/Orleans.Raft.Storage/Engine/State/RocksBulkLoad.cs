@@ -1,3 +1,4 @@
+using System.Text;
 using RocksDbSharp;
 
 namespace Orleans.Raft.Storage.Engine;
@@ -28,6 +29,9 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
         private byte[] _key = new byte[ShortKey];
         private long _bytes;
         private bool _hasBegun;
+
+        // The binding would pass a string in Windows' code page, and RocksDB reads UTF-8 everywhere.
+        private byte[] NativePath => Encoding.UTF8.GetBytes(_file + '\0');
 
         public async Task<bool> TryAddAsync(
             IReadOnlyList<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)> rows,
@@ -104,7 +108,10 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
                 Native.Instance.rocksdb_envoptions_set_bytes_per_sync(files.Handle, SyncEvery);
                 _writer = Native.Instance.rocksdb_sstfilewriter_create(files.Handle, store._handles.Options.Handle);
                 GC.KeepAlive(files);
-                Native.Instance.rocksdb_sstfilewriter_open(_writer, _file);
+                fixed (byte* file = NativePath)
+                {
+                    Native.Instance.rocksdb_sstfilewriter_open(_writer, (nint)file);
+                }
             }
 
             var length = StateKeys.PrefixSize + key.Length;
@@ -135,9 +142,12 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
             {
                 Ingest(byLink: true);
             }
-            catch (RocksDbException e) when (e.Message.Contains("while link file", StringComparison.Ordinal))
+            catch (RocksDbException e)
+                when (e.Message.Contains("while link file", StringComparison.Ordinal)
+                    || e.Message.Contains("Failed to link", StringComparison.Ordinal)
+                )
             {
-                // The file system has no hard links.
+                // The file system has no hard links. The second text is that on Windows.
                 Ingest(byLink: false);
             }
 
@@ -145,10 +155,19 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
             Dispose();
         }
 
-        private void Ingest(bool byLink)
+        private unsafe void Ingest(bool byLink)
         {
             var options = new IngestExternalFileOptions().SetMoveFiles(byLink);
-            store._database.IngestExternalFiles([_file], options);
+            fixed (byte* file = NativePath)
+            {
+                Native.Instance.rocksdb_ingest_external_file(
+                    store._database.Handle,
+                    new[] { (nint)file },
+                    (nuint)1,
+                    options.Handle
+                );
+            }
+
             GC.KeepAlive(options);
         }
     }
