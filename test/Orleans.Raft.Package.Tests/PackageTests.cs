@@ -41,6 +41,8 @@ public sealed partial class PackageTests
         Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Client.xml").ToHashSet(), client);
         Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Storage.xml").ToHashSet(), storage);
         Assert.True(File.Exists(Path.Combine(workshop.Home, "made", "Orleans.Raft.Storage.0.4.0.snupkg")));
+        Assert.EndsWith(")", raftNeeds["Microsoft.Orleans.Server"], StringComparison.Ordinal);
+        Assert.EndsWith(")", storageNeeds["RocksDB"], StringComparison.Ordinal);
 
         Assert.Equal(
             [

@@ -24,6 +24,8 @@ public sealed class PublishTests
             project
         );
 
+        Assert.Single(Directory.GetFiles(Path.Combine(workshop.Home, "folder"), "librocksdb*"));
+
         // One working directory, so that each program finds what the one before has written.
         var (work, port) = (Path.Combine(workshop.Home, "work"), PackageTests.FreePort());
         string[] folders = ["folder", "beside it", "alone"];
