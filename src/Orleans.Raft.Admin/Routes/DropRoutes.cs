@@ -17,6 +17,7 @@ internal sealed class DropRoutes : IAdminRoutes
         var name = call.Required("family");
         call.Silo.Status.FindFamily(name);
         await call.Silo.Status.RequireCatalogAsync(call.Aborted);
+        await RequireNoMoveAsync(call, name);
         var plan = await call.Silo.Local.Opened.Drops.PlanAsync(name, call.Aborted);
         var places = call.Silo.Services.GetService<BackupService>() is { } service
             ? await service.Peers.ListAsync()
@@ -44,11 +45,25 @@ internal sealed class DropRoutes : IAdminRoutes
         };
     }
 
+    // The other storage may still lack acknowledged writes.
+    private static async Task RequireNoMoveAsync(AdminCall call, string name)
+    {
+        if (
+            BackupLedger.Of(call.Silo.Services) is { } ledger
+            && (await ledger.ReadAsync(call.Aborted)).MoveOf(name)
+                is { Phase: RaftMovePhase.Moving or RaftMovePhase.Returning }
+        )
+        {
+            throw new AdminException(409, $"{name} is moving. Declare the move again, and finish it or go back first.");
+        }
+    }
+
     private static async Task<object?> DropAsync(AdminCall call)
     {
         var (name, drops) = (call.Required("family"), call.Silo.Local.Opened.Drops);
         call.Silo.Status.FindFamily(name);
         call.Silo.Jobs.RequireRoom();
+        await RequireNoMoveAsync(call, name);
         var plan = await drops.DropAsync(name, call.Required("confirmation"), call.Aborted);
         return call.StartJob("group-drop", $"Drop {name}", async job =>
         {

@@ -1,4 +1,5 @@
 using Orleans.Configuration;
+using Orleans.Raft.Storage.Provider;
 using Orleans.Storage;
 using Xunit;
 
@@ -190,6 +191,63 @@ internal static class StateMoveScenarios
         await brief.ReadAsync();
     }
 
+    /// <summary>The way back has every write, although the old storage was restored and one silo lacks the move.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesGoBackWhole(World world)
+    {
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false);
+        var machines = moving.Cluster.Machines;
+        await Health.AwaitAsync(moving.Cluster);
+        await (await moving.AnyAsync()).StartAsync();
+        var grain = new OnlyWriter(moving.Cluster, "kept");
+        await grain.WriteAsync();
+        await moving.CatchUpAsync();
+
+        var silo = machines[1].Silo!;
+        await WriteAsync(new Note());
+        await RefusedAsync("would lose or change Credit", WriteAsync(new Wallet { Credit = 1 }));
+        await moving.CatchUpAsync();
+
+        moving.Other.DeleteAll();
+        await MovingCluster.ManagementOf(silo).StartAsync();
+        await RestartFirstAsync(isOutward: null);
+        await RefusedAsync("does not declare the move", MovingCluster.ManagementOf(silo).BackAsync());
+        await RestartFirstAsync(isOutward: false);
+        await MovingCluster.ManagementOf(silo).BackAsync();
+        await grain.Reactivated().ReadAsync();
+
+        Task WriteAsync<T>(T value) =>
+            silo.Process.CallAsync(() =>
+                MovingWorkload
+                    .StorageOf(silo)
+                    .WriteStateAsync(Name, GrainId.Create(Name, typeof(T).Name), new GrainState<T>(value))
+            );
+
+        async Task RestartFirstAsync(bool? isOutward)
+        {
+            moving.IsOutward = isOutward;
+            await machines[0].StopAsync();
+            machines[0].Start();
+            await Health.AwaitAsync(moving.Cluster);
+        }
+    }
+
+    /// <summary>A cluster that replaces one which has finished its move out does not serve its own states.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesOutAreNotForgotten(World world)
+    {
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false) { IsOutward = true };
+        var marker = GrainId.Create(OtherStorage.MarkerName, $"of-{SiloServices.Storage}");
+        await moving.Other.WriteStateAsync(
+            OtherStorage.MarkerName,
+            marker,
+            new GrainState<MoveMarker>(new() { Turn = 3 })
+        );
+        await Health.AwaitAsync(moving.Cluster);
+        await RefusedAsync("are outdated", new OnlyWriter(moving.Cluster, "old").ReadAsync());
+        await RefusedAsync("are outdated", (await moving.AnyAsync()).StartAsync());
+    }
+
     /// <summary>A provider that has states does not hide them behind another storage.</summary>
     [Scenario(Seeds = 1)]
     public static async Task StateMoveNeedsEmptyProvider(World world)
@@ -372,4 +430,12 @@ internal static class StateMoveScenarios
             return cluster.CallAsync(silo => MovingWorkload.StorageOf(silo).ClearStateAsync(Name, Id, _state));
         }
     }
+}
+
+/// <summary>A state with a member that Orleans' binary serializer drops.</summary>
+[GenerateSerializer]
+internal sealed class Wallet
+{
+    [field: NonSerialized]
+    public int Credit { get; set; }
 }

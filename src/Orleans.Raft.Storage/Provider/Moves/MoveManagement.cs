@@ -95,7 +95,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         var note = await AwaitSwitchAsync(cancellationToken);
         if (note.Phase is RaftMovePhase.Moving)
         {
-            await move.Other.MarkAsync(note.FirstTurn, isMoved: true, cancellationToken);
+            await RemarkAsync(note, cancellationToken);
             return;
         }
 
@@ -220,6 +220,20 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             ? note
             : throw Refused($"No move of '{move.Provider}' is under way.");
 
+    // A storage that has lost the marker was restored, and has lost what was mirrored too. So all is mirrored again.
+    private async Task RemarkAsync(MoveNote note, CancellationToken cancellationToken)
+    {
+        if ((await move.Other.ReadMarkerAsync(cancellationToken)).Turn < note.FirstTurn)
+        {
+            var stage = note.IsOutward ? MoveStage.Mirroring : MoveStage.Copying;
+            var gate = new MoveGate(stage, (ulong)note.Turn, (ulong)note.FirstTurn);
+            await move.Groups.SetAsync(gate, cancellationToken);
+            await move.Groups.SweepAsync(gate, [MoveRows.Records], cancellationToken);
+        }
+
+        await move.Other.MarkAsync(note.FirstTurn, isMoved: true, cancellationToken);
+    }
+
     private async Task<MoveMarker> CheckStartAsync(MoveNote note, CancellationToken cancellationToken)
     {
         foreach (var (silo, activity, failure) in await peers.AskAsync())
@@ -234,6 +248,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         }
 
         move.Silo.Ledger.RequireOpen();
+        await move.RequireNotMovedOutAsync(cancellationToken);
         var marker = await move.Other.ReadMarkerAsync(cancellationToken);
         if (note is { Turn: 0, Phase: RaftMovePhase.InOther })
         {
@@ -255,7 +270,17 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     {
         if (goal is RaftMovePhase.InOther)
         {
-            // Calls are paused only if the switch is likely to succeed.
+            // Calls are paused only if the switch is likely to succeed. A leader without the move would never end it.
+            if (
+                Array.Find(await peers.AskAsync(), static one => MovePeers.IsUndeclared(one.Failure)).Failure is
+                { } failure
+            )
+            {
+                throw Refused(
+                    $"The switch cannot begin, because {failure}. Deploy the same configuration to all silos."
+                );
+            }
+
             await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
             var deadline = Deadline.After(CatchUpLimit, move.Time);
             while (

@@ -18,6 +18,11 @@ internal sealed class MovePeers(ProviderMove move)
     /// <summary>How long a silo has to answer.</summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(4);
 
+    private const string Undeclared = "does not declare the move";
+
+    /// <summary>Whether a failure of <see cref="AskAsync()"/> is that of a silo which runs without the move.</summary>
+    public static bool IsUndeclared(string failure) => failure.EndsWith(Undeclared, StringComparison.Ordinal);
+
     /// <summary>Each silo's activity, or why it has not told any.</summary>
     public Task<(string Silo, MoveActivity? Activity, string Failure)[]> AskAsync() => AskAsync(new(move.Provider));
 
@@ -40,7 +45,7 @@ internal sealed class MovePeers(ProviderMove move)
                     JsonSerializer.Deserialize<MoveActivity>(answer, JsonSerializerOptions.Web),
                     ""
                 ),
-                null or { HasMove: true } => (silo, null, $"the silo {silo} does not declare the move"),
+                null or { HasMove: true } => (silo, null, $"the silo {silo} {Undeclared}"),
                 var failed => (silo, null, $"the silo {silo} does not answer: {failed.Failure.TrimEnd('.')}"),
             };
     }

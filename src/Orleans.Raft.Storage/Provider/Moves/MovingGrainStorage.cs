@@ -14,6 +14,7 @@ internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove mov
     private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(5), TimeSpan.FromMilliseconds(100));
 
     private volatile bool _isKnownEmpty;
+    private volatile bool _isKnownCurrent;
 
     private enum Operation
     {
@@ -79,6 +80,7 @@ internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove mov
     {
         move.OnCall();
         call = call.Operation is Operation.Write ? call with { Snapshot = TakeSnapshot(call) } : call;
+        RequireWhole(call);
         var deadline = Deadline.After(PauseLimit, move.Time);
         for (var pauses = 0; !await TryAsync(call, cancellationToken); pauses++)
         {
@@ -91,7 +93,8 @@ internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove mov
                         + (
                             move.Note.Turn == 0
                                 ? $"A Raft cluster has taken over the states of '{move.Other.Name}', and this silo knows "
-                                    + "of no such move. If this cluster was restored from a backup, remove MoveFrom."
+                                    + "of no such move. If this cluster was restored from a backup that was taken after "
+                                    + "the move had finished, remove MoveFrom. Otherwise run 'orleans-raft move back'."
                                 : "'orleans-raft move status' shows what the switch waits for."
                         )
                 );
@@ -103,6 +106,12 @@ internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove mov
     {
         if (move.Note.Phase is RaftMovePhase.Moving or RaftMovePhase.InRaft)
         {
+            if (!_isKnownCurrent)
+            {
+                await move.RequireNotMovedOutAsync(cancellationToken);
+                _isKnownCurrent = true;
+            }
+
             return await TryRaftAsync(call, cancellationToken);
         }
 
@@ -151,6 +160,28 @@ internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove mov
         {
             // The other storage may be able to serialize the state. Raft reports this error if it gets the call.
             return null;
+        }
+    }
+
+    // A member that had its default in all stored states has passed the rehearsal, and the way back would lose it.
+    private void RequireWhole<T>(Call<T> call)
+    {
+        if (
+            call.Snapshot is { } bytes
+            && move.Note is { Phase: RaftMovePhase.Moving, IsOutward: false }
+            && StateComparison.FindChanged(
+                call.State.State,
+                move.Serializers.Of(bytes.Mark).Serializer.Deserialize<T>(bytes.Payload),
+                move.Options.TransientMembers
+            )
+                is { Count: > 0 } changed
+        )
+        {
+            throw new RaftException(
+                $"State {call.Id} was not written, because '{move.Provider}' would lose or change "
+                    + $"{string.Join(", ", changed.Keys)}. Give each member an [Id(…)], or add it to "
+                    + "RaftGrainStorageOptions.TransientMembers. Until then, you can go back with the move."
+            );
         }
     }
 

@@ -139,6 +139,22 @@ internal sealed class ProviderMove
         }
     }
 
+    /// <summary>Requires that no earlier cluster has finished a move out, which would make this one's states outdated.</summary>
+    public async Task RequireNotMovedOutAsync(CancellationToken cancellationToken)
+    {
+        if (
+            Note is { Turn: 0, Phase: RaftMovePhase.InRaft }
+            && await Other.ReadMarkerAsync(cancellationToken) is { Turn: > 0, IsMoved: false }
+            && (await ReadNoteAsync(cancellationToken)).Turn == 0
+        )
+        {
+            throw new RaftException(
+                $"An earlier cluster has left the states of '{Provider}' to '{Other.Name}', so those in Raft are outdated. "
+                    + $"Register that storage as '{Provider}'. If Raft does have the current states, empty '{Other.Name}'."
+            );
+        }
+    }
+
     private MoveNote NoteIn(BackupNotes notes) =>
         notes.MoveOf(Provider) ?? (Declared.IsOutward ? MoveNote.InRaft : MoveNote.InOther);
 }

@@ -240,7 +240,7 @@ internal sealed class MoveRows(IRowLayout layout)
         var key = row.Key.AsMemory(1);
         switch (stage, row.Key[0])
         {
-            case (MoveStage.Mirroring, Records):
+            case (MoveStage.Mirroring or MoveStage.Copying, Records):
                 NoteChange(rows, key.Span);
                 break;
             case (MoveStage.Discarding, Records):
