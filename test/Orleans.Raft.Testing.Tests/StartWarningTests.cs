@@ -9,6 +9,9 @@ using Orleans.Storage;
 using Orleans.Transactions.Abstractions;
 using Xunit;
 
+// Some states lack [Id] on purpose.
+#pragma warning disable ORLEANS0004
+
 namespace Orleans.Raft.Testing.Tests;
 
 /// <summary>One silo with every mistake, which the tests read the warnings of.</summary>
