@@ -75,7 +75,12 @@ internal sealed class StateExpiry(
         var state = await records.ToRecordAsync(group, record, RaftReadOptions.Linearizable, cancellationToken);
         try
         {
-            return expiry.Declared.TermsOf(state!) is [var term] ? DeadlineOf(expiry, term) : null;
+            // Release 0.3.0 keeps a state whose time is not UTC, and a rollback to it could not undo the deletion.
+            return
+                expiry.Declared.TermsOf(state!) is [var term]
+                && (router.TakesLongTerms || !expiry.Declared.HasNewValues(state))
+                ? DeadlineOf(expiry, term)
+                : null;
         }
         catch (RaftException)
         {

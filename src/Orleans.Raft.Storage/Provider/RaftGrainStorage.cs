@@ -236,6 +236,8 @@ internal sealed partial class RaftGrainStorage(
         var events = outbox.BeginWrite(grainId, stateName, taken);
         var indexes = Indexes?.Of(grainId.Type, stateName);
         var terms = indexes is null ? default : LocalIndexes.TermsOf(indexes, grainId, Selectable(id, grainState));
+        var early =
+            indexes is null || router.TakesLongTerms ? null : FindNewValues(indexes, Selectable(id, grainState));
         BinaryData data;
         StateSerializer writer;
         try
@@ -268,6 +270,16 @@ internal sealed partial class RaftGrainStorage(
         if (indexes is not null && router.TakesTerms)
         {
             LocalIndexes.RequireShort(router.TakesLongTerms ? [] : indexes, grainId, terms);
+            if (early is not null && !router.TakesLongTerms)
+            {
+                const string Kinds = "NaN, a time that is not UTC or half a surrogate pair";
+                throw early.Failed(
+                    grainId,
+                    $"{Kinds} {IndexGroups.NeedsLongValues}. Nothing was written.",
+                    cause: null
+                );
+            }
+
             command = command with { Terms = await Indexes!.WithWriteTimeAsync(indexes, terms, cancellationToken) };
         }
 
@@ -277,6 +289,9 @@ internal sealed partial class RaftGrainStorage(
         grainState.ETag = answer.Record?.Version.ToString();
         grainState.RecordExists = true;
     }
+
+    private static DeclaredIndex? FindNewValues(LocalIndex[] indexes, object? state) =>
+        Array.Find(indexes, index => index.Declared.HasNewValues(state))?.Declared;
 
     // What selectors get: the state, or a record from which they can read it.
     private object? Selectable<T>(StateId id, IGrainState<T> grainState) =>

@@ -45,6 +45,7 @@ public sealed partial class RemedyTests
         "HeldUpgrade.cs",
         // Exceptions for grains.
         "EventOperation.cs",
+        "IRaftIndexManagement.cs",
         "IndexGroups.cs",
         "IndexReader.cs",
         "MoveGate.cs",

@@ -120,6 +120,12 @@ internal sealed class DeclaredIndexes
     private static string? FindMisspelling(GrainType type, Func<string, Type?> classOf)
     {
         var name = $"{type}".Split('.')[^1];
+        if (name is not [>= 'A' and <= 'Z', ..] && !name.EndsWith("grain", StringComparison.Ordinal))
+        {
+            // Such as "billing.order", from the attribute of a class that only other silos have.
+            return null;
+        }
+
         name = (name is ['I', >= 'A' and <= 'Z', ..] ? name[1..] : name).ToLowerInvariant();
         name =
             name.Length > "grain".Length && name.EndsWith("grain", StringComparison.Ordinal)

@@ -25,6 +25,9 @@ public sealed class RaftExpiry : RaftIndex
         (_span, _selector, _read) = (span, selector, read);
     }
 
+    /// <summary>The application's selector, if that yields a <see cref="DateTime"/>.</summary>
+    internal Func<object, DateTime?>? PlainTime { get; set; }
+
     internal override TimeSpan? Lifetime => _span;
 
     internal override bool CountsFromLastWrite => _selector is null;
@@ -34,8 +37,10 @@ public sealed class RaftExpiry : RaftIndex
     public RaftExpiry Version(int version)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(version, 1);
-        return new(Target, version, Columns[0], _span, _selector, _read);
+        return new(Target, version, Columns[0], _span, _selector, _read) { PlainTime = PlainTime };
     }
+
+    internal override bool HasNewValues(object state) => IsNew(PlainTime?.Invoke(state));
 
     // A member that was never set has the default value, and must not make its state two thousand years overdue.
     internal override byte[][] TermsOf(object state) =>

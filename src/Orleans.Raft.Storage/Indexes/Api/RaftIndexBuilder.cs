@@ -94,7 +94,13 @@ public sealed class RaftIndexBuilder<TState>
     {
         // Without this overload the compiler would convert the time, in the time zone of each silo.
         ArgumentNullException.ThrowIfNull(selector);
-        return ExpireAfter(span, state => selector(state) is { } time ? ColumnValues.InstantOf(time) : null, column);
+        var expiry = ExpireAfter(
+            span,
+            state => selector(state) is { } time ? ColumnValues.InstantOf(time) : null,
+            column
+        );
+        expiry.PlainTime = state => selector((TState)state);
+        return expiry;
     }
 
     private RaftExpiry Expiry(TimeSpan span, TimeSpan least, Func<object, DateTimeOffset?>? selector, string? column)

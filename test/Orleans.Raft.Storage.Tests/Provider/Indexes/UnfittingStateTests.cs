@@ -138,6 +138,7 @@ public sealed class UnfittingStateTests : IDisposable
             var query = _knowing.Catalog.Query(ByText);
 
             await AssertNeedsLevelAsync(() => _knowing.WriteAsync(2, Long));
+            await AssertNeedsLevelAsync(() => _knowing.WriteAsync(2, "smile \ud83d"));
             await AssertNeedsLevelAsync(() => query.Reverse().ToPageAsync(1));
             await AssertNeedsLevelAsync(() => query.In("a", "b").CountAsync());
             Assert.Equal(1, (await _plain.Management.PreviewAsync(ByText)).WrongStates);
