@@ -36,10 +36,25 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
 
     private Task CheckAsync(CancellationToken cancellationToken)
     {
+        try
+        {
+            Check();
+        }
+        catch (Exception exception)
+        {
+            // The application's own code has thrown, such as the factory of a storage that this silo may never use.
+            LogUnchecked(exception, name);
+        }
+
+        return Task.CompletedTask;
+    }
+
+    private void Check()
+    {
         if (services.GetKeyedService<IGrainStorage>(name) is var storage && !IsCreated)
         {
             LogReplaced(name, storage?.GetType());
-            return Task.CompletedTask;
+            return;
         }
 
         var options = services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name);
@@ -57,8 +72,6 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
         {
             check.MakeGenericMethod(type).Invoke(this, [grain, options]);
         }
-
-        return Task.CompletedTask;
     }
 
     private void CheckClass<T>(Type grain, RaftGrainStorageOptions options)
@@ -72,6 +85,15 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
             }
 
             var copy = serializer.Deserialize<T>(serializer.Serialize(state));
+            if (options.Move is { IsOutward: false })
+            {
+                // A move in refuses each write that loses a member, also one that an attribute excludes.
+                sample
+                    .Ignored.Except(options.TransientMembers)
+                    .ToList()
+                    .ForEach(member => LogUndeclared(name, member));
+            }
+
             sample.Ignored.UnionWith(options.TransientMembers);
             if (StateComparison.FindChanged(state, copy, sample.Ignored) is { Count: > 0 } lost)
             {
@@ -101,6 +123,21 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
             return false;
         }
     }
+
+    [LoggerMessage(
+        EventId = 73,
+        Level = LogLevel.Warning,
+        Message = "The registration and the state classes of Raft grain storage '{Name}' could not be checked."
+    )]
+    private partial void LogUnchecked(Exception exception, string name);
+
+    [LoggerMessage(
+        EventId = 74,
+        Level = LogLevel.Warning,
+        Message = "Raft grain storage '{Name}' does not store {Member}. During its move, a write in which that has a value "
+            + "fails. Add the member to RaftGrainStorageOptions.TransientMembers before you start the move."
+    )]
+    private partial void LogUndeclared(string name, string member);
 
     [LoggerMessage(
         EventId = 70,

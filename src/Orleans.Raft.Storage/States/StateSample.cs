@@ -108,6 +108,20 @@ internal sealed class StateSample
         return collection;
     }
 
+    // The finalizer of an object with made-up members could throw, which would end the process.
+    private static bool OwnsResources(Type type) =>
+        type.IsAssignableTo(typeof(IDisposable))
+        || type.IsAssignableTo(typeof(IAsyncDisposable))
+        || (
+            type.GetMethod(
+                "Finalize",
+                StateComparison.Own & ~System.Reflection.BindingFlags.DeclaredOnly,
+                []
+            )?.DeclaringType
+                is { } owner
+            && owner != typeof(object)
+        );
+
     private object? CreateObject(Type type)
     {
         if (
@@ -115,6 +129,7 @@ internal sealed class StateSample
             || type.IsPointer
             || type.IsAssignableTo(typeof(Delegate))
             || !StateComparison.IsOfApplication(type)
+            || OwnsResources(type)
         )
         {
             return null;

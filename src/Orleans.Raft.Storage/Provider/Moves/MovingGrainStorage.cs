@@ -112,6 +112,12 @@ internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove mov
                 _isKnownCurrent = true;
             }
 
+            if (call is { Operation: Operation.Write, Snapshot: null })
+            {
+                // It began during the switch, or Raft would lose one of its members.
+                RequireWhole(call = call with { Snapshot = TakeSnapshot(call) });
+            }
+
             return await TryRaftAsync(call, cancellationToken);
         }
 
