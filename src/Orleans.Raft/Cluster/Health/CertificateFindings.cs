@@ -47,10 +47,15 @@ internal static class CertificateFindings
         }
     }
 
-    /// <summary>Why a silo that stops now could not join again. Its own faults don't count: a restart may fix them.</summary>
+    /// <summary>Why a silo that stops now could not join again. Its own expiry does not count: a restart may fix that.</summary>
     public static IEnumerable<string> WhyNotStop(IEnumerable<(string Silo, SiloReport? Report)> reports, string silo)
     {
         var all = Known(reports);
+        if (all.Any(one => one.Silo == silo && one.Own is { Trouble.Length: > 0, IsExpired: false }))
+        {
+            yield return "its changed TLS files are wrong, so it could not start again. Correct them first";
+        }
+
         var expired = all.Where(one => one.Own.IsExpired && one.Silo != silo).Select(static one => one.Silo).ToArray();
         if (expired is not [])
         {
