@@ -121,6 +121,7 @@ public sealed class TlsFilesTests : IDisposable
         Assert.Null(files.Trouble);
         Pass(5);
         Assert.Contains("does not match", files.Trouble, StringComparison.Ordinal);
+        Assert.Single(CertificateFindings.WhyNotStop([ReportOf("s1", files)], "s1"));
         Assert.Contains(files.Trouble!, Assert.Single(_lines.Lines), StringComparison.Ordinal);
         Assert.Equal("CN=silo", files.Server.ServerCertificateContext!.TargetCertificate.Subject);
         Assert.Equal("certificate-files", Assert.Single(CertificateFindings.Of([ReportOf("s1", files)])).Kind);

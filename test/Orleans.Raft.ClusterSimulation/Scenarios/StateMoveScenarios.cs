@@ -205,7 +205,7 @@ internal static class StateMoveScenarios
 
         var silo = machines[1].Silo!;
         await WriteAsync(new Note());
-        await RefusedAsync("would lose or change Credit", WriteAsync(new Wallet { Credit = 1 }));
+        await RefusedAsync("Credit. Give each member", WriteAsync(new Wallet { Credit = 1 }));
         await moving.CatchUpAsync();
 
         moving.Other.DeleteAll();
