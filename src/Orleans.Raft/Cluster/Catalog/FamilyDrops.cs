@@ -32,16 +32,19 @@ internal sealed class FamilyDrops(
     PeerClient peers
 )
 {
+    // A silo that has just started writes its note when it first follows the catalog.
+    private static readonly TimeSpan NoteLimit = TimeSpan.FromSeconds(10);
+
     /// <summary>Changes nothing. Throws if the family can't be dropped.</summary>
     public async Task<DropPlan> PlanAsync(string name, CancellationToken cancellationToken) =>
-        await PlanAsync(await control.ReadAsync(cancellationToken), name);
+        await PlanAsync(await control.ReadAsync(cancellationToken), name, cancellationToken);
 
     /// <summary>Completes when the drop is decided. The silos delete their data afterwards.</summary>
     public Task<DropPlan> DropAsync(string name, string confirmation, CancellationToken cancellationToken) =>
         control.ChangeAsync<DropPlan>(
             async catalog =>
             {
-                var plan = await PlanAsync(catalog, name);
+                var plan = await PlanAsync(catalog, name, cancellationToken);
                 return plan.Confirmation == confirmation
                     ? new(plan, [new CatalogStep.Drop(CatalogDrops.Of(catalog, plan.Family))])
                     : throw Refused($"The confirmation is not that for the groups {name} as they are now");
@@ -58,17 +61,26 @@ internal sealed class FamilyDrops(
         return [.. plan.Silos.Where(silo => !(answers.GetValueOrDefault(silo)?.Erased >= plan.Family.Incarnation))];
     }
 
-    private async Task<DropPlan> PlanAsync(Catalog catalog, string name)
+    private async Task<DropPlan> PlanAsync(Catalog catalog, string name, CancellationToken cancellationToken)
     {
         var family = catalog.FamilyOf(name)
             ?? throw Refused(
                 $"There are no groups {name}. The cluster has {Words.List(catalog.Families.Select(static one => one.Name))}"
             );
         var running = (members.Others ?? []).Where(silo => !members.IsGone(silo)).Append(settings.Silo);
+        var (holders, deadline) = (CatalogDrops.HoldersOf(catalog, family), Deadline.After(NoteLimit, settings.Time));
         var answers = await AskAsync(running.Distinct(), name);
+        while (
+            holders.Any(silo => answers.GetValueOrDefault(silo) is { IsRegistered: false, IsNoted: false })
+            && await deadline.TryPauseAsync(NoteLimit / 50, cancellationToken)
+        )
+        {
+            answers = await AskAsync(running.Distinct(), name);
+        }
+
         return CatalogDrops.WhyNot(catalog, family, answers) is { } reason
             ? throw Refused(reason)
-            : new(family, CatalogDrops.HoldersOf(catalog, family), answers.Values.Sum(static one => one!.Bytes));
+            : new(family, holders, answers.Values.Sum(static one => one!.Bytes));
     }
 
     private async Task<Dictionary<string, FamilyAnswer?>> AskAsync(IEnumerable<string> silos, string name)
