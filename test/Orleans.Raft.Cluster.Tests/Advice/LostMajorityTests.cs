@@ -1,6 +1,5 @@
 using System.Net;
 using System.Text.Json.Nodes;
-using System.Text.RegularExpressions;
 using Orleans.Raft.Tool;
 using Xunit;
 using Xunit.Abstractions;
@@ -20,13 +19,12 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
         await using var silos = new WebSilos(output);
         silos.Start("1", "123");
         await silos['1'].FindAsync("start-silos", "Start s2, s3.");
+
+        // The status answers before the start has come to the wait, whose interruption is what ends quietly.
+        await silos.LogsAsync('1', "Membership table waits for the clustering group");
         var (code, log) = await silos.StopAsync('1');
         Assert.Equal(0, code);
-
-        // The signal may also cancel Orleans' own load publisher, which starts in the same stage and logs that.
-        const string Canceled =
-            @"'DeploymentLoadPublisher' failed to start.*\n +System.OperationCanceledException.*(\n +at .*)+";
-        Assert.DoesNotContain("   at Orleans.", Regex.Replace(log, Canceled, ""), StringComparison.Ordinal);
+        Assert.DoesNotContain("   at Orleans.", log, StringComparison.Ordinal);
         silos.Start("123", "123");
         await silos['1'].BecomeHealthyAsync();
         var count = await silos.ExpectAsync('1', Counter, HttpStatusCode.OK, HttpMethod.Post);

@@ -49,6 +49,10 @@ internal sealed class WebSilos(ITestOutputHelper output) : IAsyncDisposable
         }
     }
 
+    /// <summary>Waits until a silo has logged a text.</summary>
+    public Task LogsAsync(char silo, string text) =>
+        Until.TrueAsync(() => $"{_running[silo]}".Contains(text, StringComparison.Ordinal), $"s{silo} logs '{text}'");
+
     /// <summary>Sends SIGTERM, and returns the exit code and all that the silo has logged.</summary>
     public async Task<(int Code, string Log)> StopAsync(char silo)
     {
