@@ -1,15 +1,15 @@
-{{- if not .Values.existingSecret }}
-{{- $kept := (lookup "v1" "Secret" .Release.Namespace .Release.Name).data | default dict -}}
+{{- if not (or .Values.existingSecret (lookup "v1" "Secret" .Release.Namespace .Release.Name)) -}}
 apiVersion: v1
 kind: Secret
 metadata:
   name: {{ .Release.Name }}
   annotations:
-    # Like the volumes, and so that it can be named in existingSecret later.
-    helm.sh/resource-policy: keep
+    # As a hook it is part of no revision, so a rollback does not undo a rotation. It outlasts the release, like the volumes.
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-weight: "-1"
 data:
   {{- range $key := list "admin-token" "view-token" "clustering-secret" }}
-  {{ $key }}: {{ get $kept $key | default (randAlphaNum 48 | b64enc) | quote }}
+  {{ $key }}: {{ randAlphaNum 48 | b64enc | quote }}
   {{- end }}
 {{- end }}
 {{- if .Values.tls.certManager.issuer }}

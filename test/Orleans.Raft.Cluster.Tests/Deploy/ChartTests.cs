@@ -110,6 +110,11 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
         await _server.RunAsync(Plain);
         await _server.AwaitPodsAsync(12);
         Assert.True(JsonNode.DeepEquals(secrets, (await _server.GetAsync("secret shop"))["data"]));
+
+        // A rollback keeps a rotated secret.
+        await _server.RunAsync("""kubectl patch secret shop -p {"data":{"clustering-secret":"bmV3"}}""");
+        await _server.RunAsync("helm rollback shop 1");
+        Assert.Equal("bmV3", (await _server.GetAsync("secret shop"))["data"]!.Text("clustering-secret"));
     }
 
     [SkippableFact]
