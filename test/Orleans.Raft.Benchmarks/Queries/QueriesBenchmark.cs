@@ -11,7 +11,7 @@ namespace Orleans.Raft.Benchmarks.Queries;
 
 /// <summary>
 /// Indexed writes, queries and expiry, beside PostgreSQL. Options: <c>--states N</c>, <c>--warm-up SECONDS</c> for each
-/// load, <c>--only NAME,…</c>, and <c>--keep DIR</c>, where Raft's states stay for the next run.
+/// load, <c>--silos N</c>, <c>--only NAME,…</c>, and <c>--keep DIR</c>, where Raft's states stay for the next run.
 /// </summary>
 internal sealed class QueriesBenchmark : IBenchmark
 {
@@ -49,8 +49,9 @@ internal sealed class QueriesBenchmark : IBenchmark
             indexed = new("indexed", states, Groups, ByCustomer, ByCents),
             small = new("small", few, Groups, ByCustomer, ByCents),
             narrow = new("narrow", few, Groups / 4, ByCustomer, ByCents),
+            wide = new("wide", few, Groups * 4, ByCustomer, ByCents),
             expiring = new("expiring", states / 5, Groups, Declare.ExpireAfter(TimeSpan.Zero, _ => DateTime.UnixEpoch));
-        RaftPurchases[] filled = [plain, indexed, small, narrow];
+        RaftPurchases[] filled = [plain, indexed, small, narrow, wide];
 
         await using var server = await PostgreSqlServer.StartAsync(Path.Combine(arguments.DataDirectory, "primary"));
         await using var database = new PostgreSqlPurchases(server, states);
@@ -58,17 +59,19 @@ internal sealed class QueriesBenchmark : IBenchmark
         await using var standby = await server.StartStandbyAsync(Path.Combine(arguments.DataDirectory, "standby"));
         await using var cluster = await BenchmarkCluster.StartAsync(
             arguments.Option("--keep") ?? arguments.DataDirectory,
-            (_, silo) => Array.ForEach([.. filled, expiring], store => store.AddTo(silo))
+            (_, silo) => Array.ForEach([.. filled, expiring], store => store.AddTo(silo)),
+            (int)arguments.Number("--silos", 3)
         );
         var silos = cluster.Hosts.Select(host => host.Services).ToArray();
-        foreach (var store in filled)
+        var only = arguments.Option("--only")?.Split(',');
+        var all = LoadsOf(database, plain, indexed, small, narrow, wide);
+        var loads = Array.FindAll(all, load => only?.Contains(load.Name) ?? true);
+        foreach (var store in filled.Where(store => loads.Any(load => load.Store == store)))
         {
             await store.FillAsync(silos);
         }
 
-        var only = arguments.Option("--only")?.Split(',');
-        var loads = LoadsOf(database, plain, indexed, small, narrow).Where(load => only?.Contains(load.Name) ?? true);
-        var text = await MeasureAsync([.. loads], arguments, states);
+        var text = await MeasureAsync(loads, arguments, states);
         var expiry = only?.Contains("expiry") ?? true ? await MeasureExpiryAsync(expiring, silos) : "";
         return $"{text}\n{expiry}{Report.Machine()}";
     }
@@ -78,7 +81,8 @@ internal sealed class QueriesBenchmark : IBenchmark
         IPurchases plain,
         IPurchases indexed,
         IPurchases small,
-        IPurchases narrow
+        IPurchases narrow,
+        IPurchases wide
     )
     {
         QueryLoad[] Pair(string name, string title, int callers, int size, int writers = 0)
@@ -110,6 +114,10 @@ internal sealed class QueriesBenchmark : IBenchmark
                 Baselines = [("all states", pages[0])],
             },
             new("narrow", $"The same with {Groups / 4} groups", narrow, Readers, Page)
+            {
+                Baselines = [("all states", pages[0])],
+            },
+            new("wide", $"The same with {Groups * 4} groups", wide, Readers, Page)
             {
                 Baselines = [("all states", pages[0])],
             },
