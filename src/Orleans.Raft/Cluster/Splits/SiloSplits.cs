@@ -211,6 +211,8 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
     private sealed class Port(RaftSiloSettings settings, RaftSilo silo, RaftGroupId source, CancellationToken stopping)
         : ISplitPort
     {
+        private readonly CallMeter _calls = new(silo.Groups, settings.Clock);
+
         public RaftGroupId Source => source;
 
         public TimeSpan Now => settings.Clock.Now;
@@ -222,6 +224,10 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
 
         public Task<ReadOnlyMemory<byte>> ProposeAsync(int group, ReadOnlyMemory<byte> command) =>
             ClientOf(group).ProposeAsync(command, stopping);
+
+        public bool WasBusy() => _calls.WasBusy();
+
+        public Task RestAsync(TimeSpan time) => Task.Delay(time, settings.Time, stopping);
 
         public async Task<bool> IsEverywhereAsync(int group, long index)
         {

@@ -19,6 +19,12 @@ internal interface ISplitPort
     /// <summary>Proposes a command to a group of the family.</summary>
     Task<ReadOnlyMemory<byte>> ProposeAsync(int group, ReadOnlyMemory<byte> command);
 
+    /// <summary>Whether the silo has had callers since the last question.</summary>
+    bool WasBusy();
+
+    /// <summary>Waits for a time.</summary>
+    Task RestAsync(TimeSpan time);
+
     /// <summary>Whether every replica of a group that could survive a disaster has applied an entry.</summary>
     Task<bool> IsEverywhereAsync(int group, long index);
 }
@@ -41,7 +47,7 @@ internal interface ISplitPort
 /// <param name="split">The split.</param>
 /// <param name="target">The index of its new group.</param>
 /// <param name="port">Reaches the groups.</param>
-/// <param name="pace">Decides the size of pages, and when to seal.</param>
+/// <param name="pace">Decides the size of pages, the rests between them, and when to seal.</param>
 internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port, SplitPace pace)
 {
     /// <summary>The history of a target that is to serve an incomplete copy. No source ever has it.</summary>
@@ -135,11 +141,16 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
 
             if (ahead is not null)
             {
-                pace.OnFullPage(port.Now - began);
+                // After Seal, callers wait for the copy.
+                await PaceAsync(
+                    port.Now - began,
+                    isCopy: true,
+                    mayRest: source.Progress.Stage is not SplitStage.Sealed
+                );
             }
             else if (page.IsCaughtUp)
             {
-                var isShort = turned is { } since && pace.IsShort(pages, bytes, port.Now - since);
+                var isShort = pace.IsShort(pages, bytes, port.Now - turned);
                 (bytes, pages, turned) = (0, 0, port.Now);
                 if (!(await SendAsync(split.Source, isShort ? Kind.Seal : Kind.Turn, source)).IsDone)
                 {
@@ -179,11 +190,17 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
             if (isDue(state))
             {
                 state = await SendAsync(group, Kind.Reclaim, state, state.Page);
-                pace.OnFullPage(port.Now - began);
+                await PaceAsync(port.Now - began, isCopy: false, mayRest: isDue(state));
             }
         }
 
         return state;
+    }
+
+    private Task PaceAsync(TimeSpan took, bool isCopy, bool mayRest)
+    {
+        pace.OnFullPage(took);
+        return port.WasBusy() && mayRest ? port.RestAsync(pace.RestAfter(took, isCopy)) : Task.CompletedTask;
     }
 
     // Whether the source is busy with this split, as opposed to none or a later one.

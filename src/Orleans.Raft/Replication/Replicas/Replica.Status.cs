@@ -14,6 +14,9 @@ internal sealed partial class Replica
     public long Lag =>
         Math.Max(0, Math.Max(Volatile.Read(ref _leaderCommit), Node.Committed) - Volatile.Read(ref _applied));
 
+    /// <summary>The last entry that it has applied; read from any thread.</summary>
+    public long Applied => Volatile.Read(ref _applied);
+
     /// <summary>The generation of its rows in the state store, roughly; read from any thread.</summary>
     public long Generation => _state.Generation;
 
