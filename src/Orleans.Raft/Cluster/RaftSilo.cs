@@ -593,7 +593,7 @@ internal sealed partial class RaftSilo
 
     private LeaderBalancer NewBalancer(TimeSpan interval)
     {
-        var preferred = new PreferredGroups(_settings, Catalog, Groups, Channels, Peers, () =>
+        var preferred = new PreferredGroups(_settings, Catalog, Groups, Channels, Peers, _stalls, () =>
             IsInService
             && Progress is { Refusal: null, Damage: null }
             && !Disk.IsStalled

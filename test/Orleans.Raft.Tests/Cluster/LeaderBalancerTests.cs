@@ -67,6 +67,29 @@ public sealed class LeaderBalancerTests
         Assert.NotEqual(claim.Group, _silos[0].Open[1].Group);
     }
 
+    [Theory]
+    [InlineData(false, false, 0, new[] { 12, 12, 12, 12 })]
+    [InlineData(true, false, 0, new[] { 2, 4, 6, 8 })]
+    [InlineData(true, true, 0, new[] { 0, 2, 2, 4 })]
+    [InlineData(true, true, 120, new[] { 12, 12, 12, 12 })]
+    public void A_new_silo_under_load_takes_its_groups_back_by_and_by(bool isBusy, bool isStrained, int age, int[] led)
+    {
+        Start(silos: 3, groups: 36);
+        var silo = _silos[0];
+        Pass(TimeSpan.FromSeconds(age) + Interval, new Random(1));
+        (silo.IsBusy, silo.IsStrained) = (isBusy, isStrained);
+        foreach (var group in silo.Groups)
+        {
+            _leaders[group] = "s2";
+        }
+
+        foreach (var expected in led)
+        {
+            Pass(Interval, new Random(1));
+            Assert.Equal(expected, silo.Groups.Count(group => _leaders[group] == silo.Name));
+        }
+    }
+
     [Fact]
     public void What_was_given_away_is_asked_back_later_and_later()
     {
@@ -198,6 +221,10 @@ public sealed class LeaderBalancerTests
 
         public bool IsSlow { get; set; }
 
+        public bool IsBusy { get; set; }
+
+        public bool IsStrained { get; set; }
+
         public HashSet<RaftGroupId> Behind { get; } = [];
 
         public Dictionary<RaftGroupId, long> GivenAway { get; } = [];
@@ -205,6 +232,8 @@ public sealed class LeaderBalancerTests
         public List<(RaftGroupId Group, TaskCompletionSource<string?> Answer)> Open { get; } = [];
 
         object? ILeaderBalancingPort.Plan => IsUp ? Groups : null;
+
+        public bool WasBusy() => IsBusy;
 
         public void Restart() => _balancer = new LeaderBalancer(this, _test._clock, Interval);
 

@@ -27,6 +27,9 @@ internal sealed partial class StallWatch(RaftSiloSettings settings)
     private readonly TimeProvider _time = Platform.Current.Time;
     private volatile Stall[] _stalls = [];
 
+    /// <summary>How long the timer and the pool have taken beyond their time, on average over a few seconds.</summary>
+    public TimeSpan Delay { get; private set; }
+
     /// <summary>The last stall, as the rest of a sentence about the silo; null if there was none lately.</summary>
     public string? Recent =>
         _stalls is [.., var last] && _time.GetElapsedTime(last.End) < Lingering
@@ -63,7 +66,9 @@ internal sealed partial class StallWatch(RaftSiloSettings settings)
 
         // Timers run before other work, so they alone would hardly show a starved pool.
         await Task.Yield();
-        if (_time.GetElapsedTime(began) - Interval is var late && late >= settings.ElectionTimeout)
+        var late = _time.GetElapsedTime(began) - Interval;
+        Delay += (late - Delay) / 4;
+        if (late >= settings.ElectionTimeout)
         {
             Note(late, Platform.Current.LastPause);
         }

@@ -9,6 +9,12 @@ internal interface ILeaderBalancingPort
     /// </summary>
     object? Plan { get; }
 
+    /// <summary>Whether the silo's work has lately waited long for a thread.</summary>
+    bool IsStrained { get; }
+
+    /// <summary>Whether the silo has had callers since the last question.</summary>
+    bool WasBusy();
+
     /// <summary>The groups of which this silo is the first choice.</summary>
     IReadOnlyCollection<LeaderView> Look();
 

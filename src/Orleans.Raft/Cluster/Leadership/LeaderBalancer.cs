@@ -9,6 +9,10 @@ namespace Orleans.Raft.Cluster;
 /// moves at most once for each failure. After the silo gave leadership away (its disk hung, or an operator moved it) or
 /// requested it in vain, the balancer leaves that group alone for a while, twice as long each time.
 /// </summary>
+/// <remarks>
+/// A process that has just started runs code that is not optimized yet, and a slow leader slows down the callers of all
+/// silos. So under load, a new silo takes a part of its groups in each round, and skips every other round while it is strained.
+/// </remarks>
 internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock clock, TimeSpan interval)
 {
     /// <summary>The outcome of a claim that was not made, and is tried again after an interval.</summary>
@@ -19,7 +23,13 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
     private const int HoldIntervals = 6;
     private const int MaxDoublings = 6;
 
+    // At the default interval: the groups return within half a minute, and a silo is new for two minutes.
+    private const int WarmUpParts = 6;
+    private const int WarmUpIntervals = 24;
+
     private readonly Dictionary<RaftGroupId, Claim> _claims = [];
+    private readonly TimeSpan _warmAt = clock.Now + (interval * WarmUpIntervals);
+    private bool _hasSkipped;
     private object? _plan;
     private TimeSpan _since;
 
@@ -43,7 +53,10 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
         }
 
         // FindNext runs even before the interval is over, so that it notices leadership given away meanwhile.
-        while (FindNext() is { } group && clock.Now - _since >= interval && ReferenceEquals(plan, port.Plan))
+        var most = CountAllowed();
+        while (
+            FindNext() is { } group && most-- > 0 && clock.Now - _since >= interval && ReferenceEquals(plan, port.Plan)
+        )
         {
             var failure = await port.ClaimAsync(group, cancellationToken).ConfigureAwait(false);
             if (failure == Postponed)
@@ -59,6 +72,18 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
 
             port.Claimed(group, failure);
         }
+    }
+
+    // How many groups the silo may ask for in this round.
+    private int CountAllowed()
+    {
+        if (clock.Now >= _warmAt || !port.WasBusy())
+        {
+            return int.MaxValue;
+        }
+
+        _hasSkipped = port.IsStrained && !_hasSkipped;
+        return _hasSkipped ? 0 : (port.Look().Count + WarmUpParts - 1) / WarmUpParts;
     }
 
     // The group to ask for; null if there is none.

@@ -14,6 +14,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="groups">The silo's groups.</param>
 /// <param name="channels">Knows which silos answer.</param>
 /// <param name="peers">Sends requests to the leaders.</param>
+/// <param name="stalls">Knows how long the silo's work waits.</param>
 /// <param name="mayLead">Whether this silo is well enough to ask for leadership.</param>
 internal sealed partial class PreferredGroups(
     RaftSiloSettings settings,
@@ -21,10 +22,15 @@ internal sealed partial class PreferredGroups(
     GroupRegistry groups,
     ChannelHub channels,
     PeerClient peers,
+    StallWatch stalls,
     Func<bool> mayLead
 ) : ILeaderBalancingPort
 {
+    private readonly CallMeter _calls = new(groups, settings.Clock);
     private PlanOf? _plan;
+
+    /// <inheritdoc/>
+    public bool IsStrained => stalls.Delay > settings.ElectionTimeout / 50;
 
     /// <inheritdoc/>
     public object? Plan
@@ -51,6 +57,9 @@ internal sealed partial class PreferredGroups(
             return _plan.Groups;
         }
     }
+
+    /// <inheritdoc/>
+    public bool WasBusy() => _calls.WasBusy();
 
     /// <inheritdoc/>
     public IReadOnlyCollection<LeaderView> Look()
