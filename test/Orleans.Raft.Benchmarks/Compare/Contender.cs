@@ -23,13 +23,6 @@ internal sealed class Contender : IAsyncDisposable
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
         };
-
-        // Methods are compiled for good as soon as they are used much, and not when nothing new was compiled for a
-        // while: on a busy machine that is after the warm-up, and one of the two would be slower until then.
-        start.Environment["DOTNET_TC_CallCountingDelayMs"] = "0";
-
-        // The pool's search for its best size ends at 3 to 16 threads, by chance, and with many it is a sixth slower.
-        start.Environment["DOTNET_HillClimbing_Disable"] = "1";
         var contender = new Contender(Process.Start(start)!);
         contender.Turns = int.Parse(await contender.ReadAsync(Providers.Turns.Ready), CultureInfo.InvariantCulture);
         return contender;

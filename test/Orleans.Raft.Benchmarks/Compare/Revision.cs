@@ -10,7 +10,7 @@ internal static class Revision
 {
     private const string Benchmarks = "test/Orleans.Raft.Benchmarks";
 
-    // What measures the providers, and needs no more of the product than its public members.
+    // What measures the providers and many states, and needs no more of the product than its public members.
     private static readonly string[] Measuring =
     [
         "IBenchmark.cs",
@@ -22,7 +22,9 @@ internal static class Revision
         "Network",
         "Provider",
         "Providers",
+        "Scale",
         "Silos",
+        "Hosting/Pause.cs",
         "../Orleans.Raft.TestSupport/LoopbackPorts.cs",
     ];
 

@@ -28,9 +28,9 @@ internal sealed class ProcessStore(string name, string durability, string grainT
         );
     }
 
-    /// <summary>Writes each key once.</summary>
-    public async Task WriteAllAsync() =>
-        Checked(await silos.MeasureAsync(OrderOf(isRead: false, callers: 64) with { Calls = ProvidersBenchmark.Keys }));
+    /// <summary>Writes the first keys, each once.</summary>
+    public async Task WriteAsync(int keys, int callers) =>
+        Checked(await silos.MeasureAsync(OrderOf(isRead: false, callers) with { Calls = keys }));
 
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 

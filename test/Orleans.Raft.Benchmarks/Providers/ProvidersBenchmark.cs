@@ -188,7 +188,7 @@ internal sealed class ProvidersBenchmark : IBenchmark
     {
         foreach (var store in loads.Select(static load => load.Store).Distinct())
         {
-            await (store is ProcessStore elsewhere ? elsewhere.WriteAllAsync() : WriteAllAsync(store));
+            await (store is ProcessStore elsewhere ? elsewhere.WriteAsync(Keys, callers: 64) : WriteAllAsync(store));
         }
 
         Load[] kinds = [.. loads.Select(static load => load with { Callers = 64, RoundTrip = null }).Distinct()];

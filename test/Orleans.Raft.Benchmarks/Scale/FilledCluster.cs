@@ -56,7 +56,11 @@ internal sealed class FilledCluster(ScaleSettings settings, DataSize size, SiloC
 
     /// <summary>Loads with the same <paramref name="stream"/> and seed choose the same keys.</summary>
     public Order OrderOf(Operation operation, int stream) =>
-        new(operation, Storage, settings.Callers, size.States, size.Bytes) { Seed = (settings.Seed * 1000) + stream };
+        new(operation, Storage, settings.Callers, size.States, size.Bytes)
+        {
+            Seed = (settings.Seed * 1000) + stream,
+            IsJson = settings.IsJson,
+        };
 
     public async Task StartAsync()
     {

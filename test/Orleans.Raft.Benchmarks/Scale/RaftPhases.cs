@@ -45,6 +45,15 @@ internal sealed class RaftPhases(FilledCluster cluster, SizeResults results, Tim
         }
     }
 
+    /// <summary>Updates each state once, which takes the store through its compactions. Then writes the states on.</summary>
+    public async Task OverwriteAsync(TimeSpan length)
+    {
+        await cluster.WarmUpAsync();
+        var order = cluster.OrderOf(Operation.Rewrite, stream: 14);
+        AddSteady(SizeResults.Steady, await Silos.MeasureAsync(order with { Calls = order.Keys }));
+        AddSteady(SizeResults.Active, await Silos.MeasureAsync(order, length));
+    }
+
     /// <summary>Stops the third silo under load, and starts it again after a time.</summary>
     public async Task AwayAsync(TimeSpan length)
     {

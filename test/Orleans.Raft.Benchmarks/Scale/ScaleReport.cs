@@ -7,7 +7,7 @@ internal static class ScaleReport
 {
     private const string Columns =
         "| States | Phase | Per second | p50 (ms) | p99 (ms) | Maximum (ms) | Failed | Unknown "
-        + "| Processor per call (ms) | Resident (MB) | Disk (MB) |";
+        + "| Processor per call (ms) | Resident (MB) | Disk (MB) | File reads per call | Written per call (KB) |";
 
     private static readonly string[] Compared = [SizeResults.Tenth(10), SizeResults.Reads, SizeResults.Updates];
     private static readonly string[] Shared = [SizeResults.Reads, SizeResults.Updates];
@@ -16,6 +16,8 @@ internal static class ScaleReport
     [
         .. Compared,
         SizeResults.Skewed,
+        SizeResults.Steady,
+        SizeResults.Active,
         .. Shared.Select(SizeResults.OfPostgreSql),
         SizeResults.Away,
         SizeResults.Grow,
@@ -41,7 +43,7 @@ internal static class ScaleReport
             Memory is that of all silos. In PostgreSQL's rows, processor time includes the server's, and memory does not.
             {(hasPeer ? PostgreSqlPhases.Method + "\n" : "")}
             {Columns}
-            | --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |
+            | --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |
 
             """
         );
@@ -54,7 +56,8 @@ internal static class ScaleReport
                     $"| {size.Size} | {result.Phase}{(result.At < began ? " †" : "")} | {load.PerSecond:N0} "
                         + $"| {load.P50:N1} | {load.P99:N1} | {load.Tally.Longest:N0} | {load.Failed:N0} "
                         + $"| {load.Tally.Unknown:N0} | {load.ProcessorPerCall:0.00} | {load.Used.Resident / 1e6:N0} "
-                        + $"| {result.Disk / 1e6:N0} |"
+                        + $"| {result.Disk / 1e6:N0} | {load.PerCall(load.Used.FileReads):0.00} "
+                        + $"| {load.PerCall(load.Used.Written / 1e3):0.0} |"
                 );
             }
         }

@@ -25,7 +25,8 @@ internal sealed record DataSize(long States, int Bytes)
 internal sealed class ScaleSettings(BenchmarkArguments arguments)
 {
     public const string Usage =
-        "[--keep DIR] [--processes] [--read-delay MS] [--warm-up 30] [--callers 256] [--groups 16] [--seed 1]";
+        "[--keep DIR] [--processes] [--read-delay MS] [--warm-up 30] [--callers 256] [--groups 16] [--seed 1] "
+        + "[--cache MIB] [--json]";
 
     private IReadOnlyDictionary<string, string>? _environment;
 
@@ -40,6 +41,11 @@ internal sealed class ScaleSettings(BenchmarkArguments arguments)
     /// <summary>The milliseconds that are added to each disk read of the silos.</summary>
     public double ReadDelay { get; } = arguments.Number("--read-delay", 0);
 
+    /// <summary>The size of each silo's cache; null for the default.</summary>
+    public long? CacheBytes { get; } = arguments.Option("--cache") is { } size ? long.Parse(size) << 20 : null;
+
+    public bool IsJson { get; } = arguments.Rest.Contains("--json");
+
     public TimeSpan LeastWarmUp { get; } = WarmUp.LeastOf(arguments);
 
     public bool IsKept { get; } = arguments.Option("--keep") is not null;
@@ -51,7 +57,7 @@ internal sealed class ScaleSettings(BenchmarkArguments arguments)
     public string Scratch => Path.GetFullPath(arguments.DataDirectory);
 
     public string DirectoryOf(DataSize size) =>
-        Directory.CreateDirectory(Path.Combine(Root, $"{size.States}x{size.Bytes}")).FullName;
+        Directory.CreateDirectory(Path.Combine(Root, $"{size.States}x{size.Bytes}{(IsJson ? "-json" : "")}")).FullName;
 
     /// <summary>A cluster with one storage. Its silos have yet to be started.</summary>
     public async Task<SiloCluster> CreateClusterAsync(string directory, StorageSettings storage)
@@ -61,12 +67,14 @@ internal sealed class ScaleSettings(BenchmarkArguments arguments)
             _environment ??= await SlowReads.BuildAsync(Scratch, Root, ReadDelay);
         }
 
-        return new SiloCluster(directory, HasProcessPerSilo, [storage], _environment);
+        return new SiloCluster(directory, HasProcessPerSilo, [storage], _environment) { CacheBytes = CacheBytes };
     }
 
     public override string ToString() =>
         $"There are three silos with {Groups} groups and default options, and the seed is {Seed}. "
         + SiloCluster.Describe(HasProcessPerSilo)
+        + (CacheBytes is null ? "" : $" Each has a cache of {CacheBytes >> 20} MiB.")
+        + (IsJson ? " The states compress like JSON." : "")
         + (ReadDelay > 0 ? $" Each disk read of a silo takes {ReadDelay} ms longer." : "");
 
     private static string RootOf(BenchmarkArguments arguments)

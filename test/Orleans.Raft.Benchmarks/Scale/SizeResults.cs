@@ -25,6 +25,8 @@ internal sealed class SizeResults
     public const string Reads = "Random reads";
     public const string Updates = "Random updates";
     public const string Skewed = "Skewed updates";
+    public const string Steady = "Updates until each state is overwritten";
+    public const string Active = "Writes of active grains";
     public const string Restart = "First reads after SIGKILL";
     public const string Away = "Updates while a silo is away";
     public const string Grow = "Updates while the cluster grows";
@@ -35,8 +37,9 @@ internal sealed class SizeResults
     public SizeResults(ScaleSettings settings, DataSize size)
     {
         var links = string.Concat(Links.RoundTrips.Select(static one => $"-rtt{one}"));
+        var cache = settings.CacheBytes is { } bytes ? $"-cache{bytes}" : "";
         var name =
-            $"results-{(settings.HasProcessPerSilo ? 3 : 1)}-{settings.Callers}-{settings.ReadDelay}{links}.json";
+            $"results-{(settings.HasProcessPerSilo ? 3 : 1)}-{settings.Callers}-{settings.ReadDelay}{links}{cache}.json";
         (Size, _path) = (size, Path.Combine(settings.DirectoryOf(size), name));
         _results = File.Exists(_path) ? JsonSerializer.Deserialize<List<PhaseResult>>(File.ReadAllText(_path))! : [];
     }

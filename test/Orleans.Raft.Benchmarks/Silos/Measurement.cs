@@ -20,5 +20,6 @@ internal sealed record Measurement(Tally Tally, double PerSecond, Usage Used)
     public override string ToString() =>
         $"{PerSecond:N0}/s, p50 {P50:0.0} p99 {P99:0.0} max {Tally.Longest:N0} ms, {Tally.Failed:N0} failed, "
         + $"{Tally.Busy.Count:N0} busy, {Tally.Unknown:N0} unknown, {Tally.Conflicts:N0} conflicts, "
-        + $"{ProcessorPerCall:0.000} ms processor, resident {Used.Resident / 1e6:N0} MB, heap {Used.Heap / 1e6:N0} MB";
+        + $"{ProcessorPerCall:0.000} ms processor, {PerCall(Used.FileReads):0.00} file reads, {PerCall(Used.Written):N0} B written, "
+        + $"resident {Used.Resident / 1e6:N0} MB, heap {Used.Heap / 1e6:N0} MB";
 }

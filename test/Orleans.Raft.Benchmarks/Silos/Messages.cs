@@ -54,6 +54,12 @@ internal sealed record SiloSettings(
     /// <summary>The address of its listeners. Others reach them at 127.0.0.1, where a proxy may stand.</summary>
     public required string ListensOn { get; init; }
 
+    /// <summary>The size of its state store's cache; null for the default.</summary>
+    public long? CacheBytes { get; init; }
+
+    /// <summary>If set, it has no Raft at all, and the silo with this port keeps the membership table.</summary>
+    public int? PrimaryPort { get; init; }
+
     /// <summary>Further keys of its configuration.</summary>
     public Dictionary<string, string?> Configuration { get; init; } = [];
 }
@@ -69,4 +75,11 @@ internal sealed record Usage(
     long Allocated,
     long WorkItems,
     long Snapshots
-);
+)
+{
+    /// <summary>The bytes that were sent to the disk. Known on Linux only, like the next.</summary>
+    public long Written { get; init; }
+
+    /// <summary>The calls that read from a file.</summary>
+    public long FileReads { get; init; }
+}

@@ -15,6 +15,11 @@ internal enum Operation
     /// <summary>Reads a random state, and writes it whether or not it exists.</summary>
     Upsert,
 
+    /// <summary>
+    /// Writes a state as an active grain does: only its first write reads it. With a number of calls, each state is taken once.
+    /// </summary>
+    Rewrite,
+
     /// <summary>Calls a grain that writes its state.</summary>
     GrainWrite,
 
@@ -39,6 +44,9 @@ internal sealed record Order(Operation Operation, string Target, int Callers, lo
     /// silo, and by one call at a time.
     /// </summary>
     public bool IsSkewed { get; init; }
+
+    /// <summary>States are text that compresses like JSON, instead of random bytes.</summary>
+    public bool IsJson { get; init; }
 
     /// <summary>If set, the load ends after so many calls, and a call that fails is repeated.</summary>
     public long? Calls { get; init; }

@@ -30,6 +30,12 @@ internal sealed class SiloCluster(
     /// <summary>Whether the autopilot changes nothing by itself.</summary>
     public bool IsOnlyAdvised { get; init; }
 
+    /// <inheritdoc cref="SiloSettings.CacheBytes"/>
+    public long? CacheBytes { get; init; }
+
+    /// <summary>Whether the silos run without Raft.</summary>
+    public bool IsPlain { get; init; }
+
     /// <inheritdoc cref="SiloSettings.Configuration"/>
     public Dictionary<string, string?> Configuration { get; init; } = [];
 
@@ -63,6 +69,8 @@ internal sealed class SiloCluster(
                         {
                             ListensOn = $"{Links.Behind(_ports[silo])}",
                             Configuration = Configuration,
+                            CacheBytes = CacheBytes,
+                            PrimaryPort = IsPlain ? _ports[First[0]] : null,
                         }
                     )
             )
@@ -98,7 +106,11 @@ internal sealed class SiloCluster(
             all.Sum(static usage => usage.Allocated),
             all.Sum(static usage => usage.WorkItems),
             all.Sum(static usage => usage.Snapshots)
-        );
+        )
+        {
+            Written = all.Sum(static usage => usage.Written),
+            FileReads = all.Sum(static usage => usage.FileReads),
+        };
     }
 
     /// <summary>Starts a load, and returns a task that completes when its last call has ended.</summary>
@@ -162,6 +174,10 @@ internal sealed class SiloCluster(
                 after.WorkItems - before.WorkItems,
                 after.Snapshots - before.Snapshots
             )
+            {
+                Written = after.Written - before.Written,
+                FileReads = after.FileReads - before.FileReads,
+            }
         );
     }
 

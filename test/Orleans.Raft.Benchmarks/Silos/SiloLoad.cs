@@ -131,15 +131,23 @@ internal sealed class SiloLoad
         _order.FirstKey
         + (
             _order.Operation is Operation.Insert or Operation.GrainWrite ? number
-            : _order.IsSkewed ? TakePopularKey(random)
+            : _order is { Operation: Operation.Rewrite, Calls: not null } ? ScatteredKey(number)
+            : _order.IsSkewed || _order.Operation is Operation.Rewrite ? TakeOwnKey(random)
             : random.NextInt64(_order.Keys)
         );
 
-    private long TakePopularKey(Random random)
+    // The keys of this share, each once. The factor is a prime that is larger than any number of keys.
+    private long ScatteredKey(long number)
+    {
+        var own = (_order.Keys - _order.Share + _order.Shares - 1) / _order.Shares;
+        return (number / _order.Shares * 2_654_435_761 % own * _order.Shares) + _order.Share;
+    }
+
+    private long TakeOwnKey(Random random)
     {
         while (true)
         {
-            var key = Zipf.Next(random, _order.Keys);
+            var key = _order.IsSkewed ? Zipf.Next(random, _order.Keys) : random.NextInt64(_order.Keys);
             lock (_gate)
             {
                 if (key % _order.Shares == _order.Share && _inUse.Add(key))

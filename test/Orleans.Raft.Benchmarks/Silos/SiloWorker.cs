@@ -85,7 +85,11 @@ internal sealed class SiloWorker
                     GC.GetTotalAllocatedBytes(),
                     ThreadPool.CompletedWorkItemCount,
                     Interlocked.Read(ref _snapshots)
-                );
+                )
+                {
+                    Written = ReadCounter("write_bytes"),
+                    FileReads = ReadCounter("syscr"),
+                };
             case Verb.GetGroups:
                 return (await ManagementOf(silo).GetGroupsAsync())
                     .Select(static group => new GroupView(
@@ -107,6 +111,15 @@ internal sealed class SiloWorker
                 throw new ArgumentOutOfRangeException(nameof(verb), verb, null);
         }
     }
+
+    private static long ReadCounter(string name) =>
+        OperatingSystem.IsLinux()
+            ? long.Parse(
+                File.ReadLines("/proc/self/io")
+                    .First(line => line.StartsWith(name, StringComparison.Ordinal))
+                    .Split(' ')[1]
+            )
+            : 0;
 
     private async Task SplitAsync(string silo, string family)
     {
@@ -139,14 +152,15 @@ internal sealed class SiloWorker
             silo.ConfigureEndpoints(IPAddress.Loopback, settings.Port, gatewayPort: 0);
             var listening = new IPEndPoint(IPAddress.Parse(settings.ListensOn), settings.Port);
             silo.Configure<EndpointOptions>(options => options.SiloListeningEndpoint = listening);
-            silo.UseRaftClustering(options =>
-                (options.Voters, options.BindAddress) = (settings.Voters, settings.ListensOn)
-            );
-            silo.AddRaft(options =>
+            if (settings.PrimaryPort is { } primary)
             {
-                options.DataDirectory = settings.Directory;
-                options.Autopilot = settings.IsOnlyAdvised ? RaftAutopilotMode.Advise : null;
-            });
+                silo.UseDevelopmentClustering(new IPEndPoint(IPAddress.Loopback, primary));
+            }
+            else
+            {
+                AddRaft(silo, settings);
+            }
+
             silo.Services.AddSingleton<PlacementStrategy, RandomPlacement>();
             foreach (var storage in settings.Storages)
             {
@@ -154,6 +168,22 @@ internal sealed class SiloWorker
             }
         });
         return builder.Build();
+    }
+
+    private static void AddRaft(ISiloBuilder silo, SiloSettings settings)
+    {
+        silo.UseRaftClustering(options =>
+            (options.Voters, options.BindAddress) = (settings.Voters, settings.ListensOn)
+        );
+        silo.AddRaft(options =>
+        {
+            options.DataDirectory = settings.Directory;
+            options.Autopilot = settings.IsOnlyAdvised ? RaftAutopilotMode.Advise : null;
+        });
+        if (settings.CacheBytes is { } bytes)
+        {
+            silo.Configure<RaftEngineOptions>(options => options.StateMemoryBytes = bytes);
+        }
     }
 
     /// <summary>Counts the snapshots that replicas install, by their log event.</summary>

@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Benchmarks.Providers;
 using Orleans.Runtime;
@@ -21,7 +23,11 @@ internal static class StateCalls
 {
     private const string StateName = "state";
 
-    private static readonly byte[] Noise = CreateNoise();
+    private static readonly Lazy<byte[]> Noise = new(CreateNoise);
+    private static readonly Lazy<byte[]> Json = new(CreateJson);
+
+    // What the activations of the states that were rewritten would remember.
+    private static readonly ConcurrentDictionary<long, string?> ETags = [];
 
     /// <summary>The grain key of the state with a number.</summary>
     public static string KeyOf(long number) => $"item-{number}";
@@ -45,7 +51,11 @@ internal static class StateCalls
     {
         var id = GrainId.Create("item", KeyOf(key));
         var state = new GrainState<SizedState>(new SizedState());
-        if (order.Operation != Operation.Insert)
+        if (order.Operation is Operation.Rewrite && ETags.TryRemove(key, out var etag))
+        {
+            state.ETag = etag;
+        }
+        else if (order.Operation != Operation.Insert)
         {
             await storage.ReadStateAsync(StateName, id, state);
             if (order.Operation != Operation.Upsert && state.State?.Bytes.Length != order.Bytes)
@@ -56,10 +66,32 @@ internal static class StateCalls
 
         if (order.Operation != Operation.Read)
         {
-            var from = Random.Shared.Next(Noise.Length - order.Bytes);
-            state.State = new SizedState { Bytes = Noise[from..(from + order.Bytes)] };
+            var bytes = (order.IsJson ? Json : Noise).Value;
+            var from = Random.Shared.Next(bytes.Length - order.Bytes);
+            state.State = new SizedState { Bytes = bytes[from..(from + order.Bytes)] };
             await storage.WriteStateAsync(StateName, id, state);
         }
+
+        if (order.Operation is Operation.Rewrite)
+        {
+            ETags[key] = state.ETag;
+        }
+    }
+
+    // Lines of an order. The names repeat, and the values are random.
+    private static byte[] CreateJson()
+    {
+        var (text, random) = (new StringBuilder(), new Random(1));
+        while (text.Length < 16 << 20)
+        {
+            text.Append(
+                $$"""{"productId":"{{random.GetHexString(12)}}","quantity":{{random.Next(1, 20)}},"""
+                    + $$""" "priceInCents":{{random.Next(100_000)}},"currency":"EUR","status":"Shipped","""
+                    + $$""" "updatedAt":"{{DateTime.UnixEpoch.AddYears(56).AddSeconds(random.Next(30_000_000)):s}}"},"""
+            );
+        }
+
+        return Encoding.UTF8.GetBytes(text.ToString());
     }
 
     private static byte[] CreateNoise()
