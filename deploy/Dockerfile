@@ -8,7 +8,9 @@ FROM mcr.microsoft.com/dotnet/sdk:10.0 AS build
 WORKDIR /source
 COPY . .
 # CHANGE: your silo's project. With --use-current-runtime, only this platform's RocksDB is included.
-RUN dotnet publish samples/WebSilo --use-current-runtime --no-self-contained -o /out/app
+# The two properties let a new silo reach its full rate sooner (docs/production.md, "The first minute").
+RUN dotnet publish samples/WebSilo --use-current-runtime --no-self-contained -o /out/app \
+    -p:TieredCompilationQuickJit=false -p:TieredPGO=false
 # CHANGE: outside this repository, install the tool from the folder with your packages instead:
 #   dotnet tool install Orleans.Raft.Tool --add-source FOLDER --tool-path /out/tool
 RUN dotnet publish src/Orleans.Raft.Tool --use-current-runtime --no-self-contained -o /out/tool \

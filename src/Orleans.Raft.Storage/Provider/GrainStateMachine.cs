@@ -110,6 +110,14 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
     public byte[] ExcerptOf(byte[] row) => RecordRow.Decode(row).Terms.ToArray();
 
     /// <inheritdoc/>
+    public int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) =>
+        RecordRow.IsRecord(key) && RecordRow.TryDecode(row) is { } record ? row.Length - record.Payload.Length : 0;
+
+    /// <inheritdoc/>
+    public bool IsSteady(ReadOnlySpan<byte> key) =>
+        key is [StoredTags.GroupRows.Own] or [StoredTags.StateRows.IndexDefinition, ..];
+
+    /// <inheritdoc/>
     public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
         GrainQuery.TryDecode(query, out var decoded) && decoded.Kind is GrainQueryKind.Get ? QueryReach.Row
         : IndexRead.TryDecode(query, out var read) ? IndexReads.ReachOf(read)

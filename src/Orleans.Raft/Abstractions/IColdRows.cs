@@ -6,6 +6,12 @@ internal interface IColdRows
     /// <summary>True while a notable part of the recent reads has waited for the disk.</summary>
     bool IsSlow { get; }
 
+    /// <summary>Where leaders keep the heads of the rows that they write; null while the cache holds all rows.</summary>
+    HeadTable? Heads => null;
+
+    /// <summary>The share of the recent lookups that needed no file, from 0 to 1; null if there were none.</summary>
+    double? CacheHits => null;
+
     /// <summary>How many rows one thread should read at once. They are read one after another.</summary>
     int RowsPerRead { get; }
 

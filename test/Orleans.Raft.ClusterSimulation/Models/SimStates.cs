@@ -33,6 +33,9 @@ internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, IS
 
     public int RowsPerRead => 2;
 
+    // Small, so that heads push each other out.
+    public HeadTable? Heads => machine.Mix.ExceedsCache ? field ??= new HeadTable(capacity: 32) : null;
+
     public AppliedState GetApplied(long generation) => _rows.GetApplied(generation);
 
     public AppliedState GetDurableApplied(long generation) => _content.States.GetApplied(generation);

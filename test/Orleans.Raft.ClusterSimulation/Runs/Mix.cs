@@ -55,6 +55,7 @@ internal sealed record Mix
     public int LateTurnPercent { get; init; }
     public int StalledWritePercent { get; init; }
     public bool HasColdRows { get; init; }
+    public bool ExceedsCache { get; init; }
     public bool ReadsByLease { get; init; }
     public bool Hibernates { get; init; } = true;
     public bool DeletesOnClear { get; init; }
@@ -140,7 +141,11 @@ internal sealed record Mix
             AimedPercent = random.OneOf(0, 20, 50),
             KeepIncrements = random.Percent(50) ? Seconds(20) : null,
         };
-        return mix with { HasTinyReserves = mix.HasTinyQueues && !mix.Has(Work.LargeValues) && random.Percent(30) };
+        return mix with
+        {
+            HasTinyReserves = mix.HasTinyQueues && !mix.Has(Work.LargeValues) && random.Percent(30),
+            ExceedsCache = random.Percent(40),
+        };
     }
 
     /// <summary>The keys that the silos have.</summary>

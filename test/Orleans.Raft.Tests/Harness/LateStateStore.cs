@@ -28,6 +28,8 @@ internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore, ISta
 
     bool IColdRows.IsSlow => IsCold is not null;
 
+    public HeadTable? Heads { get; set; }
+
     public int RowsPerRead { get; set; } = 1;
 
     /// <summary>The keys of the rows that were read, without a view.</summary>

@@ -33,6 +33,12 @@ internal sealed partial class RocksStateStore : IStateDebt, IColdRows
     public bool IsSlow => _speed.IsSlow;
 
     /// <inheritdoc/>
+    public HeadTable? Heads => _cache.Heads;
+
+    /// <inheritdoc/>
+    public double? CacheHits => _cache.Hits;
+
+    /// <inheritdoc/>
     public bool TryReadAside(Action read, bool isUrgent) => _readers.TryRun(read, isUrgent);
 
     /// <inheritdoc/>
@@ -76,6 +82,7 @@ internal sealed partial class RocksStateStore : IStateDebt, IColdRows
         }
 
         _speed.Add(TimeSpan.Zero);
+        _cache.OnLookup(hasReadFile: false);
         _reclaimer.OnRead();
         return true;
     }
@@ -108,6 +115,7 @@ internal sealed partial class RocksStateStore : IStateDebt, IColdRows
                     ReadNumber("rocksdb.num-files-at-level0"),
                     ReadNumber("rocksdb.estimate-pending-compaction-bytes")
                 );
+            _cache.Measure(() => ReadNumber("rocksdb.estimate-live-data-size"));
         }
 
         Volatile.Write(ref _debtDueAt, Environment.TickCount64 + DebtMilliseconds);

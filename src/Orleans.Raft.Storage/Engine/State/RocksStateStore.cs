@@ -45,6 +45,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
     private readonly ReadOptions _cached = new ReadOptions().SetReadTier(CacheTier);
     private readonly RowReaders _readers = new();
     private readonly ReadSpeed _speed = new(TimeProvider.System);
+    private readonly CacheWatch _cache;
     private volatile float _debt;
 
     // When the debt is to be measured again; long.MaxValue during a measurement.
@@ -62,6 +63,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
         _overlay = new StateOverlay { MaxBytes = options.StatePendingBytes };
         _path = path;
         _fileBytes = options.StateFileBytes;
+        _cache = new CacheWatch(options.StateMemoryBytes);
         _handles = handles;
         _database = database;
         _gate = new UseGate(path);
@@ -331,9 +333,10 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
         using var use = _gate.Enter();
         try
         {
-            var began = Stopwatch.GetTimestamp();
+            var (began, blocks) = (Stopwatch.GetTimestamp(), CacheWatch.CountBlockReads());
             var value = Read(whole, options);
             _speed.OnRead(began);
+            _cache.OnLookup(hasReadFile: CacheWatch.CountBlockReads() != blocks);
             _reclaimer.OnRead();
             return value;
         }

@@ -21,7 +21,7 @@ internal sealed class SiloPages(string provider, LocalRaft raft)
     // As long as a read waits for a silent replica.
     private static readonly TimeSpan AnswerLimit = TimeSpan.FromSeconds(1);
 
-    private readonly JointReads _reads = new(raft, new IndexRead(IndexReadKind.Definition).Encode());
+    private readonly JointReads _reads = new(raft);
 
     /// <summary>
     /// Divides groups among few silos: the one with replicas of most groups gets those, and so on. A silo that would
@@ -146,7 +146,13 @@ internal sealed class SiloPages(string provider, LocalRaft raft)
         RaftGroupId[] groups,
         IndexRead read,
         CancellationToken cancellationToken
-    ) => _reads.ReadAsync<IndexPage>(groups, rows => IndexReads.ReadTogether(rows, read), cancellationToken);
+    ) =>
+        _reads.ReadAsync<IndexPage>(
+            groups,
+            rows => IndexReads.ReadTogether(rows, read),
+            IndexReads.ReachOf(read) is QueryReach.Ranges,
+            cancellationToken
+        );
 
     // A silo that fails has served no group.
     private async Task<IndexPage?[]> AskAsync(string silo, RaftGroupId[] groups, IndexRead read)

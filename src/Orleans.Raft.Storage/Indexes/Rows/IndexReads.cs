@@ -73,13 +73,14 @@ internal sealed class IndexReads
         var (pages, ready) = (new IndexPage?[groups.Length], new List<(int At, IndexReads Reads)>());
         foreach (var (at, rows) in groups.Index())
         {
-            if (rows.Get(GroupFacts.Key) is { } facts)
+            (var reads, pages[at]) =
+                rows.Steady?.Find(read.Index) is (SlotRange owned, StoredIndex index)
+                    ? Open(new(rows, owned, index), read)
+                : rows.Get(GroupFacts.Key) is { } facts ? Open(rows, GroupFacts.Decode(facts), read)
+                : default;
+            if (reads is not null)
             {
-                (var reads, pages[at]) = Open(rows, GroupFacts.Decode(facts), read);
-                if (reads is not null)
-                {
-                    ready.Add((at, reads));
-                }
+                ready.Add((at, reads));
             }
         }
 
@@ -105,8 +106,13 @@ internal sealed class IndexReads
         }
 
         var index = StoredIndex.Decode(definition, owned);
-        var reads = new IndexReads(rows, owned, index);
-        if (read.Wants(IndexReadFlags.Complete) && index.Stage is not IndexStage.Ready)
+        rows.Steady?.Keep(read.Index, (owned, index));
+        return Open(new IndexReads(rows, owned, index), read);
+    }
+
+    private static (IndexReads? Reads, IndexPage Page) Open(IndexReads reads, IndexRead read)
+    {
+        if (read.Wants(IndexReadFlags.Complete) && reads._index.Stage is not IndexStage.Ready)
         {
             return (null, reads.Verdict(IndexVerdict.NotReady));
         }

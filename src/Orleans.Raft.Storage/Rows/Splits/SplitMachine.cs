@@ -65,6 +65,12 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Query(GenerationRows rows, ReadOnlyMemory<byte> query)
     {
+        // The probe of a joint read, which only waits until the replica is up to date.
+        if (query.IsEmpty)
+        {
+            return query;
+        }
+
         if (SplitCodec.IsMessage(query))
         {
             return AnswerOwn(rows, query);
@@ -109,8 +115,15 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     public byte[] ExcerptOf(byte[] row) => machine.ExcerptOf(row);
 
     /// <inheritdoc/>
+    public int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) => machine.HeadBytesOf(key, row);
+
+    /// <inheritdoc/>
+    public bool IsSteady(ReadOnlySpan<byte> key) => machine.IsSteady(key);
+
+    /// <inheritdoc/>
     public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
-        ChangeCodec.IsMessage(query) ? QueryReach.Page
+        query.IsEmpty ? QueryReach.Nothing
+        : ChangeCodec.IsMessage(query) ? QueryReach.Page
         : !SplitCodec.IsMessage(query) ? machine.ReachOf(query)
         : query.Length == SplitCodec.Status.Length ? QueryReach.Ranges
         : QueryReach.Page;

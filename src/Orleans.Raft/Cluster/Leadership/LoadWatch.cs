@@ -46,6 +46,9 @@ internal sealed partial class LoadWatch(
     /// <summary>The load as of the last tick.</summary>
     public SiloLoad Own { get; private set; }
 
+    /// <inheritdoc cref="IColdRows.CacheHits"/>
+    public double? CacheHits => (states as IColdRows)?.CacheHits;
+
     /// <summary>True while the silo is too far behind to request leadership.</summary>
     public bool IsBehind => Own.Debt > SiloLoad.MostDebt - SuccessorsLead;
 

@@ -144,6 +144,12 @@ internal static class RaftFigures
             "How near the state store is to stalling, from 0 to 100.",
             () => silo().Load.Own.Debt
         );
+        metrics.ShowIfKnown(
+            "orleans-raft-state-cache-hits",
+            "1",
+            "Share of the state store's lookups in the last five seconds that read no file.",
+            () => silo().Load.CacheHits
+        );
         metrics.ShowIfKnown("orleans-raft-disk-free", "By", "Free space on the volume of the data directory.", () =>
             silo().Volume?.Free
         );

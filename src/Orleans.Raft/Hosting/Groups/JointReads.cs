@@ -9,8 +9,9 @@ namespace Orleans.Raft.Hosting;
 /// <remarks>
 /// <para>
 /// A read needs two things: proof that the replica has applied every acknowledged write, and the rows. For the proof, a
-/// <b>round</b> sends an ordinary read that costs next to nothing, the <b>probe</b>, to each of the groups. They leave
-/// together, so their Raft messages share the channels' batches. Reads that arrive during a round share the next one.
+/// <b>round</b> sends an ordinary read with an empty query, the <b>probe</b>, to each of the groups. They leave together,
+/// so their Raft messages share the channels' batches. Reads that arrive during a round share the next one. A round
+/// costs more than a short query, so it lasts until its short queries have their rows, and more reads share each.
 /// </para>
 /// <para>
 /// A group is <b>confirmed</b> if this silo's replica has answered its probe. The query then gets the rows of all
@@ -19,14 +20,14 @@ namespace Orleans.Raft.Hosting;
 /// </para>
 /// </remarks>
 /// <param name="raft">The silo.</param>
-/// <param name="probe">A query that the groups answer quickly, in any release.</param>
-internal sealed class JointReads(LocalRaft raft, ReadOnlyMemory<byte> probe)
+internal sealed class JointReads(LocalRaft raft)
 {
     // Further reads go to their groups one by one, which reject them in an overload.
     private const int MaxOpen = 256;
 
     // A group without a majority must not delay the next round, nor a hanging disk the caller.
     private static readonly TimeSpan RoundLimit = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan RowsLimit = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan DiskLimit = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
@@ -42,16 +43,18 @@ internal sealed class JointReads(LocalRaft raft, ReadOnlyMemory<byte> probe)
     /// </summary>
     /// <param name="groups">Distinct groups.</param>
     /// <param name="query">Gets the rows of some groups, on any thread, and returns an answer or null for each.</param>
+    /// <param name="isShort">Whether the query reads few rows, so that the next round may wait for it.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="RaftException">No replica of one of the groups could answer.</exception>
     public async Task<T?[]> ReadAsync<T>(
         IReadOnlyList<RaftGroupId> groups,
         Func<GenerationRows[], T?[]> query,
+        bool isShort,
         CancellationToken cancellationToken
     )
         where T : class
     {
-        var answers = new T?[groups.Count];
+        var (answers, ended) = (new T?[groups.Count], new TaskCompletionSource());
         try
         {
             if (Interlocked.Increment(ref _open) > MaxOpen || Find(groups) is not [_, ..] own)
@@ -59,7 +62,9 @@ internal sealed class JointReads(LocalRaft raft, ReadOnlyMemory<byte> probe)
                 return answers;
             }
 
-            var probes = await Join(own).WaitAsync(cancellationToken).ConfigureAwait(false);
+            var probes = await Join(own, isShort ? ended.Task : Task.CompletedTask)
+                .WaitAsync(cancellationToken)
+                .ConfigureAwait(false);
             var isConfirmed = await Task.WhenAll(own.Select(one => probes[one.Replica]))
                 .WaitAsync(cancellationToken)
                 .ConfigureAwait(false);
@@ -88,6 +93,7 @@ internal sealed class JointReads(LocalRaft raft, ReadOnlyMemory<byte> probe)
         finally
         {
             Interlocked.Decrement(ref _open);
+            ended.SetResult();
         }
     }
 
@@ -124,10 +130,10 @@ internal sealed class JointReads(LocalRaft raft, ReadOnlyMemory<byte> probe)
         }
     }
 
-    private static async Task<bool> ProbeAsync(OwnReplica own, ReadOnlyMemory<byte> probe)
+    private static async Task<bool> ProbeAsync(OwnReplica own)
     {
         var answer = await own
-            .Group.Client.ReadOnAsync(probe, ReplicaId.None, CancellationToken.None)
+            .Group.Client.ReadOnAsync(ReadOnlyMemory<byte>.Empty, ReplicaId.None, CancellationToken.None)
             .ConfigureAwait(false);
         return answer.By == own.Replica.Id && own.Group.Replica == own.Replica;
     }
@@ -147,7 +153,7 @@ internal sealed class JointReads(LocalRaft raft, ReadOnlyMemory<byte> probe)
     }
 
     // Only a round that has not begun proves something about the writes before this read.
-    private Task<Dictionary<Replica, Task<bool>>> Join(List<OwnReplica> replicas)
+    private Task<Dictionary<Replica, Task<bool>>> Join(List<OwnReplica> replicas, Task ended)
     {
         lock (_gate)
         {
@@ -163,6 +169,7 @@ internal sealed class JointReads(LocalRaft raft, ReadOnlyMemory<byte> probe)
                 _next.Replicas.TryAdd(own.Replica, own);
             }
 
+            _next.Queries.Add(ended);
             return _next.Probes.Task;
         }
     }
@@ -170,14 +177,20 @@ internal sealed class JointReads(LocalRaft raft, ReadOnlyMemory<byte> probe)
     private async Task RunAsync(Round round, Task previous)
     {
         await previous.CompletesWithinAsync(RoundLimit, raft.Time, CancellationToken.None).ConfigureAwait(false);
+
+        // The callers of the last round get their answers first, and may join this one.
+        await Task.Yield();
         lock (_gate)
         {
             _next = null;
         }
 
-        var probes = round.Replicas.ToDictionary(static one => one.Key, one => ProbeAsync(one.Value, probe));
+        var probes = round.Replicas.ToDictionary(static one => one.Key, static one => ProbeAsync(one.Value));
         round.Probes.SetResult(probes);
         await ((Task)Task.WhenAll(probes.Values)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(round.Queries)
+            .CompletesWithinAsync(RowsLimit, raft.Time, CancellationToken.None)
+            .ConfigureAwait(false);
     }
 
     /// <summary>This silo's replica of a group, and the group's place among those of a read.</summary>
@@ -186,6 +199,9 @@ internal sealed class JointReads(LocalRaft raft, ReadOnlyMemory<byte> probe)
     private sealed class Round
     {
         public Dictionary<Replica, OwnReplica> Replicas { get; } = [];
+
+        /// <summary>Each completes when a query no longer holds the next round up.</summary>
+        public List<Task> Queries { get; } = [];
 
         /// <summary>
         /// Completes when the round has begun. A probe's result says whether its replica is confirmed.

@@ -217,7 +217,13 @@ internal sealed partial class GroupClient
 
     private void SendRead_NeedsGate(OpenRead read)
     {
-        var useLocal = read.Only.IsNone && _routes.ReadsLocally && !read.AvoidsLocal && !read.HasLost(_routes.Local);
+        var isForLeader = !read.IsPage && !_leader.IsNone && !read.HasLost(_leader) && _routes.PrefersLeader;
+        var useLocal =
+            read.Only.IsNone
+            && !isForLeader
+            && _routes.ReadsLocally
+            && !read.AvoidsLocal
+            && !read.HasLost(_routes.Local);
         read.To =
             useLocal ? _routes.Local
             : read.Only.IsNone ? Target_NeedsGate()

@@ -15,6 +15,9 @@ internal interface IGroupRoutes
     /// </summary>
     bool ReadsLocally { get; }
 
+    /// <summary>True if single reads should go to the leader all the same, whose cache is more likely to have the row.</summary>
+    bool PrefersLeader => false;
+
     /// <summary>The replicas that requests can be sent to, the silo's own first.</summary>
     IReadOnlyList<ReplicaId> Replicas { get; }
 

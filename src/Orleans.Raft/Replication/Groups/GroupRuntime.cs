@@ -79,6 +79,13 @@ internal sealed class GroupRuntime : IGroupRoutes
     public bool ReadsLocally => Replica is { } replica && replica.WhyNotReady(ReadyLag) is null;
 
     /// <inheritdoc/>
+    /// <remarks>
+    /// If every replica answers reads, all caches compete for the same rows. But the leader needs a round trip of its own to
+    /// confirm a read, which between zones takes longer than the disk.
+    /// </remarks>
+    public bool PrefersLeader => Replica is { ExceedsCache: true } && Distance.Places == 0;
+
+    /// <inheritdoc/>
     public IReadOnlyList<ReplicaId> Replicas => InOrder(_descriptor);
 
     /// <inheritdoc/>

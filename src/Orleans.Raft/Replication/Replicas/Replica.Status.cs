@@ -38,6 +38,9 @@ internal sealed partial class Replica
     /// <summary>The same, unless a part of the state is in another store. A snapshot replaces the object.</summary>
     public GenerationRows? WholeRows => _state.IsProjected ? null : Rows as GenerationRows;
 
+    /// <inheritdoc cref="StoredReplicaState.ExceedsCache"/>
+    public bool ExceedsCache => _state is StoredReplicaState { ExceedsCache: true };
+
     /// <inheritdoc cref="IKeyedStateMachine.SlotOf"/>
     public int SlotOf(ReadOnlySpan<byte> key) => (_state as StoredReplicaState)?.Keyed?.SlotOf(key) ?? -1;
 

@@ -51,7 +51,7 @@ internal sealed class WriteChecks(ReplicaContext context, StoredReplicaState sta
             if (hints.Machine.RowOf(commands[i].Payload) is { } key)
             {
                 var check = reading.Checks[i] = new RowCheck(StateKeys.OfUser(key), commands[i].Payload, hints);
-                if (hints.AreTrusted && IsUnchangedSince(check.Key, reading.Index))
+                if (hints.AreTrusted && IsUnchangedSince(check.Key, reading.Index) && !check.TryHead(state.Heads))
                 {
                     wanted.Add(check);
                 }
@@ -148,5 +148,17 @@ internal sealed class WriteChecks(ReplicaContext context, StoredReplicaState sta
         public RowHint Hint { get; private set; }
 
         public override void OnRead(byte[]? row) => Hint = hints.For(command, row);
+
+        /// <summary>Checks without the row, if its head is kept.</summary>
+        public bool TryHead(ReplicaHeads? heads)
+        {
+            if (heads?.Find(Key) is not var (head, rowBytes))
+            {
+                return false;
+            }
+
+            Hint = hints.For(command, head).WithRowBytes(rowBytes);
+            return true;
+        }
     }
 }

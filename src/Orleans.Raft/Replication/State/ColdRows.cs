@@ -94,7 +94,9 @@ internal sealed class ColdRows(IKeyedStateMachine machine, IStateStore store, IC
             found = disk.TryGetCached(generation, StateKeys.OfUser(key), out var row) ? new KnownRow(key, row) : null;
         }
 
-        return reach is QueryReach.Page || (found is null && disk.IsSlow) ? reach : null;
+        return reach is QueryReach.Page || (reach is not QueryReach.Nothing && found is null && disk.IsSlow)
+            ? reach
+            : null;
     }
 
     /// <summary>Runs a query on a thread of the store.</summary>

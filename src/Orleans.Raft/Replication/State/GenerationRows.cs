@@ -26,6 +26,11 @@ internal sealed class GenerationRows(
     /// <summary>A row that need not be read again, because no command is applied while these rows are in use.</summary>
     public KnownRow? Known { get; init; }
 
+    /// <summary>Values that hold for these rows; null if there are none.</summary>
+    public SteadyValues? Steady { get; private init; }
+
+    private SteadyValues? LatestSteady => state.Steady is { } steady && steady.Generation == generation ? steady : null;
+
     /// <summary>Runs a query on rows that are of one moment.</summary>
     public T AtOneMoment<T>(Func<GenerationRows, T> query)
     {
@@ -36,10 +41,11 @@ internal sealed class GenerationRows(
     /// <summary>Runs a query on the rows of several replicas in one store, each of which are of one moment.</summary>
     public static T AtOneMoment<T>(GenerationRows[] all, Func<GenerationRows[], T> query)
     {
+        var steady = Array.ConvertAll(all, static rows => rows.LatestSteady);
         var views = IJointViews.Open(all[0].Store, Array.ConvertAll(all, static rows => rows.Generation));
         try
         {
-            return query([.. all.Zip(views, static (rows, now) => rows.In(now))]);
+            return query([.. all.Select((rows, at) => rows.In(views[at], steady[at]))]);
         }
         finally
         {
@@ -82,7 +88,8 @@ internal sealed class GenerationRows(
         }
     }
 
-    private GenerationRows In(IStateView now) => new(store, generation, state, now);
+    private GenerationRows In(IStateView now, SteadyValues? before = null) =>
+        new(store, generation, state, now) { Steady = before == LatestSteady ? before : null };
 
     private IEnumerable<StateRow> ScanNow(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
     {

@@ -27,6 +27,15 @@ internal interface IKeyedStateMachine : IStoredStateMachine
     /// <summary>A copy of what a command needs of a row that it accepts. At most <see cref="Hints.MaxExcerptBytes"/> are sent.</summary>
     byte[] ExcerptOf(byte[] row) => [];
 
+    /// <summary>
+    /// The length of a row's head: its beginning, if <see cref="Accepts"/> and <see cref="ExcerptOf"/> give the same for that
+    /// as for the whole row. 0 if it has none.
+    /// </summary>
+    int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) => 0;
+
+    /// <summary>Whether queries may keep what they read from a row in <see cref="SteadyValues"/>.</summary>
+    bool IsSteady(ReadOnlySpan<byte> key) => false;
+
     /// <summary>The slot of a row; negative if a split does not move the row to another group.</summary>
     int SlotOf(ReadOnlySpan<byte> key) => -1;
 
@@ -40,6 +49,9 @@ internal interface IKeyedStateMachine : IStoredStateMachine
 /// <summary>How much a query reads.</summary>
 internal enum QueryReach
 {
+    /// <summary>No row.</summary>
+    Nothing,
+
     /// <summary>One row that commands change.</summary>
     Row,
 

@@ -22,6 +22,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     private readonly ReplicaHome _home;
     private readonly ColdRows? _cold;
     private volatile ReplicaPlace _place;
+    private volatile SteadyValues? _steady;
     private volatile bool _isStopped;
     private OpenViews? _views;
     private LoadedRows? _loaded;
@@ -45,11 +46,14 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     {
         _machine = machine;
         _projected = machine as IProjectedStateMachine;
+        Keyed = machine as IKeyedStateMachine;
         _cold =
             machine is IKeyedStateMachine keyed && store is IColdRows disk ? new ColdRows(keyed, store, disk) : null;
         Hints = machine is IKeyedStateMachine { TakesHints: true } hinted ? new Hints(hinted) : null;
+        Heads = Hints is not null && store is IColdRows cached ? new ReplicaHeads(Hints.Machine, cached) : null;
         _home = home;
         _place = PlaceOf(generation);
+        _steady = new SteadyValues(generation);
     }
 
     /// <summary>
@@ -73,7 +77,16 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     public GenerationRows? Rows => _isStopped ? null : _place.Rows;
 
     /// <summary>The state machine, if it can tell about its rows.</summary>
-    public IKeyedStateMachine? Keyed => _machine as IKeyedStateMachine;
+    public IKeyedStateMachine? Keyed { get; }
+
+    /// <summary>Null while a change of a steady row is not visible yet. From any thread.</summary>
+    public SteadyValues? Steady => _steady;
+
+    /// <summary>The heads of the rows that it has written lately; null if its commands take no hints.</summary>
+    public ReplicaHeads? Heads { get; }
+
+    /// <summary>Whether its rows compete for a cache that is smaller than the silo's data. From any thread.</summary>
+    public bool ExceedsCache => _cold is not null && _projected is null && Store is IColdRows { Heads: not null };
 
     /// <summary>Completes when further commands have become visible in <see cref="Rows"/>; from any thread.</summary>
     public Task NextChange
@@ -197,6 +210,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     /// <summary>What was committed last is visible now.</summary>
     public void OnVisible()
     {
+        _steady ??= new SteadyValues(Generation);
         if (_change is not null)
         {
             Interlocked.Exchange(ref _change, null)?.TrySetResult();
@@ -291,7 +305,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         Span<byte> full = key.Length < ShortKey ? stackalloc byte[key.Length + 1] : new byte[key.Length + 1];
         StateKeys.WriteUser(full, key);
         Batch.Put(full, value);
-        _loaded?.OnChanged(full);
+        OnChanged(full, value);
         CountFreed(key, value.Length);
     }
 
@@ -338,7 +352,8 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     /// <inheritdoc/>
     protected override void OnGeneration()
     {
-        (_batch, _loaded) = (null, null);
+        (_batch, _loaded, _steady) = (null, null, new SteadyValues(Generation));
+        Heads?.Forget();
         _place = PlaceOf(Generation);
         _projected?.Attach(_place);
     }
@@ -386,7 +401,18 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     {
         var full = StateKeys.OfUser(key);
         Batch.Delete(full);
+        OnChanged(full, row: null);
+    }
+
+    // Everything that remembers rows learns of a change before that is visible.
+    private void OnChanged(ReadOnlySpan<byte> full, byte[]? row)
+    {
         _loaded?.OnChanged(full);
+        Heads?.OnChanged(full, row);
+        if (Keyed?.IsSteady(full[1..]) is true)
+        {
+            _steady = null;
+        }
     }
 
     // A row that is replaced by one of similar size needs no hint: the writes themselves lead to compactions.

@@ -21,6 +21,9 @@ internal readonly record struct RowHint(int Code, ReadOnlyMemory<byte> Excerpt =
     public static RowHint Of(byte[]? row, ReadOnlyMemory<byte> excerpt = default) =>
         new(row is null ? 1 : 2 + row.Length, excerpt);
 
+    /// <summary>The same hint for a row of another length.</summary>
+    public RowHint WithRowBytes(int bytes) => HasRow ? this with { Code = 2 + bytes } : this;
+
     /// <summary>Whether another hint says the same.</summary>
     public bool Is(RowHint other) => Code == other.Code && Excerpt.Span.SequenceEqual(other.Excerpt.Span);
 }

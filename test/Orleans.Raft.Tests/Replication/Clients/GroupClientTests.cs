@@ -270,6 +270,21 @@ public sealed class GroupClientTests
         Assert.InRange(TimeOf(command), 0, 0.5);
     }
 
+    [Fact]
+    public void With_more_data_than_cache_a_read_goes_to_the_leader_and_returns_if_that_is_silent()
+    {
+        (_replicas.Leader, _replicas.Local, _replicas.PrefersLeader) = (1, new ReplicaId(2), true);
+
+        // The first answer names the leader. Pages stay with the own replica.
+        TimeOf(_client.ReadAsync(default, default));
+        TimeOf(_client.ReadAsync(default, default));
+        TimeOf(_client.ReadOnAsync(default, ReplicaId.None, default));
+        _replicas.Dead = 1;
+        TimeOf(_client.ReadAsync(default, default));
+
+        Assert.Equal([2, 1, 2, 1, 2], _replicas.Reads.Select(static replica => (int)replica.Value));
+    }
+
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_nextGuess")]
     private static extern ref int Guesses(GroupClient client);
 
@@ -328,6 +343,8 @@ public sealed class GroupClientTests
         public ReplicaId Local { get; set; }
 
         public bool ReadsLocally => !Local.IsNone;
+
+        public bool PrefersLeader { get; set; }
 
         IReadOnlyList<ReplicaId> IGroupRoutes.Replicas { get; } = [new(1), new(2), new(3)];
 

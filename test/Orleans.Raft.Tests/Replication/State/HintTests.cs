@@ -44,6 +44,30 @@ public sealed class HintTests
     }
 
     [Fact]
+    public void A_leader_whose_data_exceeds_its_cache_reads_a_row_only_for_its_first_write()
+    {
+        _cluster.LateStates[_leader].Heads = new HeadTable(capacity: 64);
+        for (byte version = 0; version < 5; version++)
+        {
+            Assert.True(_cluster.Finish(WriteAsync(Follower, Row, version)));
+        }
+
+        CatchUp();
+        Assert.Equal((1, 0), (ReadsOn(_leader), ReadsOn(Follower)));
+        Assert.False(_cluster.Finish(WriteAsync(Follower, Row, 4)));
+    }
+
+    [Fact]
+    public void The_head_of_a_deleted_row_gives_no_hint()
+    {
+        _cluster.LateStates[_leader].Heads = new HeadTable(capacity: 64);
+        Assert.True(_cluster.Finish(WriteAsync(_leader, Row, 0)));
+        Assert.True(_cluster.Finish(WriteAsync(_leader, Reset, 0)));
+
+        Assert.False(_cluster.Finish(WriteAsync(_leader, Row, 1)));
+    }
+
+    [Fact]
     public void Of_several_writes_with_one_version_only_the_first_succeeds()
     {
         // One entry with the first, and one with the other two.
@@ -195,7 +219,7 @@ public sealed class HintTests
                 return new byte[] { 0 };
             }
 
-            rows.Put(key, [(byte)++Written[key[0]]]);
+            rows.Put(key, [(byte)++Written[key[0]], 0, 0]);
             return new byte[] { 1 };
         }
 
@@ -206,6 +230,8 @@ public sealed class HintTests
         public bool KeepsToItsRow(ReadOnlyMemory<byte> command) => command.Span[0] != Reset;
 
         public bool Accepts(ReadOnlyMemory<byte> command, byte[]? row) => AcceptsAll || Holds(command, row);
+
+        public int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) => 1;
 
         public QueryReach ReachOf(ReadOnlyMemory<byte> query) => QueryReach.Row;
 
