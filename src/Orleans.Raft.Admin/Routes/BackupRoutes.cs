@@ -301,7 +301,8 @@ internal sealed class BackupRoutes : IAdminRoutes
     private static string Holdings(RaftBackup backup) => MarkTexts.Holdings(backup, Contents(backup));
 
     private static string Omissions(RaftBackup backup) =>
-        backup.LeftOut.Count == 0
+        (MarkTexts.Elsewhere(backup.Parts) is { } lacking ? $" It lacks {lacking}." : "")
+        + (backup.LeftOut.Count == 0
             ? ""
-            : $" The application's own groups are not in the backup: {string.Join(", ", backup.LeftOut)}.";
+            : $" The application's own groups are not in the backup: {string.Join(", ", backup.LeftOut)}.");
 }

@@ -25,7 +25,8 @@ internal sealed class DropRoutes : IAdminRoutes
         var cluster = call.Silo.Local.Opened.Catalog.Current?.Cluster;
         var last = places
             .SelectMany(place => place.Backups)
-            .Where(one => one.Problem is null && one.Cluster == cluster && one.Parts.Any(part => part.Name == name))
+            .Where(one => one.Problem is null && one.Cluster == cluster)
+            .Where(one => one.Parts.Any(part => part.Name == name && !part.IsElsewhere))
             .MaxBy(one => one.Time);
         return new
         {

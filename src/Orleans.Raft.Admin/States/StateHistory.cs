@@ -124,7 +124,7 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
         var reader = new PartReader(sink, "Searching", 0, progress: null);
         foreach (var link in chain.Links.Reverse())
         {
-            foreach (var part in link.Parts.Where(part => _providers.Contains(part.Name)))
+            foreach (var part in link.Parts.Where(part => _providers.Contains(part.Name) && !part.IsElsewhere))
             {
                 var absent = new Version(link.Name, link.Time, link.Cluster, Bytes: null, Checksum: null);
 

@@ -34,6 +34,9 @@ internal sealed class BackupRun(
     private RaftGroupId[] _groups = [];
     private volatile int _done;
 
+    // The families whose records another storage has at the mark.
+    private string[] _elsewhere = [];
+
     /// <summary>Counts the states at an increment's mark.</summary>
     public ChainTally? Tally { get; init; }
 
@@ -225,12 +228,15 @@ internal sealed class BackupRun(
         try
         {
             _groups = await _owners.ListAsync(cancellationToken);
-            if (step is not null && await step.PrepareAsync(_groups, cancellationToken) is { } unprepared)
+            var turns = await CountMoveTurnsAsync(cancellationToken);
+            _elsewhere = await FindElsewhereAsync(cancellationToken);
+            if (step is not null && await step.PrepareAsync(_groups, _elsewhere, cancellationToken) is { } unprepared)
             {
                 return (null, unprepared);
             }
 
             (moment, failure) = await _barrier.TryAsync(_groups, silo.Options.MaxHold);
+            failure ??= await CountMoveTurnsAsync(cancellationToken) == turns ? null : "a move has changed its phase";
             RequireNoMove();
             failure ??= await _owners.WhyIncompleteAsync(_groups, moment!.Mark, cancellationToken);
             if (step is not null && failure is null)
@@ -256,6 +262,32 @@ internal sealed class BackupRun(
         }
 
         return (isUsed ? moment : null, failure);
+    }
+
+    // The sum rises with each change of a phase. Only a cluster with a move needs the catalog's majority for that.
+    private async Task<long> CountMoveTurnsAsync(CancellationToken cancellationToken)
+    {
+        var known = silo.Ledger.Known;
+        var mayMove = silo.Families.Any(family =>
+            family.MoveCall is not null || known.MoveOf(family.Name) is { Phase: not RaftMovePhase.InRaft }
+        );
+        var notes = mayMove ? await silo.Ledger.ReadAsync(cancellationToken) : known;
+        return notes.Moves?.Values.Sum(static move => move.Turn) ?? 0;
+    }
+
+    private async Task<string[]> FindElsewhereAsync(CancellationToken cancellationToken)
+    {
+        var (notes, names) = (silo.Ledger.Known, new List<string>());
+        foreach (var family in silo.Families.Where(notes.IsElsewhere))
+        {
+            // Records that the family had before it declared its first move are its own.
+            if (notes.MoveOf(family.Name) is not null || await family.IsEmptyAsync(cancellationToken))
+            {
+                names.Add(family.Name);
+            }
+        }
+
+        return [.. names];
     }
 
     private async Task<RaftBackup> WriteAsync(RaftBackup plan, BackupMoment moment, CancellationToken cancellationToken)
@@ -329,6 +361,7 @@ internal sealed class BackupRun(
         return part with
         {
             FeatureLevel = records == 0 || isBelow ? 0 : family.FeatureLevel,
+            IsElsewhere = _elsewhere.Contains(part.Name),
             Records = records,
             LargestRecord = largest,
             Bytes = content.Bytes,

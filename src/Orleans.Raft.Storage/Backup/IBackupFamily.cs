@@ -20,6 +20,9 @@ internal interface IBackupFamily
     /// <summary>The feature level from which its records have a form that a cluster below it misreads; 0 if none.</summary>
     int FeatureLevel => 0;
 
+    /// <summary>The call with which this silo leaves the records to another storage unless a move says otherwise.</summary>
+    string? MoveCall => null;
+
     /// <summary>Writes the groups' records in a form that does not depend on the number of groups.</summary>
     /// <param name="destination">The family's file.</param>
     /// <param name="groups">All its groups, in order. With <see cref="MarkedGroup.Since"/>, only their changes are

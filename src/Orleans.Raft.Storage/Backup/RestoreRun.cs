@@ -86,12 +86,8 @@ internal sealed class RestoreRun(
             throw Refused($"The backup has no part '{unknown}' to skip. Its parts are {names}.");
         }
 
-        RaftBackupPart[] parts =
-        [
-            .. backup.Parts.Where(part =>
-                !skip.Contains(part.Name) && (part.Records > 0 || FamilyOf(part) is not null)
-            ),
-        ];
+        var notes = silo.Ledger.Known;
+        RaftBackupPart[] parts = [.. backup.Parts.Where(part => !skip.Contains(part.Name) && IsNeeded(part))];
         foreach (var part in parts)
         {
             var family = FamilyOf(part)
@@ -104,7 +100,7 @@ internal sealed class RestoreRun(
                                 : ""
                         )
                 );
-            if (family.WhyUnfit(part) is { } reason)
+            if ((WhyMisplaced(part, family, notes) ?? family.WhyUnfit(part)) is { } reason)
             {
                 throw Refused(reason);
             }
@@ -112,9 +108,26 @@ internal sealed class RestoreRun(
 
         return parts;
 
+        bool IsNeeded(RaftBackupPart part) =>
+            FamilyOf(part) is { } family
+                ? !(part.IsElsewhere && notes.IsElsewhere(family))
+                : part is { Records: > 0, IsElsewhere: false };
+
         static string RegistrationOf(RaftBackupPart part) =>
             FamilySettings.OwnRegistrationOf(part.Name) ?? $"AddRaftGrainStorage(\"{part.Name}\")";
     }
+
+    // The backup and this cluster must agree on which storage has the records (docs/internals/safety.md#backups-of-moves).
+    private static string? WhyMisplaced(RaftBackupPart part, IBackupFamily family, BackupNotes notes) =>
+        part.IsElsewhere
+            ? $"The backup lacks the {part.Kind} of '{part.Name}', because another storage had them when it was taken. "
+                + "Choose a backup from a time at which Raft had them, or let the silos use that storage again. To start "
+                + $"without them, add --skip {part.Name}."
+        : notes.IsElsewhere(family)
+            ? $"The backup has the {part.Kind} of '{part.Name}', but this cluster expects them in another storage. To "
+                + $"restore them, start the silos {(family.MoveCall is { } call ? $"without {call} and " : "")}with empty "
+                + $"data directories. If the other storage has the current ones, add --skip {part.Name}."
+        : null;
 
     private async Task RequireLevelAsync(RaftBackup backup, CancellationToken cancellationToken)
     {

@@ -91,7 +91,7 @@ internal static class RaftGrainStorageFactory
     {
         var (options, router, _) = PartsOf(services, name);
         var (catalog, time) = ((RaftStorageCatalog)CreateCatalog(services, name), SiloTime.Of(services));
-        return new StateBackupFamily(name, catalog, router, options.MaxStateSize, time);
+        return new StateBackupFamily(name, catalog, router, options, time);
     }
 
     private static ForeignStates ForeignOf(IServiceProvider services, string name, RaftGrainStorageOptions options) =>

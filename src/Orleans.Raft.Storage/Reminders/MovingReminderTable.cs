@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Orleans.Hosting;
 using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Storage.Reminders;
@@ -26,6 +27,12 @@ internal sealed partial class MovingReminderTable(
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _gate = new();
     private Task? _move;
+
+    /// <summary>The call that has declared this move.</summary>
+    public string Call =>
+        IsOutward
+            ? nameof(RaftReminderMoveExtensions.MoveRemindersFromRaft)
+            : nameof(RaftReminderMoveExtensions.MoveRemindersToRaft);
 
     private bool IsOutward => source is RaftReminderTable;
 

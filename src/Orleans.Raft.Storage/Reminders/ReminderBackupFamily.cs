@@ -15,6 +15,9 @@ internal sealed class ReminderBackupFamily(
     private readonly RaftReminderCatalog _catalog = new(rows, time, services);
 
     /// <inheritdoc/>
+    public override string? MoveCall => (services.GetService<IReminderTable>() as MovingReminderTable)?.Call;
+
+    /// <inheritdoc/>
     public override async Task<bool> IsEmptyAsync(CancellationToken cancellationToken) =>
         !await _catalog.ExportAsync(progress: null, cancellationToken).AnyAsync(cancellationToken);
 

@@ -262,6 +262,10 @@ internal sealed class BackupCommand : IRemoteCommand
                     )
                 ),
             .. all.Items("backups").Select(DamageOf),
+            .. from backup in all.Items("backups").Select(Mark.Of)
+            group backup.Name by MarkTexts.Elsewhere(backup.Parts) into same
+            where same.Key is not null
+            select $"Not in {string.Join(", ", same)}: {same.Key}.",
             .. all.Items("damage")
                 .Select(static problem => $"{problem}")
                 .Except(all.Items("backups").Select(backup => backup.Text("damage"))),

@@ -114,6 +114,11 @@ internal sealed class RestoreCommand : IRemoteCommand
             yield return $"The backup was taken from another service, '{backup.Text("serviceId")}'.";
         }
 
+        if (MarkTexts.Elsewhere((increment ?? full).Parts) is { } lacking)
+        {
+            yield return $"It lacks {lacking}.";
+        }
+
         string[] missing = [.. skip, .. backup.Items("leftOut").Select(static name => $"{name}")];
         if (missing.Length > 0)
         {

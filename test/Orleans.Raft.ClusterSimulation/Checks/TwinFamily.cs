@@ -11,6 +11,8 @@ internal sealed class TwinFamily(IBackupFamily family, SimSilo silo) : IBackupFa
 
     public int FeatureLevel => family.FeatureLevel;
 
+    public string? MoveCall => family.MoveCall;
+
     /// <summary>Puts this class around a registration of a family, and leaves others as they are.</summary>
     public static ServiceDescriptor Wrap(ServiceDescriptor service, SimSilo silo) =>
         service.ServiceType == typeof(IBackupFamily)

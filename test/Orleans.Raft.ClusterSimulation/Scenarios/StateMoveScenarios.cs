@@ -248,6 +248,52 @@ internal static class StateMoveScenarios
         await RefusedAsync("are outdated", (await moving.AnyAsync()).StartAsync());
     }
 
+    /// <summary>A backup says that it lacks the states while the other storage has them, and no restore hides that.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesMarkBackups(World world)
+    {
+        var (other, declares) = (new SimOtherStorage(world, deletesOnClear: false), true);
+        using var place = new BackupPlace(world) { ConfigureSilo = Declare };
+        var silos = await place.StartAsync("p");
+        var (move, backups) = (MovingCluster.ManagementOf(silos[0]), silos.Service<IRaftBackups>(0));
+        var before = await BackupPlace.MarkAsync(silos, "old");
+        await move.StartAsync();
+        await move.BackAsync();
+        var undone = await backups.CreateAsync();
+        Assert.True(Assert.Single(undone.Parts).IsElsewhere);
+
+        // The states come from the other storage, which the new cluster uses too.
+        var copy = await place.RestoreAsync("c", before.Name);
+        Assert.Equal("old", (await copy.ReadAsync(0, 0)).State!.Text);
+        place.Lose(copy);
+
+        await move.StartAsync();
+        await silos.UntilDoneAsync(() => move.FinishAsync());
+        await backups.CreateAsync();
+        var after = await BackupPlace.MarkAsync(silos, "new");
+        Assert.NotEqual(before.Base, after.Base);
+        place.Lose(silos);
+        await RefusedAsync("without MoveFrom", place.RestoreAsync("d", after.Name));
+
+        declares = false;
+        var fresh = await place.StartAsync("r", waitsForRestore: true);
+        await RefusedAsync("another storage had them", fresh.Service<IRaftBackups>(0).RestoreAsync(before.Name));
+        await RefusedAsync("another storage had them", fresh.Service<IRaftBackups>(0).RestoreAsync(undone.Name));
+        await fresh.Service<IRaftBackups>(0).RestoreAsync(after.Name);
+        await fresh.AssertHasAsync(0, 1, "new");
+
+        void Declare(ISiloBuilder silo)
+        {
+            if (declares)
+            {
+                silo.Services.AddKeyedSingleton<IGrainStorage>("other", other);
+                silo.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions options) =>
+                    options.MoveFrom("other", other.List).WithState<Note>(Name, Name)
+                );
+            }
+        }
+    }
+
     /// <summary>A provider that has states does not hide them behind another storage.</summary>
     [Scenario(Seeds = 1)]
     public static async Task StateMoveNeedsEmptyProvider(World world)
@@ -259,6 +305,8 @@ internal static class StateMoveScenarios
         await moving.DeployAsync(isOutward: false);
         await RefusedAsync("has states of its own", grain.ReadAsync());
         await RefusedAsync("has states of its own", (await moving.AnyAsync()).StartAsync());
+        var backup = await moving.Cluster.CallAsync(static silo => silo.Services.GetRequiredService<IRaftBackups>().CreateAsync());
+        Assert.False(backup.Parts.Single(static part => part.Name == SiloServices.Storage).IsElsewhere);
     }
 
     /// <summary>

@@ -18,6 +18,9 @@ internal sealed class BackupPlace(World world) : IDisposable
     /// </summary>
     public Action<RaftBackupOptions>? Configure { get; set; }
 
+    /// <summary>Registers more on the silos that start from now on.</summary>
+    public Action<ISiloBuilder>? ConfigureSilo { get; set; }
+
     /// <summary>Starts a cluster whose silos' names begin with a letter.</summary>
     public async Task<Scene> StartAsync(string letter, int count = 1, bool waitsForRestore = false)
     {
@@ -36,6 +39,7 @@ internal sealed class BackupPlace(World world) : IDisposable
                     backups.WaitForRestore = waitsForRestore;
                     Configure?.Invoke(backups);
                 });
+                ConfigureSilo?.Invoke(orleans);
             },
             Sink,
             letter

@@ -106,6 +106,7 @@ const list = (view, data) => table(data.backups, backup => `${backup.name} ${bac
       backup.isScheduled && h('span.tag', 'Scheduled'),
       isKnown(backup) && backup.cluster !== data.cluster && h('span.tag', `Other cluster ${shortId(backup)}`),
       backup.keys.map(key => h('span.tag', `Key ${key}`)),
+      backup.parts.filter(part => part.isElsewhere).map(part => h('span.tag', `Without ${part.name}`)),
       backup.damagedIncrement && h('span.tag.bad', 'Damaged increment'),
       backup.isDamaged && !backup.problem && h('span.tag.bad', 'Damaged'),
       backup.damage && !backup.problem && h('p.soft', backup.damage),

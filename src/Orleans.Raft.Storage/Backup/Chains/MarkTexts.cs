@@ -104,6 +104,13 @@ internal static class MarkTexts
     public static string Increments(RaftBackupChain chain) =>
         $"{Count(chain.Increments, "increment")} until {MarkTime.Show(chain.Until)}";
 
+    /// <summary>What a backup lacks because of a move, as an object of a sentence; null if nothing.</summary>
+    public static string? Elsewhere(IEnumerable<RaftBackupPart> parts) =>
+        parts.Where(static part => part.IsElsewhere).ToArray() is [_, ..] lacking
+            ? string.Join(" and ", lacking.Select(static part => $"the {part.Kind} of '{part.Name}'"))
+                + ", which another storage had"
+            : null;
+
     private static string Records(RaftBackup mark)
     {
         var own = mark.Parts.Sum(static part => part.Records);

@@ -171,4 +171,11 @@ public sealed record RaftBackupPart
     /// <summary>The feature level that a cluster needs to restore it; 0 if every cluster that has its family can.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int FeatureLevel { get; init; }
+
+    /// <summary>
+    /// True if another grain storage or reminder service had the family's records, before a move into Raft or after one
+    /// out of it. The part is then empty or outdated, and is never restored.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsElsewhere { get; init; }
 }

@@ -22,6 +22,7 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupTurn
 
     // The groups' answers, so that a repeated attempt need not ask them again.
     private readonly ConcurrentDictionary<(RaftGroupId Group, uint Round, uint Kept), uint> _raised = new();
+    private string[] _elsewhere = [];
     private ChainHistory? _history;
     private uint? _round;
     private int _failures;
@@ -32,9 +33,12 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupTurn
     public ChainLink? LinkOf(RaftBackup backup) => _round is { } round ? ChainLink.Of(backup, round, _history!) : null;
 
     /// <summary>Raises the groups' round. Returns why the attempt to take a mark must be repeated, or null.</summary>
-    public async Task<string?> PrepareAsync(RaftGroupId[] groups, CancellationToken cancellationToken)
+    /// <param name="groups">All groups of the backup.</param>
+    /// <param name="elsewhere">The families whose records another storage has. All links of a chain have the same.</param>
+    /// <param name="cancellationToken">Ends the attempt.</param>
+    public async Task<string?> PrepareAsync(RaftGroupId[] groups, string[] elsewhere, CancellationToken cancellationToken)
     {
-        (_history, _round) = (null, null);
+        (_elsewhere, _history, _round) = (elsewhere, null, null);
         if (_failures >= MaxFailures)
         {
             return null;
@@ -159,7 +163,7 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupTurn
     }
 
     private ChainHistory HistoryNow() =>
-        ChainHistory.Of(silo.Opened.Catalog.Current!, silo.Families.Select(static one => one.Name), silo.Keys.Encrypts);
+        ChainHistory.Of(silo.Opened.Catalog.Current!, silo.Families.Select(static one => one.Name).Except(_elsewhere), silo.Keys.Encrypts);
 }
 
 /// <summary>No increment can follow the chain's last link. The message says why, as a clause.</summary>

@@ -27,6 +27,9 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     public string Kind => kind;
 
     /// <inheritdoc/>
+    public virtual string? MoveCall => null;
+
+    /// <inheritdoc/>
     public async Task<(long Records, int Largest)> WriteAsync(
         Stream destination,
         IReadOnlyList<MarkedGroup> groups,

@@ -10,20 +10,23 @@ internal sealed class StateBackupFamily(
     string provider,
     RaftStorageCatalog catalog,
     GroupRouter router,
-    int maxStateSize,
+    RaftGrainStorageOptions options,
     TimeProvider time
 ) : RecordBackupFamily(provider, "states", time)
 {
+    /// <inheritdoc/>
+    public override string? MoveCall => options.Move is { IsOutward: false } ? nameof(options.MoveFrom) : null;
+
     /// <inheritdoc/>
     public override async Task<bool> IsEmptyAsync(CancellationToken cancellationToken) =>
         await FamilyNotes.FindStatesAsync(router, cancellationToken) is [];
 
     /// <inheritdoc/>
     public override string? WhyUnfit(RaftBackupPart part) =>
-        part.LargestRecord <= maxStateSize
+        part.LargestRecord <= options.MaxStateSize
             ? null
             : $"The backup has a state of {part.LargestRecord} bytes, and the provider '{Name}' takes up to "
-                + $"{maxStateSize}. Raise {nameof(RaftGrainStorageOptions)}.{nameof(RaftGrainStorageOptions.MaxStateSize)}.";
+                + $"{options.MaxStateSize}. Raise {nameof(RaftGrainStorageOptions)}.{nameof(options.MaxStateSize)}.";
 
     /// <inheritdoc/>
     protected override async IAsyncEnumerable<MarkedPage> ReadAsync(
@@ -97,7 +100,7 @@ internal sealed class StateBackupFamily(
             );
         }
 
-        var import = new StateImport(router, maxStateSize, RaftImportMode.RestoreCleared, IsStrayAsync);
+        var import = new StateImport(router, options.MaxStateSize, RaftImportMode.RestoreCleared, IsStrayAsync);
         return await import.WriteAsync(record, cancellationToken);
 
         // An existing state is from an earlier run, or from a writer that did not know the backup's state.
