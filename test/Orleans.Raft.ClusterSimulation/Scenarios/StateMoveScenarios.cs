@@ -34,7 +34,7 @@ internal static class StateMoveScenarios
             SplitPageBytes = random.OneOf(512, 4 << 20),
             RequestTimeout = Seconds(3),
         };
-        using var moving = new MovingCluster(world, mix, otherDeletesOnClear: false) { IsOutward = isOutward };
+        using var moving = new MovingCluster(world, mix, otherDeletesOnClear: random.Percent(50)) { IsOutward = isOutward };
         var (cluster, load) = (moving.Cluster, new Load(moving.Cluster));
         await Health.AwaitAsync(cluster);
         var workload = new MovingWorkload(cluster, load, Keys.OfStates(cluster, Name, "", count: 24));
@@ -181,14 +181,45 @@ internal static class StateMoveScenarios
         await twin.ReadAsync();
         await Assert.ThrowsAsync<OutcomeUnknownException>(() => late);
 
-        moving.Other.NextDelay = Seconds(40);
+        // The mirror has given this write up by then.
+        moving.Other.NextDelay = Seconds(100);
         await brief.WriteAsync();
         await world.WaitAsync(Seconds(2));
         await brief.ClearAsync();
         await moving.CatchUpAsync();
         await move.BackAsync();
-        await world.WaitAsync(Seconds(40));
+        await world.WaitAsync(Seconds(100));
         await brief.ReadAsync();
+    }
+
+    /// <summary>
+    /// The old storage deletes cleared states. The mirror's write of a new state is late, its silo may die, and the state
+    /// is cleared meanwhile.
+    /// </summary>
+    [Scenario(Seeds = 4)]
+    public static async Task StateMovesKeepClearsOfNewStates(World world)
+    {
+        using var moving = new MovingCluster(world, new Mix { Groups = 1 }, otherDeletesOnClear: true);
+        var (cluster, delay) = (moving.Cluster, world.Random.Between(Seconds(20), Seconds(55)));
+        await Health.AwaitAsync(cluster);
+        await (await moving.AnyAsync()).StartAsync();
+        await moving.CatchUpAsync();
+        var brief = new OnlyWriter(cluster, "brief");
+        moving.Other.NextDelay = delay;
+        await brief.WriteAsync();
+        await world.UntilAsync("the mirror does not write", Seconds(10), () => moving.Other.NextDelay?.ToString());
+        await brief.ClearAsync();
+        if (world.Random.Percent(50))
+        {
+            var leader = cluster.LeaderOf(new(SiloServices.Storage, 0))!;
+            leader.Machine.Restart(leader, "it dies with a write under way");
+            await Health.AwaitAsync(cluster);
+        }
+
+        await InsistAsync(moving, static move => move.BackAsync());
+        await world.WaitAsync(delay);
+        await brief.ReadAsync();
+        await brief.WriteAsync();
     }
 
     /// <summary>The way back has every write, although the old storage was restored and one silo lacks the move.</summary>
@@ -387,7 +418,7 @@ internal static class StateMoveScenarios
         );
 
     private static Task InsistAsync(MovingCluster moving, Func<IRaftMoveManagement, Task> command) =>
-        moving.Cluster.World.UntilAsync("a command of the move keeps failing", Seconds(120), async () =>
+        moving.Cluster.World.UntilAsync("a command of the move keeps failing", Seconds(180), async () =>
         {
             var call = command(await moving.AnyAsync());
             return await Outcomes.OfAsync(call) is Outcome.Done ? null : call.Exception?.InnerException?.Message;

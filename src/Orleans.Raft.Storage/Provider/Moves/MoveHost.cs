@@ -91,7 +91,7 @@ internal sealed class MoveHost
         }
 
         RaftMoveProblem[] failure = _driver.Failure is { } reason ? [new(null, reason)] : [];
-        return new(Move.Declared.IsOutward, _driver.Copy, [.. failure, .. _mirror.Problems]);
+        return new(Move.Declared.IsOutward, _driver.Copy, [.. failure, .. _mirror.Problems], Move.Inserts.Awaited);
     }
 
     private sealed class Start(IServiceProvider services, string name) : ILifecycleParticipant<ISiloLifecycle>

@@ -9,6 +9,10 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     // So many changes are mirrored well within the limit of a switch.
     private const int FewPending = 2_000;
 
+    private const string AwaitedInserts =
+        "The write of a new state to the other storage has an unknown outcome. The state stays pending until that write "
+        + "has arrived, or for a minute.";
+
     // What the estimate assumes for a command of a group.
     private static readonly TimeSpan WriteTime = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan CatchUpLimit = TimeSpan.FromSeconds(30);
@@ -38,6 +42,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
                 .. silos
                     .SelectMany(static one => one.Activity?.Problems ?? [new(null, $"At present, {one.Failure}.")])
                     .Concat(copy?.Problems ?? [])
+                    .Concat(AwaitsInserts(silos) ? [new(null, AwaitedInserts)] : [])
                     .Distinct()
                     .Take(MovePass.MaxProblems),
             ],
@@ -202,6 +207,9 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     private static RaftException Superseded() =>
         new("Another command has changed the move meanwhile. Check its status.");
 
+    private static bool AwaitsInserts((string Silo, MoveActivity? Activity, string Failure)[] silos) =>
+        silos.Any(static one => one.Activity?.AwaitedInserts > 0);
+
     private Task<int> CountAsync(byte table, CancellationToken cancellationToken) =>
         move.Groups.CountAsync(table, RaftMoveStatus.MaxCount, cancellationToken);
 
@@ -282,6 +290,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             }
 
             await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
+            await AwaitInsertsAsync(cancellationToken);
             var deadline = Deadline.After(CatchUpLimit, move.Time);
             while (
                 await move.Groups.CountAsync(MoveRows.Pending, FewPending, cancellationToken) == FewPending
@@ -308,6 +317,22 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
                 $"'{move.Other.Name}' has not got all changes in time, so Raft serves again. 'orleans-raft move status' "
                     + "shows what fails. If nothing does, lower the load and try again."
             );
+        }
+    }
+
+    // Such states stay pending for longer than a switch may take.
+    private async Task AwaitInsertsAsync(CancellationToken cancellationToken)
+    {
+        var deadline = Deadline.After(MirrorInserts.ArrivalLimit + CatchUpLimit, move.Time);
+        while (AwaitsInserts(await peers.AskAsync()))
+        {
+            if (!await deadline.TryPauseAsync(10 * Interval, cancellationToken))
+            {
+                throw new RaftUnavailableException(
+                    $"The switch cannot begin, because writes of new states to '{move.Other.Name}' keep failing. "
+                        + "'orleans-raft move status' shows why. Nothing was changed."
+                );
+            }
         }
     }
 

@@ -38,6 +38,7 @@ internal sealed partial class MoveMirror(ProviderMove move)
         if (note.Phase is not (RaftMovePhase.Moving or RaftMovePhase.Returning))
         {
             _problems = [];
+            move.Inserts.EndRound();
             return;
         }
 
@@ -53,6 +54,10 @@ internal sealed partial class MoveMirror(ProviderMove move)
                 .TakeWhile(_ => move.Note.Phase == note.Phase);
             await pass.VisitAsync(pending, MirrorAsync, cancellationToken);
             Fail(pass.Report.Problems);
+            if (move.Note.Phase == note.Phase)
+            {
+                move.Inserts.EndRound();
+            }
         }
         catch (Exception exception) when (exception is RaftException or StateElsewhereException)
         {

@@ -44,6 +44,7 @@ internal sealed class ProviderMove
         var other = services.GetRequiredKeyedService<IGrainStorage>(Declared.OtherProvider);
         Other = new(Declared.OtherProvider, other, provider, Time);
         (Groups, Classes) = (new(Router), new(provider, Declared, services));
+        Inserts = new(this);
         Transfer = new(this, services.GetRequiredService<Serialization.Serializers.IActivatorProvider>());
     }
 
@@ -68,6 +69,8 @@ internal sealed class ProviderMove
     public MoveGroups Groups { get; }
 
     public StateClasses Classes { get; }
+
+    public MirrorInserts Inserts { get; }
 
     public StateTransfer Transfer { get; }
 

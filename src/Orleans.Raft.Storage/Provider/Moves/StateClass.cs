@@ -4,7 +4,11 @@ using Orleans.Serialization.Serializers;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>A state as the other storage has it.</summary>
-internal sealed record OtherState(object? State, string? ETag, bool Exists);
+internal sealed record OtherState(object? State, string? ETag, bool Exists)
+{
+    /// <summary>Whether the storage has a row for it. A cleared state may have one.</summary>
+    public bool HasETag => !string.IsNullOrEmpty(ETag);
+}
 
 /// <summary>The generic calls that a move makes for the states of one class, for code that knows only their ids.</summary>
 internal abstract class StateClass

@@ -87,16 +87,10 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             return StateVisit.Uncounted;
         }
 
-        // Some storages ignore the clear of an absent state, which would leave the ETag valid for an earlier write.
         var state = await DeserializeAsync(type, found, cancellationToken) ?? type.CreateEmpty(activators);
-        var stored =
-            record.Exists || !string.IsNullOrEmpty(target.ETag)
-                ? target
-                : await type.TryReplaceAsync(move.Other, id, target, (state, true), cancellationToken);
         if (
-            stored is null
-            || await type.TryReplaceAsync(move.Other, id, stored, (state, record.Exists), cancellationToken)
-                is not { } written
+            await move.Inserts.AdmitAsync(id, type, (target, found), cancellationToken) is not { } inserts
+            || await TryWriteAsync() is not { } written
         )
         {
             return StateVisit.Pending;
@@ -114,7 +108,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
                 );
         }
 
-        var version = new MirroredVersion(record.Version, record.Operation, MoveETags.HashOf(written.ETag));
+        var version = new MirroredVersion(record.Version, record.Operation, MoveETags.HashOf(written.ETag)) { Inserts = inserts };
         await SendAsync(
             MoveMessageKind.Mirrored,
             found,
@@ -122,6 +116,26 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             cancellationToken
         );
         return StateVisit.Present(record.Payload.Length);
+
+        async Task<OtherState?> TryWriteAsync()
+        {
+            try
+            {
+                // Some storages ignore the clear of an absent state, which would leave the ETag valid for an earlier write.
+                var stored =
+                    record.Exists || target.HasETag
+                        ? target
+                        : await type.TryReplaceAsync(move.Other, id, target, (state, true), cancellationToken);
+                return stored is null
+                    ? null
+                    : await type.TryReplaceAsync(move.Other, id, stored, (state, record.Exists), cancellationToken);
+            }
+            catch (RaftUnavailableException exception) when (!target.HasETag)
+            {
+                move.Inserts.OnFailed(id, inserts, exception.Message);
+                throw;
+            }
+        }
     }
 
     /// <summary>Compares a state that Raft has a record of.</summary>
@@ -166,7 +180,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
     {
         await move.Other.RequireOfMoveAsync(found.Gate.FirstTurn, cancellationToken);
         var source = await type.ReadAsync(move.Other, id, cancellationToken);
-        if (!source.Exists && string.IsNullOrEmpty(source.ETag) && kind is MoveMessageKind.CopyListed)
+        if (source is { Exists: false, HasETag: false } && kind is MoveMessageKind.CopyListed)
         {
             return StateVisit.Absent;
         }

@@ -25,6 +25,12 @@ internal enum MoveMessageKind : byte
 
     /// <summary>Reads one page of a table's keys. The body is the first row's key.</summary>
     Keys = 7,
+
+    /// <summary>
+    /// Raises a pending state's <see cref="MirroredVersion.Inserts"/>, if that is unchanged. The body is as for
+    /// <see cref="Mirrored"/>.
+    /// </summary>
+    CountInsert = 8,
 }
 
 /// <summary>
@@ -104,12 +110,18 @@ internal sealed record MoveAnswer(
 /// <summary>A version of a record, and the hash of the ETag under which the other storage has got its content.</summary>
 internal readonly record struct MirroredVersion(RecordVersion Version, OperationId Operation, ulong OtherETag)
 {
-    public const int Size = RecordVersion.Size + OperationId.Size + sizeof(ulong);
+    public const int Size = RecordVersion.Size + OperationId.Size + (2 * sizeof(ulong));
+
+    /// <summary>Rises before and after each insert into the other storage; see <see cref="MirrorInserts"/>.</summary>
+    public ulong Inserts { get; init; }
+
+    /// <summary>Whether an insert may still arrive in the other storage.</summary>
+    public bool IsInserting => Inserts % 2 == 1;
 
     public static MirroredVersion Decode(ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);
-        return new(reader.Version(), reader.Operation(), reader.UInt64());
+        return new(reader.Version(), reader.Operation(), reader.UInt64()) { Inserts = reader.UInt64() };
     }
 
     public byte[] Encode()
@@ -119,6 +131,7 @@ internal readonly record struct MirroredVersion(RecordVersion Version, Operation
         writer.Version(Version);
         writer.Operation(Operation);
         writer.UInt64(OtherETag);
+        writer.UInt64(Inserts);
         return bytes;
     }
 }

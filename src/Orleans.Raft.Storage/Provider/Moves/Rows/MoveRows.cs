@@ -62,7 +62,7 @@ internal sealed class MoveRows(IRowLayout layout)
         in MoveMessage message
     )
     {
-        if (message.Kind is < MoveMessageKind.Set or > MoveMessageKind.Sweep)
+        if (message.Kind is (< MoveMessageKind.Set or > MoveMessageKind.Sweep) and not MoveMessageKind.CountInsert)
         {
             throw new NotSupportedException(
                 $"The command at {position} is for a move, and only a later release knows it. Upgrade this silo."
@@ -79,7 +79,7 @@ internal sealed class MoveRows(IRowLayout layout)
         {
             MoveMessageKind.Set => message.Gate.Turn >= gate.Turn,
             MoveMessageKind.Sweep => message.Gate == gate,
-            MoveMessageKind.Mirrored => gate.Stage is not (MoveStage.Open or MoveStage.Discarding),
+            MoveMessageKind.Mirrored or MoveMessageKind.CountInsert => gate.Stage is not (MoveStage.Open or MoveStage.Discarding) && IsCurrent(rows, message),
             _ => gate.Stage is MoveStage.Copying && gate.FirstTurn == message.Gate.FirstTurn,
         };
         var next = isAllowed ? Change(rows, position, group.Facts, group.Indexes, message) : default;
@@ -140,16 +140,36 @@ internal sealed class MoveRows(IRowLayout layout)
             (For(MoveGate.Decode(now.Get(GateKey)), key.Span), RecordRow.Find(now, RecordRow.KeyOf(key.Span)))
         );
 
+    private static MirroredVersion MirroredOf(IScannedRows rows, ReadOnlySpan<byte> key) =>
+        rows.Get([Mirrored, .. key]) is { } row ? MirroredVersion.Decode(row) : default;
+
+    // A mirror's command counts only if no other mirror has begun or ended an insert of the state since its own reading.
+    private static bool IsCurrent(IScannedRows rows, in MoveMessage message)
+    {
+        var key = message.Body.Span[MirroredVersion.Size..];
+        return MirroredOf(rows, key).Inserts == MirroredVersion.Decode(message.Body).Inserts
+            && (message.Kind is MoveMessageKind.Mirrored || rows.Get([Pending, .. key]) is not null);
+    }
+
+    private static void CountInsert(IScannedRows rows, ReadOnlySpan<byte> key)
+    {
+        var known = MirroredOf(rows, key);
+        rows.Put([Mirrored, .. key], (known with { Inserts = known.Inserts + 1 }).Encode());
+    }
+
     private static void Acknowledge(IScannedRows rows, ReadOnlyMemory<byte> body)
     {
         var key = body.Span[MirroredVersion.Size..];
-        if (
-            rows.Get(RecordRow.KeyOf(key)) is { } row
-            && RecordRow.Decode(row).Version == MirroredVersion.Decode(body).Version
-        )
+        var written = MirroredVersion.Decode(body);
+        if (rows.Get(RecordRow.KeyOf(key)) is { } row && RecordRow.Decode(row).Version == written.Version)
         {
-            rows.Put([Mirrored, .. key], body[..MirroredVersion.Size].ToArray());
+            rows.Put([Mirrored, .. key], written.Encode());
             rows.Delete([Pending, .. key]);
+        }
+
+        if (written.IsInserting)
+        {
+            CountInsert(rows, key);
         }
     }
 
@@ -183,6 +203,9 @@ internal sealed class MoveRows(IRowLayout layout)
                 return default;
             case MoveMessageKind.Mirrored:
                 Acknowledge(rows, message.Body);
+                return default;
+            case MoveMessageKind.CountInsert:
+                CountInsert(rows, message.Body.Span[MirroredVersion.Size..]);
                 return default;
             case MoveMessageKind.Sweep:
                 var page = rows.Scan(message.Body, EndOfTable(message.Body), PageRows, PageBytes);
