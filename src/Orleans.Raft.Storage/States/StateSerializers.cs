@@ -72,6 +72,9 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
     /// </summary>
     public StateSerializer? Writer => _writer;
 
+    /// <summary>The serializer that writes, or the one that is chosen unless the provider has states of another.</summary>
+    public StateSerializer LikelyWriter => _writer ?? _silo!;
+
     /// <summary>The serializer that writes.</summary>
     /// <exception cref="RaftException">The groups could not be read, or they name an unregistered
     /// serializer.</exception>

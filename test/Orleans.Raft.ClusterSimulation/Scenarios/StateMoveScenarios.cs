@@ -263,6 +263,26 @@ internal static class StateMoveScenarios
         }
     }
 
+    /// <summary>With a serializer for all storages, a silo learns only at its first write which one the provider uses.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesCheckFirstWrites(World world)
+    {
+        var mix = new Mix
+        {
+            ConfigureMore = static silo => silo.Services.AddSingleton<IGrainStorageSerializer, SiloSerializer>(),
+        };
+        using var moving = new MovingCluster(world, mix, otherDeletesOnClear: false);
+        await Health.AwaitAsync(moving.Cluster);
+        await (await moving.AnyAsync()).StartAsync();
+        await moving.CatchUpAsync();
+        foreach (var silo in moving.Cluster.Active.ToList())
+        {
+            var (storage, id) = (Remote.To(silo, MovingWorkload.StorageOf), GrainId.Create(Name, silo.Name));
+            await RefusedAsync("Credit. Give each member", storage.WriteStateAsync(Name, id, new GrainState<Wallet>(new() { Credit = 1 })));
+            await storage.WriteStateAsync(Name, id, new GrainState<Note>(new()));
+        }
+    }
+
     /// <summary>A cluster that replaces one which has finished its move out does not serve its own states.</summary>
     [Scenario(Seeds = 1)]
     public static async Task StateMovesOutAreNotForgotten(World world)
@@ -462,6 +482,13 @@ internal static class StateMoveScenarios
 
         await Task.WhenAny(call, world.WaitAsync(Seconds(15)));
         world.Count($"state move: {(isStart ? "start" : "back")} {(call.IsCompleted ? await call : "is slow")}");
+    }
+
+    private sealed class SiloSerializer : IGrainStorageSerializer
+    {
+        public BinaryData Serialize<T>(T? input) => new(SiloServices.Serializer.SerializeToArray(input));
+
+        public T? Deserialize<T>(BinaryData input) => SiloServices.Serializer.Deserialize<T>(input.ToArray());
     }
 
     /// <summary>A grain whose state has no other writer. Its calls throw if they fail or read anything but its last write.</summary>

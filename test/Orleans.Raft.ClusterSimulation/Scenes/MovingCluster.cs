@@ -11,7 +11,7 @@ internal sealed class MovingCluster : IDisposable
     public MovingCluster(World world, Mix mix, bool otherDeletesOnClear)
     {
         Other = new SimOtherStorage(world, otherDeletesOnClear);
-        Cluster = new SimCluster(world, mix with { ConfigureMore = Configure }, new SimSink(world));
+        Cluster = new SimCluster(world, mix with { ConfigureMore = Configure + mix.ConfigureMore }, new SimSink(world));
     }
 
     public SimCluster Cluster { get; }

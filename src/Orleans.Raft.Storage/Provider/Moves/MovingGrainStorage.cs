@@ -112,9 +112,9 @@ internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove mov
                 _isKnownCurrent = true;
             }
 
-            if (call is { Operation: Operation.Write, Snapshot: null })
+            if (call.Operation is Operation.Write && (await move.Serializers.ChooseAsync(cancellationToken)).Mark != call.Snapshot?.Mark)
             {
-                // It began during the switch, or Raft would lose one of its members.
+                // It began during the switch, Raft would lose one of its members, or another serializer was chosen.
                 RequireWhole(call = call with { Snapshot = TakeSnapshot(call) });
             }
 
@@ -137,16 +137,8 @@ internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove mov
     // Null if the other storage takes the call at once, or would store more than these bytes have.
     private SerializedState? TakeSnapshot<T>(Call<T> call)
     {
-        var (phase, state) = (move.Note.Phase, call.State.State);
-        if (
-            move.Serializers.Writer is not { } writer
-            || (
-                phase is RaftMovePhase.InOther
-                && move.Other.IsHeld
-                && !MayHideStates
-                && !MoveETags.IsOfRaft(call.State.ETag)
-            )
-        )
+        var (phase, state, writer) = (move.Note.Phase, call.State.State, move.Serializers.LikelyWriter);
+        if (phase is RaftMovePhase.InOther && move.Other.IsHeld && !MayHideStates && !MoveETags.IsOfRaft(call.State.ETag))
         {
             return null;
         }
