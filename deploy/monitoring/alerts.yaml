@@ -74,7 +74,7 @@ groups:
 
       - alert: RaftProblem
         # The kinds of problem that have no alert of their own.
-        expr: max by (job, kind) (orleans_raft_problems{kind=~"authority-missing|calls-fail|certificate-files|expiry-paused|expiry-undeclared|index-failing|link-cut|pool-starved|process-stalls|rejected|restart-first|unregistered|worker-silent"}) > 0
+        expr: max by (job, kind) (orleans_raft_problems{kind=~"authority-missing|calls-fail|certificate-files|expiry-paused|expiry-undeclared|index-failing|link-cut|move-stuck|pool-starved|process-stalls|rejected|restart-first|unregistered|worker-silent"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:

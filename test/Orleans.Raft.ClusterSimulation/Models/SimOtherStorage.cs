@@ -23,6 +23,8 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
     public IAsyncEnumerable<RaftStateId> List(RaftMoveContext context, CancellationToken cancellationToken) =>
         _rows.Keys.Select(static key => new RaftStateId(key.Grain, key.Name)).ToList().ToAsyncEnumerable();
 
+    public void Delete(string stateName, GrainId grainId) => _rows.Remove((grainId, stateName));
+
     public void DeleteAll() => _rows.Clear();
 
     public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)

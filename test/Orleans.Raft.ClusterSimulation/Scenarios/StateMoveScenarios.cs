@@ -165,6 +165,43 @@ internal static class StateMoveScenarios
         await Task.WhenAll(listed.Reactivated().ReadAsync(), unlisted.Reactivated().ReadAsync());
     }
 
+    /// <summary>Every silo's verdict names a copy or a mirror that keeps failing, until the cause is gone.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesThatAreStuckAreReported(World world)
+    {
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false);
+        var (cluster, stray) = (moving.Cluster, new GrainState<Note>(new()));
+        await Health.AwaitAsync(cluster);
+        await moving.Other.WriteStateAsync("unknown", GrainId.Create("stray", "secret"), stray);
+        await (await moving.AnyAsync()).StartAsync();
+        await AwaitFindingAsync("the pass through the states of 'other' keeps failing");
+        moving.Other.Delete("unknown", GrainId.Create("stray", "secret"));
+        await Health.AwaitAsync(cluster);
+
+        var grain = new OnlyWriter(cluster, "secret");
+        await grain.WriteAsync();
+        await moving.CatchUpAsync();
+        moving.Other.FailurePercent = 100;
+        await grain.WriteAsync();
+        await AwaitFindingAsync("writing its changes to 'other' keeps failing");
+        moving.Other.FailurePercent = 0;
+        await Health.AwaitAsync(cluster);
+        await moving.CatchUpAsync();
+
+        async Task AwaitFindingAsync(string text)
+        {
+            foreach (var silo in cluster.Active.ToList())
+            {
+                await world.UntilAsync($"{silo.Name} does not say '{text}'", Seconds(60), async () =>
+                {
+                    var advice = (await silo.Process.CallAsync(() => silo.Local.GetHealthWithClusterAsync(default))).Advise();
+                    Assert.DoesNotContain("secret", advice, StringComparison.Ordinal);
+                    return advice.Contains(text, StringComparison.Ordinal) ? null : advice;
+                });
+            }
+        }
+    }
+
     /// <summary>Writes reach the old storage long after they were sent: one of a grain, and one of the mirror.</summary>
     [Scenario(Seeds = 1)]
     public static async Task StateMovesOutlastLateWrites(World world)

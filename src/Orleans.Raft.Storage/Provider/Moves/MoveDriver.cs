@@ -23,6 +23,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     private volatile MovePass? _copy;
     private volatile RaftMoveReport? _failedCopy;
     private volatile string? _failure;
+    private volatile MoveNote? _stuck;
 
     /// <summary>The copy that this silo is making, with the problems of its last attempt if it has none yet.</summary>
     public RaftMoveReport? Copy =>
@@ -36,6 +37,9 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 
     /// <summary>Why this silo's last step has failed; null if it has not.</summary>
     public string? Failure => _failure;
+
+    /// <summary>The note whose work keeps failing on this silo; null if there is none.</summary>
+    public MoveNote? Stuck => _stuck is { } note && Drives(note) ? note : null;
 
     public Task RunAsync(CancellationToken stopping) =>
         RoundLoop.RunAsync(Interval, move.Time, DriveAsync, Fail, stopping);
@@ -71,7 +75,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
         finally
         {
             await ending.CancelAsync();
-            (_copy, _failedCopy, _failure) = (null, null, null);
+            (_copy, _failedCopy, _failure, _stuck) = (null, null, null, null);
         }
 
         peers.Announce();
@@ -87,6 +91,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     // Never throws, since the caller does not wait for it once it has canceled it.
     private async Task InsistAsync(MoveNote note, CancellationToken cancellationToken)
     {
+        long? failingSince = null;
         for (var pauses = 0; !cancellationToken.IsCancellationRequested; pauses++)
         {
             try
@@ -99,6 +104,8 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
                 if (!cancellationToken.IsCancellationRequested)
                 {
                     Fail(exception);
+                    failingSince ??= move.Time.GetTimestamp();
+                    _stuck = move.Time.GetElapsedTime(failingSince.Value) >= ProviderMove.StuckLimit ? note : null;
                 }
             }
 

@@ -2,6 +2,7 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Wire;
@@ -39,6 +40,7 @@ internal sealed class MoveHost
             )
         );
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider => new Start(provider, name));
+        services.AddSingleton<IHealthFindings>(provider => new Start(provider, name));
     }
 
     /// <summary>The host of a provider's move; null if this silo declares none.</summary>
@@ -94,8 +96,29 @@ internal sealed class MoveHost
         return new(Move.Declared.IsOutward, _driver.Copy, [.. failure, .. _mirror.Problems], Move.Inserts.Awaited);
     }
 
-    private sealed class Start(IServiceProvider services, string name) : ILifecycleParticipant<ISiloLifecycle>
+    // The causes may name grains, so only the move's own status has them.
+    private IEnumerable<Finding> Report()
     {
+        var (provider, other) = ($"'{Move.Provider}'", $"'{Move.Other.Name}'");
+        if (_driver.Stuck is { } note)
+        {
+            var work = note.Phase is RaftMovePhase.Moving ? $"the pass through the states of {other}" : "its present step";
+            yield return Finding.Degraded($"The move of {provider} is stuck, because {work} keeps failing.", Remedies.MoveStuck());
+        }
+
+        if (_mirror.IsStuck)
+        {
+            yield return Finding.Degraded(
+                $"The move of {provider} is stuck, because writing its changes to {other} keeps failing.",
+                Remedies.MoveStuck()
+            );
+        }
+    }
+
+    private sealed class Start(IServiceProvider services, string name) : ILifecycleParticipant<ISiloLifecycle>, IHealthFindings
+    {
+        public IEnumerable<Finding> Report() => Find(services, name)?.Report() ?? [];
+
         public void Participate(ISiloLifecycle observer)
         {
             if (Find(services, name) is not { } host)

@@ -19,9 +19,14 @@ internal sealed partial class MoveMirror(ProviderMove move)
     private static readonly TimeSpan RestAfterFailure = TimeSpan.FromSeconds(5);
 
     private volatile IReadOnlyList<RaftMoveProblem> _problems = [];
+    private volatile bool _isStuck;
+    private long _failingSince;
 
     /// <summary>What has failed in the last round.</summary>
     public IReadOnlyList<RaftMoveProblem> Problems => _problems;
+
+    /// <summary>Whether something has failed in each round for a while.</summary>
+    public bool IsStuck => _isStuck;
 
     public Task RunAsync(CancellationToken stopping) =>
         RoundLoop.RunAsync(
@@ -37,7 +42,7 @@ internal sealed partial class MoveMirror(ProviderMove move)
         var note = move.Note;
         if (note.Phase is not (RaftMovePhase.Moving or RaftMovePhase.Returning))
         {
-            _problems = [];
+            Fail([]);
             move.Inserts.EndRound();
             return;
         }
@@ -118,9 +123,11 @@ internal sealed partial class MoveMirror(ProviderMove move)
         if (problems is [var first, ..] && _problems.Count == 0)
         {
             LogBehind(move.Logger, move.Other.Name, move.Provider, first.State ?? "all", first.Reason);
+            _failingSince = move.Time.GetTimestamp();
         }
 
         _problems = problems;
+        _isStuck = problems.Count > 0 && move.Time.GetElapsedTime(_failingSince) >= ProviderMove.StuckLimit;
     }
 
     [LoggerMessage(

@@ -23,6 +23,9 @@ namespace Orleans.Raft.Storage.Provider;
 /// </remarks>
 internal sealed class ProviderMove
 {
+    /// <summary>Failures that have gone on for so long are reported in the verdict.</summary>
+    public static readonly TimeSpan StuckLimit = TimeSpan.FromSeconds(10);
+
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly IServiceProvider _services;

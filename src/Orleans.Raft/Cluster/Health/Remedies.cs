@@ -501,6 +501,16 @@ internal static class Remedies
                 + "clear those states, or deploy a corrected selector."
         );
 
+    // Moves.
+
+    /// <summary>The copy or the mirror of a provider's move keeps failing.</summary>
+    public static Remedy MoveStuck() =>
+        new(
+            "move-stuck",
+            "'orleans-raft move status' names the states that fail, and the causes. Fix those, and the move continues by "
+                + "itself."
+        );
+
     // Streams.
 
     /// <summary>An implicit subscriber does not take an event.</summary>
