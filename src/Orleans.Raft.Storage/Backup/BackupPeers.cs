@@ -77,6 +77,14 @@ internal sealed class BackupPeers(BackupSilo silo)
             .Select(static one => one.Silo)
             .FirstOrDefault();
 
+    /// <summary>The running silos that do not confirm that they have an <see cref="IBackupFamily.MoveCall"/>.</summary>
+    public async Task<string[]> FindWithoutAsync(string moveCall) =>
+        [
+            .. (await AskAllAsync(new BackupRequest { Kind = Kind.Describe }))
+                .Where(one => one.Answer?.Backup?.MoveCalls.Contains(moveCall) is not true)
+                .Select(static one => one.Silo),
+        ];
+
     /// <summary>The sink that has a backup: this silo's own if possible.</summary>
     /// <inheritdoc cref="LocateAsync"/>
     public async Task<IRaftBackupSink> FindAsync(string name, Guid? id, CancellationToken cancellationToken)
@@ -163,6 +171,7 @@ internal sealed class BackupPeers(BackupSilo silo)
             Kind.Describe => new BackupAnswer
             {
                 Families = { silo.Families.Select(static family => family.Name) },
+                MoveCalls = { silo.Families.Select(static family => family.MoveCall).OfType<string>() },
                 Runs = { silo.Runs.Keys.Union(silo.Runs.Values).Select(static run => run.ToBytes()) },
             },
             Kind.Follow => await FollowHereAsync(request.Number, limit.Token),

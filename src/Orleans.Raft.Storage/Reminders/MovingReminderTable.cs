@@ -15,10 +15,14 @@ internal sealed partial class MovingReminderTable(
     IReminderTable target,
     RaftReminderCatalog catalog,
     BackupSilo silo,
+    BackupPeers peers,
     ILogger<MovingReminderTable> logger
 ) : IReminderTable, IDisposable
 {
     private const string Family = RaftReminderTable.Family;
+
+    // After so many pauses, a silo that only waits looks for the cause too, so that its own log has it.
+    private const int QuietPauses = 20;
 
     private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(10);
     private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromMilliseconds(500));
@@ -93,7 +97,9 @@ internal sealed partial class MovingReminderTable(
                     return;
                 }
 
-                await (silo.Opened.Control.IsLeader ? CopyAsync(note, goal, stopping) : Task.CompletedTask);
+                var isLeader = silo.Opened.Control.IsLeader;
+                await (isLeader || pauses % QuietPauses == QuietPauses - 1 ? RequireAllMoveAsync() : Task.CompletedTask);
+                await (isLeader ? CopyAsync(note, goal, stopping) : Task.CompletedTask);
                 await Task.Delay(Pauses.After(pauses), silo.Time, stopping);
             }
             catch (Exception exception) when (!stopping.IsCancellationRequested)
@@ -101,6 +107,18 @@ internal sealed partial class MovingReminderTable(
                 LogNotMoved(exception);
                 await Task.Delay(PauseAfterFailure, silo.Time, stopping);
             }
+        }
+    }
+
+    // A silo of the former deployment still changes the old table.
+    private async Task RequireAllMoveAsync()
+    {
+        if (await peers.FindWithoutAsync(Call) is [_, ..] others)
+        {
+            throw new RaftException(
+                $"The reminders are copied only when all running silos have {Call}, which {string.Join(", ", others)} "
+                    + "did not confirm. Stop those silos, or restart them with that call."
+            );
         }
     }
 

@@ -58,6 +58,7 @@ public static class RaftReminderMoveExtensions
                 tables[isOutward ? 0 : 1],
                 (RaftReminderCatalog)provider.GetRequiredService<IRaftReminderCatalog>(),
                 provider.GetRequiredService<BackupSilo>(),
+                provider.GetRequiredService<BackupService>().Peers,
                 provider.GetRequiredService<ILogger<MovingReminderTable>>()
             );
         });
