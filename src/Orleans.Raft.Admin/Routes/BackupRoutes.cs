@@ -302,7 +302,9 @@ internal sealed class BackupRoutes : IAdminRoutes
 
     private static string Omissions(RaftBackup backup) =>
         (MarkTexts.Elsewhere(backup.Parts) is { } lacking ? $" It lacks {lacking}." : "")
-        + (backup.LeftOut.Count == 0
-            ? ""
-            : $" The application's own groups are not in the backup: {string.Join(", ", backup.LeftOut)}.");
+        + (
+            backup.LeftOut.Count == 0
+                ? ""
+                : $" The application's own groups are not in the backup: {string.Join(", ", backup.LeftOut)}."
+        );
 }

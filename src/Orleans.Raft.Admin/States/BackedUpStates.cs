@@ -25,7 +25,9 @@ internal sealed class BackedUpStates(IServiceProvider services, StateChoice choi
         var silo = services.GetRequiredService<BackupSilo>();
         var chain = await BackupChain.ReadAsync(source, backup.Name, silo.Keys, progress, cancellationToken);
         RaftBackupPart[] parts = [.. chain.Whole.Parts.Where(part => _stores.ContainsKey(part.Name))];
-        var place = $" in the backup '{backup.Name}'" + (MarkTexts.Elsewhere(parts) is { } lacking ? $" (it lacks {lacking})" : "");
+        var place =
+            $" in the backup '{backup.Name}'"
+            + (MarkTexts.Elsewhere(parts) is { } lacking ? $" (it lacks {lacking})" : "");
         var reader = new PartReader(source, "Searching", parts.Sum(static part => part.Bytes), progress);
         foreach (var part in parts)
         {

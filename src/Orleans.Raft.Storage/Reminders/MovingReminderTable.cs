@@ -98,7 +98,9 @@ internal sealed partial class MovingReminderTable(
                 }
 
                 var isLeader = silo.Opened.Control.IsLeader;
-                await (isLeader || pauses % QuietPauses == QuietPauses - 1 ? RequireAllMoveAsync() : Task.CompletedTask);
+                await (
+                    isLeader || pauses % QuietPauses == QuietPauses - 1 ? RequireAllMoveAsync() : Task.CompletedTask
+                );
                 await (isLeader ? CopyAsync(note, goal, stopping) : Task.CompletedTask);
                 await Task.Delay(Pauses.After(pauses), silo.Time, stopping);
             }

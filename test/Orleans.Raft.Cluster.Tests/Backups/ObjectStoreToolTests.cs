@@ -1,6 +1,7 @@
 using Amazon.Runtime;
 using Amazon.S3;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Admin;
 using Orleans.Raft.Storage.Backup;
@@ -74,5 +75,65 @@ public sealed class ObjectStoreToolTests
             );
             return tool.Output;
         }
+    }
+
+    [SkippableFact]
+    public async Task A_bucket_that_refuses_deletions_gets_backups_and_increments_that_can_be_restored()
+    {
+        // No policy binds the server's root, so the silos are anonymous.
+        const string Policy = """
+            {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Principal": {"AWS": ["*"]},
+              "Action": ["s3:GetObject", "s3:PutObject", "s3:ListBucket"],
+              "Resource": ["arn:aws:s3:::kept", "arn:aws:s3:::kept/*"]}]}
+            """;
+        await using var server = await S3Server.StartAsync();
+        var config = new AmazonS3Config
+        {
+            ServiceURL = server.Endpoint,
+            AuthenticationRegion = S3Server.Region,
+            ForcePathStyle = true,
+        };
+        using var root = new AmazonS3Client(new BasicAWSCredentials(S3Server.AccessKey, S3Server.SecretKey), config);
+        using var client = new AmazonS3Client(new AnonymousAWSCredentials(), config);
+        await root.PutBucketAsync("kept");
+        await root.PutBucketPolicyAsync("kept", Policy);
+        await using (
+            var old = new AdminScene(silos: 1, founders: 1, groups: 1, (orleans, _) =>
+                orleans
+                    .UseRaftS3Backups(client, "kept")
+                    .ConfigureRaftBackups(static options =>
+                        (options.Interval, options.IncrementInterval, options.Keep) = (
+                            TimeSpan.FromSeconds(4),
+                            TimeSpan.FromSeconds(1),
+                            1
+                        )
+                    )
+            )
+        )
+        {
+            await old.StartAsync(0);
+            await old.Grains.GetGrain<IBasketGrain>("a").AddAsync("apple");
+            var (written, ledger) = (DateTimeOffset.UtcNow, old.Silos[0].GetRequiredService<BackupLedger>());
+            await Until.TrueAsync(
+                () =>
+                    ledger.Known is { Turn.Undeleted: not null, Chain.Last: { Number: > 0 } last }
+                    && last.Time > written,
+                () => ledger.Known.Encode()
+            );
+            Assert.Null(ledger.Known.Turn!.Failure);
+            await old.ExpectAsync("backup list", 0, "Old backups are not deleted");
+            await old.ExpectAsync("status --wait 60");
+        }
+
+        var sink = new RaftS3BackupSink(client, "kept");
+        var complete = (await sink.ListBackupsAsync()).Where(static one => one.Problem is null).ToArray();
+        Assert.InRange(complete.Length, 2, int.MaxValue);
+        Assert.True(await sink.HasAsync(complete[^1].Name, BackupManifest.Incomplete, default));
+        await using var fresh = new AdminScene(silos: 1, founders: 1, groups: 1, (orleans, _) =>
+            orleans.UseRaftS3Backups(client, "kept")
+        );
+        await fresh.StartAsync(0);
+        await fresh.ExpectAsync("restore --at now --yes", 0, "1 state");
+        Assert.Equal(1, await fresh.Grains.GetGrain<IBasketGrain>("a").CountAsync());
     }
 }

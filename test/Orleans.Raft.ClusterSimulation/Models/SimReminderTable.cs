@@ -20,7 +20,9 @@ internal sealed class SimReminderTable : IReminderTable
         Task.FromResult<string?>((_rows[(entry.GrainId, entry.ReminderName)] = Copy(entry, $"{++_versions}")).ETag);
 
     public Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag) =>
-        Task.FromResult(_rows.GetValueOrDefault((grainId, reminderName))?.ETag == eTag && _rows.Remove((grainId, reminderName)));
+        Task.FromResult(
+            _rows.GetValueOrDefault((grainId, reminderName))?.ETag == eTag && _rows.Remove((grainId, reminderName))
+        );
 
     public Task TestOnlyClearTable() => throw new NotSupportedException();
 
@@ -35,5 +37,9 @@ internal sealed class SimReminderTable : IReminderTable
         };
 
     private Task<ReminderTableData> FindAsync(Func<GrainId, bool> isWanted) =>
-        Task.FromResult(new ReminderTableData(_rows.Values.Where(one => isWanted(one.GrainId)).Select(static one => Copy(one, one.ETag))));
+        Task.FromResult(
+            new ReminderTableData(
+                _rows.Values.Where(one => isWanted(one.GrainId)).Select(static one => Copy(one, one.ETag))
+            )
+        );
 }

@@ -101,6 +101,8 @@ internal static class ReminderMoveScenarios
     private static async Task AssertHasAsync(IReminderTable table, params string[] keys) =>
         Assert.Equal(
             keys,
-            (await table.ReadRows(0, 0)).Reminders.Select(static one => $"{one.GrainId.Key}").Order(StringComparer.Ordinal)
+            (await table.ReadRows(0, 0))
+                .Reminders.Select(static one => $"{one.GrainId.Key}")
+                .Order(StringComparer.Ordinal)
         );
 }

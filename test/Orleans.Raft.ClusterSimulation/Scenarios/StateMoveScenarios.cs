@@ -34,7 +34,10 @@ internal static class StateMoveScenarios
             SplitPageBytes = random.OneOf(512, 4 << 20),
             RequestTimeout = Seconds(3),
         };
-        using var moving = new MovingCluster(world, mix, otherDeletesOnClear: random.Percent(50)) { IsOutward = isOutward };
+        using var moving = new MovingCluster(world, mix, otherDeletesOnClear: random.Percent(50))
+        {
+            IsOutward = isOutward,
+        };
         var (cluster, load) = (moving.Cluster, new Load(moving.Cluster));
         await Health.AwaitAsync(cluster);
         var workload = new MovingWorkload(cluster, load, Keys.OfStates(cluster, Name, "", count: 24));
@@ -194,7 +197,9 @@ internal static class StateMoveScenarios
             {
                 await world.UntilAsync($"{silo.Name} does not say '{text}'", Seconds(60), async () =>
                 {
-                    var advice = (await silo.Process.CallAsync(() => silo.Local.GetHealthWithClusterAsync(default))).Advise();
+                    var advice = (
+                        await silo.Process.CallAsync(() => silo.Local.GetHealthWithClusterAsync(default))
+                    ).Advise();
                     Assert.DoesNotContain("secret", advice, StringComparison.Ordinal);
                     return advice.Contains(text, StringComparison.Ordinal) ? null : advice;
                 });
@@ -315,7 +320,10 @@ internal static class StateMoveScenarios
         foreach (var silo in moving.Cluster.Active.ToList())
         {
             var (storage, id) = (Remote.To(silo, MovingWorkload.StorageOf), GrainId.Create(Name, silo.Name));
-            await RefusedAsync("Credit. Give each member", storage.WriteStateAsync(Name, id, new GrainState<Wallet>(new() { Credit = 1 })));
+            await RefusedAsync(
+                "Credit. Give each member",
+                storage.WriteStateAsync(Name, id, new GrainState<Wallet>(new() { Credit = 1 }))
+            );
             await storage.WriteStateAsync(Name, id, new GrainState<Note>(new()));
         }
     }
@@ -393,7 +401,9 @@ internal static class StateMoveScenarios
         await moving.DeployAsync(isOutward: false);
         await RefusedAsync("has states of its own", grain.ReadAsync());
         await RefusedAsync("has states of its own", (await moving.AnyAsync()).StartAsync());
-        var backup = await moving.Cluster.CallAsync(static silo => silo.Services.GetRequiredService<IRaftBackups>().CreateAsync());
+        var backup = await moving.Cluster.CallAsync(static silo =>
+            silo.Services.GetRequiredService<IRaftBackups>().CreateAsync()
+        );
         Assert.False(backup.Parts.Single(static part => part.Name == SiloServices.Storage).IsElsewhere);
     }
 

@@ -80,6 +80,40 @@ public sealed class RaftGrainStorageOptionsTests
     }
 
     [Fact]
+    public void A_move_in_either_direction_is_refused_beside_queries_expiry_or_a_backing_storage()
+    {
+        var carts = RaftIndex.For<string>(GrainType.Create("cart"), "cart");
+        (string Option, Action<RaftGrainStorageOptions> Set)[] features =
+        [
+            ("Indexes", options => options.Indexes.Add(carts.On("by-length", static text => text.Length))),
+            ("Indexes", options => options.Indexes.Add(carts.ExpireAfter(TimeSpan.FromDays(1)))),
+            ("BackingStorageName", Backing("old")),
+        ];
+        Action<RaftGrainStorageOptions> inward = static options => options.MoveFrom("old", List);
+        Action<RaftGrainStorageOptions> outward = static options => options.MoveTo("old", List);
+        Validate("raft", inward, AddOld);
+        foreach (var (option, set) in features)
+        {
+            Assert.Contains(
+                $"{option} cannot be used with MoveFrom",
+                Refused("raft", inward + set, AddOld),
+                StringComparison.Ordinal
+            );
+            Assert.Contains(
+                $"{option} cannot be used with MoveTo",
+                Refused("raft", outward + set, AddOld),
+                StringComparison.Ordinal
+            );
+        }
+
+        static IAsyncEnumerable<RaftStateId> List(RaftMoveContext context, CancellationToken cancellationToken) =>
+            AsyncEnumerable.Empty<RaftStateId>();
+
+        static void AddOld(IServiceCollection services) =>
+            services.AddGrainStorage("old", (_, _) => new StagedStorage(ServiceLifecycleStage.ApplicationServices));
+    }
+
+    [Fact]
     public void A_budget_longer_than_a_grain_calls_is_warned_of_with_both_values()
     {
         Validate("raft", options => options.RequestTimeout = TimeSpan.FromSeconds(45));

@@ -36,7 +36,11 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupTurn
     /// <param name="groups">All groups of the backup.</param>
     /// <param name="elsewhere">The families whose records another storage has. All links of a chain have the same.</param>
     /// <param name="cancellationToken">Ends the attempt.</param>
-    public async Task<string?> PrepareAsync(RaftGroupId[] groups, string[] elsewhere, CancellationToken cancellationToken)
+    public async Task<string?> PrepareAsync(
+        RaftGroupId[] groups,
+        string[] elsewhere,
+        CancellationToken cancellationToken
+    )
     {
         (_elsewhere, _history, _round) = (elsewhere, null, null);
         if (_failures >= MaxFailures)
@@ -163,7 +167,11 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupTurn
     }
 
     private ChainHistory HistoryNow() =>
-        ChainHistory.Of(silo.Opened.Catalog.Current!, silo.Families.Select(static one => one.Name).Except(_elsewhere), silo.Keys.Encrypts);
+        ChainHistory.Of(
+            silo.Opened.Catalog.Current!,
+            silo.Families.Select(static one => one.Name).Except(_elsewhere),
+            silo.Keys.Encrypts
+        );
 }
 
 /// <summary>No increment can follow the chain's last link. The message says why, as a clause.</summary>

@@ -84,7 +84,10 @@ internal sealed class MirrorInserts(ProviderMove move)
     private Doubt Observe(RaftStateId id, ulong number) =>
         _doubts[id] =
             _doubts.TryGetValue(id, out var known) && known.Number == number
-                ? known with { Round = _round }
+                ? known with
+                {
+                    Round = _round,
+                }
                 : new(number, move.Time.GetTimestamp(), _round, Cause: null);
 
     private async Task<bool> TryCountAsync(MovedRecord found, ulong number, CancellationToken cancellationToken)

@@ -102,8 +102,12 @@ internal sealed class MoveHost
         var (provider, other) = ($"'{Move.Provider}'", $"'{Move.Other.Name}'");
         if (_driver.Stuck is { } note)
         {
-            var work = note.Phase is RaftMovePhase.Moving ? $"the pass through the states of {other}" : "its present step";
-            yield return Finding.Degraded($"The move of {provider} is stuck, because {work} keeps failing.", Remedies.MoveStuck());
+            var work =
+                note.Phase is RaftMovePhase.Moving ? $"the pass through the states of {other}" : "its present step";
+            yield return Finding.Degraded(
+                $"The move of {provider} is stuck, because {work} keeps failing.",
+                Remedies.MoveStuck()
+            );
         }
 
         if (_mirror.IsStuck)
@@ -115,7 +119,9 @@ internal sealed class MoveHost
         }
     }
 
-    private sealed class Start(IServiceProvider services, string name) : ILifecycleParticipant<ISiloLifecycle>, IHealthFindings
+    private sealed class Start(IServiceProvider services, string name)
+        : ILifecycleParticipant<ISiloLifecycle>,
+            IHealthFindings
     {
         public IEnumerable<Finding> Report() => Find(services, name)?.Report() ?? [];
 

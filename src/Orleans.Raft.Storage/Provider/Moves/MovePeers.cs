@@ -10,7 +10,12 @@ namespace Orleans.Raft.Storage.Provider;
 internal sealed record MoveQuestion(string Provider, bool Follows = false, bool AwaitsQuiet = false);
 
 /// <summary>What a silo declares and does for a move.</summary>
-internal sealed record MoveActivity(bool IsOutward, RaftMoveReport? Copy, IReadOnlyList<RaftMoveProblem> Problems, int AwaitedInserts);
+internal sealed record MoveActivity(
+    bool IsOutward,
+    RaftMoveReport? Copy,
+    IReadOnlyList<RaftMoveProblem> Problems,
+    int AwaitedInserts
+);
 
 /// <summary>Asks the running silos about a move.</summary>
 internal sealed class MovePeers(ProviderMove move)

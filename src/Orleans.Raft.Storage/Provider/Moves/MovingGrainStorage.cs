@@ -112,7 +112,10 @@ internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove mov
                 _isKnownCurrent = true;
             }
 
-            if (call.Operation is Operation.Write && (await move.Serializers.ChooseAsync(cancellationToken)).Mark != call.Snapshot?.Mark)
+            if (
+                call.Operation is Operation.Write
+                && (await move.Serializers.ChooseAsync(cancellationToken)).Mark != call.Snapshot?.Mark
+            )
             {
                 // It began during the switch, Raft would lose one of its members, or another serializer was chosen.
                 RequireWhole(call = call with { Snapshot = TakeSnapshot(call) });
@@ -138,7 +141,12 @@ internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove mov
     private SerializedState? TakeSnapshot<T>(Call<T> call)
     {
         var (phase, state, writer) = (move.Note.Phase, call.State.State, move.Serializers.LikelyWriter);
-        if (phase is RaftMovePhase.InOther && move.Other.IsHeld && !MayHideStates && !MoveETags.IsOfRaft(call.State.ETag))
+        if (
+            phase is RaftMovePhase.InOther
+            && move.Other.IsHeld
+            && !MayHideStates
+            && !MoveETags.IsOfRaft(call.State.ETag)
+        )
         {
             return null;
         }

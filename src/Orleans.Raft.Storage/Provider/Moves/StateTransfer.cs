@@ -108,7 +108,10 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
                 );
         }
 
-        var version = new MirroredVersion(record.Version, record.Operation, MoveETags.HashOf(written.ETag)) { Inserts = inserts };
+        var version = new MirroredVersion(record.Version, record.Operation, MoveETags.HashOf(written.ETag))
+        {
+            Inserts = inserts,
+        };
         await SendAsync(
             MoveMessageKind.Mirrored,
             found,

@@ -79,7 +79,9 @@ internal sealed class MoveRows(IRowLayout layout)
         {
             MoveMessageKind.Set => message.Gate.Turn >= gate.Turn,
             MoveMessageKind.Sweep => message.Gate == gate,
-            MoveMessageKind.Mirrored or MoveMessageKind.CountInsert => gate.Stage is not (MoveStage.Open or MoveStage.Discarding) && IsCurrent(rows, message),
+            MoveMessageKind.Mirrored or MoveMessageKind.CountInsert => gate.Stage
+                is not (MoveStage.Open or MoveStage.Discarding)
+                && IsCurrent(rows, message),
             _ => gate.Stage is MoveStage.Copying && gate.FirstTurn == message.Gate.FirstTurn,
         };
         var next = isAllowed ? Change(rows, position, group.Facts, group.Indexes, message) : default;
