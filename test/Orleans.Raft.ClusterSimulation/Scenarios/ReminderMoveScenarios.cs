@@ -45,6 +45,8 @@ internal static class ReminderMoveScenarios
             {
                 if (silo == 2)
                 {
+                    // Only the leader of the control group copies.
+                    await silos.UntilDoneAsync(() => silos.Management(0).TransferLeadershipAsync("$meta", 0, "s1"));
                     await world.WaitAsync(Seconds(20));
                     await silos.UntilDoneAsync(() => AddAsync(silos.Service<IReminderTable>(2), key));
                 }

@@ -91,7 +91,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     // Never throws, since the caller does not wait for it once it has canceled it.
     private async Task InsistAsync(MoveNote note, CancellationToken cancellationToken)
     {
-        long? failingSince = null;
+        Deadline? tolerated = null;
         for (var pauses = 0; !cancellationToken.IsCancellationRequested; pauses++)
         {
             try
@@ -104,8 +104,8 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
                 if (!cancellationToken.IsCancellationRequested)
                 {
                     Fail(exception);
-                    failingSince ??= move.Time.GetTimestamp();
-                    _stuck = move.Time.GetElapsedTime(failingSince.Value) >= ProviderMove.StuckLimit ? note : null;
+                    tolerated ??= Deadline.After(ProviderMove.StuckLimit, move.Time);
+                    _stuck = tolerated.Value.HasPassed ? note : null;
                 }
             }
 
