@@ -176,15 +176,23 @@ internal sealed class TestSilos
     private static string? ProductOf(Assembly assembly) =>
         assembly.GetCustomAttribute<AssemblyProductAttribute>()?.Product;
 
+    private static IEnumerable<string> FindDifferences(IServiceProvider services) =>
+        FindActivations(services) is null ? [$"{LocalActivations.TypeName} does not list the activations"] : [];
+
+    private static IEnumerable<KeyValuePair<GrainId, IGrainContext>>? FindActivations(IServiceProvider services) =>
+        typeof(Silo).Assembly.GetType(LocalActivations.TypeName) is { } type
+            ? services.GetService(type) as IEnumerable<KeyValuePair<GrainId, IGrainContext>>
+            : null;
+
     private static IEnumerable<IGrainContext> ActivationsOf(InProcessSiloHandle silo) =>
-        (
-            (IEnumerable<KeyValuePair<GrainId, IGrainContext>>)
-                silo.ServiceProvider.GetRequiredService(typeof(Silo).Assembly.GetType(LocalActivations.TypeName)!)
-        ).Select(static one => one.Value);
+        FindActivations(silo.ServiceProvider)!.Select(static one => one.Value);
 
     private void Configure(IServiceCollection services, RaftFaults faults)
     {
         services.AddRaft();
+        services.RelyOnOrleans(nameof(RaftTestCluster), static one =>
+            FindDifferences(one).Concat(SubscriptionLog.FindDifferences())
+        );
         services.PostConfigure<RaftOptions>(raft =>
             (raft.InMemory, raft.InitialSilos, raft.ReplacementDelay) = (true, [.. _names], TimeSpan.Zero)
         );

@@ -33,6 +33,20 @@ public sealed class RulesTests
         Assert.Equal(count, Mechanisms.WrittenAgain([File($"class C {{ async Task M() {{ {code} }} }}")]).Count());
 
     [Theory]
+    [InlineData("[UnsafeAccessor(UnsafeAccessorKind.Field)] static extern ref int Of(Silo silo);", 1)]
+    [InlineData("object M() => typeof(Silo).GetFields(BindingFlags.NonPublic);", 1)]
+    [InlineData("object M() => typeof(Silo).Assembly.GetType(Name);", 1)]
+    [InlineData("object M() => typeof(Silo).GetProperty(Name);", 1)]
+    [InlineData("const string Name = \"Orleans.Runtime.Catalog\";", 1)]
+    [InlineData("bool M() => call.MethodName == \"Ping\";", 1)]
+    [InlineData("object M() => typeof(Silo).GetMethod(nameof(Silo.StopAsync));", 0)]
+    [InlineData("object M() => json.GetProperty(\"format\").GetType();", 0)]
+    [InlineData("object M() => silo.GetField(Name); void N() => all.RelyOnOrleans(Feature, FindDifferences);", 0)]
+    [InlineData("object M() => silo.GetField(Name); void N() => all.RelyOnOrleans(Feature, Other.FindDifferences);", 1)]
+    public void Unchecked_internals_are_found(string code, int count) =>
+        Assert.Equal(count, Internals.Unchecked([File($"class C {{ {code} }}")]).Count());
+
+    [Theory]
     [InlineData("class C { // ", " one word more", 1)]
     [InlineData("class C { void ", "() { }", 1)]
     [InlineData("class C { void ", "()", 0)]

@@ -110,6 +110,14 @@ public sealed class TidyTests(ITestOutputHelper output)
         );
 
     [Fact]
+    public void The_internals_of_Orleans_that_a_class_uses_are_checked_at_the_start() =>
+        Allowed.Check(
+            "internals",
+            "The next Orleans may change what is looked up by name: pass the class's FindDifferences to RelyOnOrleans.",
+            Internals.Unchecked(Repository.Source)
+        );
+
+    [Fact]
     public void A_log_event_has_a_number_of_its_own() =>
         Allowed.Check(
             "event-number",
@@ -222,6 +230,7 @@ public sealed class TidyTests(ITestOutputHelper output)
             "unfinished",
             "sleep",
             "mechanism",
+            "internals",
             "empty-catch",
             "protocol-switch",
             "name",

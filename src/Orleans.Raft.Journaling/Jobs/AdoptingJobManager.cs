@@ -17,6 +17,9 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
     /// <summary>The key of Orleans' own manager among the services.</summary>
     public const string InnerKey = "orleans-raft-inner";
 
+    private const string Feature = "UseRaftDurableJobs";
+    private const string CheckField = "_shardCheckSignal";
+
     // Below Orleans' response timeout, so that a grain that cancels a job can still answer its caller.
     private static readonly TimeSpan AdoptionLimit = TimeSpan.FromSeconds(20);
 
@@ -27,7 +30,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
     private static readonly TimeSpan OpeningTime = TimeSpan.FromSeconds(2);
 
     private readonly ILocalDurableJobManager _inner;
-    private readonly SemaphoreSlim _check;
+    private readonly SemaphoreSlim? _check;
     private readonly RaftJournalStorage? _storage;
     private readonly IClusterMembershipService _membership;
     private readonly TimeProvider _time;
@@ -37,11 +40,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
     {
         _inner = services.GetRequiredKeyedService<ILocalDurableJobManager>(InnerKey);
         _check =
-            _inner
-                .GetType()
-                .GetField("_shardCheckSignal", BindingFlags.Instance | BindingFlags.NonPublic)
-                ?.GetValue(_inner) as SemaphoreSlim
-            ?? throw JobManagerAddress.WrongVersion();
+            _inner.GetType().GetField(CheckField, BindingFlags.Instance | BindingFlags.NonPublic)?.GetValue(_inner) as SemaphoreSlim;
         var storage = services.GetRequiredService<IOptions<DurableJobsOptions>>().Value.ActiveProviderName;
         _storage = services.GetKeyedService<RaftJournalStorage>(storage);
         _membership = services.GetRequiredService<IClusterMembershipService>();
@@ -59,7 +58,10 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         var inner = services.Last(static one =>
             one.ServiceType == typeof(ILocalDurableJobManager) && !one.IsKeyedService
         );
-        var create = inner.ImplementationFactory ?? throw JobManagerAddress.WrongVersion();
+        var create = inner.ImplementationFactory ?? throw OrleansCheck.Unsupported((Feature, "the job manager is not registered with a factory"));
+        services.RelyOnOrleans(Feature, static one =>
+            FindDifferences(one).Concat(JobManagerAddress.FindDifferences(one))
+        );
         services.Remove(inner);
         services.AddKeyedSingleton(InnerKey, (provider, _) => (ILocalDurableJobManager)create(provider));
         services.AddSingleton<AdoptingJobManager>();
@@ -67,6 +69,10 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
             provider.GetRequiredService<AdoptingJobManager>()
         );
     }
+
+    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
+        services.GetRequiredService<AdoptingJobManager>()._check is null ? [$"the job manager lacks the field {CheckField}"] : [];
 
     /// <summary>Orleans' own manager.</summary>
     public ILocalDurableJobManager Inner => _inner;
@@ -129,7 +135,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         if (
             _time.GetElapsedTime(last) >= CheckInterval
             && Interlocked.CompareExchange(ref _checkedAt, _time.GetTimestamp(), last) == last
-            && _check.CurrentCount == 0
+            && _check is { CurrentCount: 0 }
         )
         {
             _check.Release();

@@ -36,25 +36,11 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, LocalRaft
         {
             Expiry = await peers.AnswerAsync(request.Expiry),
         });
-        observer.Subscribe(nameof(ExpirySweeper), ServiceLifecycleStage.ApplicationServices, CheckAsync);
         _work.RunFrom(observer, nameof(GroupSweep), ServiceLifecycleStage.Active, RunAsync);
     }
 
     private StateExpiry[] Providers =>
         field ??= [.. services.GetServices<StateExpiry>().Where(static one => one.All is not [])];
-
-    // A release of Orleans that hides its activations fails the start, and not each sweep.
-    private Task CheckAsync(CancellationToken cancellationToken)
-    {
-        if (Providers is [{ All: [var first, ..] }, ..])
-        {
-            services
-                .GetRequiredService<ILocalActivations>()
-                .IsActive(GrainId.Create(first.Declared.GrainType, IdSpan.Create("-")));
-        }
-
-        return Task.CompletedTask;
-    }
 
     private async Task RunAsync()
     {

@@ -48,6 +48,7 @@ public static class RaftReminderHostingExtensions
         }
 
         services.AddReminders();
+        services.RelyOnOrleans("The reminder service", ReminderBackupFamily.FindDifferences, ReminderBackupFamily.Loss);
         services.AddRowFamily(RaftReminderTable.Family, new ReminderMachine(), OptionsOf, static provider =>
             ActivatorUtilities.CreateInstance<ReminderBackupFamily>(provider)
         );

@@ -1,4 +1,4 @@
-using System.Runtime.CompilerServices;
+using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
@@ -12,7 +12,21 @@ internal sealed class ReminderBackupFamily(
     IServiceProvider services
 ) : RecordBackupFamily(RaftReminderTable.Family, "reminders", time)
 {
+    /// <summary>What a silo loses if <see cref="FindDifferences"/> finds some.</summary>
+    public const string Loss = "After a restore, reminders start only with Orleans' next periodic refresh.";
+
+    private static readonly PropertyInfo? Range = typeof(GrainService).GetProperty(
+        "RingRange",
+        BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic
+    );
+
     private readonly RaftReminderCatalog _catalog = new(rows, time, services);
+
+    private static bool HasRange => Range?.PropertyType == typeof(IRingRange);
+
+    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
+        HasRange ? [] : ["GrainService lacks the property RingRange"];
 
     /// <inheritdoc/>
     public override string? MoveCall => (services.GetService<IReminderTable>() as MovingReminderTable)?.Call;
@@ -27,7 +41,7 @@ internal sealed class ReminderBackupFamily(
     /// </summary>
     public Task RefreshAsync()
     {
-        if (services.GetService<IReminderService>() is not GrainService service)
+        if (!HasRange || services.GetService<IReminderService>() is not GrainService service)
         {
             return Task.CompletedTask;
         }
@@ -76,6 +90,5 @@ internal sealed class ReminderBackupFamily(
             cancellationToken
         );
 
-    [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_RingRange")]
-    private static extern IRingRange RangeOf(GrainService service);
+    private static IRingRange RangeOf(GrainService service) => (IRingRange)Range!.GetValue(service)!;
 }

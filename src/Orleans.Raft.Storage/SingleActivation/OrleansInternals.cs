@@ -15,6 +15,9 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// </summary>
 internal static class OrleansInternals
 {
+    /// <summary>The call that turns the feature on.</summary>
+    public const string Feature = "UseRaftSingleActivation";
+
     /// <summary>Asks a silo for its grains: (version, range, asking silo, its partition, cancellation token).</summary>
     public const string Recovery = "RecoverRegisteredActivations";
 
@@ -36,7 +39,6 @@ internal static class OrleansInternals
     private const string Activations = LocalActivations.TypeName;
     private const string FindActivation = LocalActivations.MethodName;
     private const string Timer = "Orleans.Runtime.GrainTimer";
-    private const string TestedVersion = "10.4.2";
 
     // All methods of the directory's two interfaces. An unknown one may be a new way to move entries between silos.
     private static readonly Dictionary<string, string[]> Interfaces = new()
@@ -56,27 +58,17 @@ internal static class OrleansInternals
         ],
     };
 
-    private static Assembly Runtime => typeof(Silo).Assembly;
-
-    /// <summary>Compares the names and signatures with Orleans' types.</summary>
-    /// <param name="find">Finds a type of Orleans' runtime by its full name; null for the loaded Orleans.</param>
-    /// <exception cref="OrleansConfigurationException">Something differs.</exception>
-    public static void Check(Func<string, Type?>? find = null)
-    {
-        var differences = FindDifferences(find ?? Runtime.GetType).ToArray();
-        if (differences.Length > 0)
-        {
-            throw Unsupported(string.Join("; ", differences));
-        }
-    }
+    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    public static IEnumerable<string> FindDifferences(IServiceProvider services) => Compare(typeof(Silo).Assembly.GetType);
 
     /// <summary>Finds the activation to which the silo delivers a grain's calls. No public API does.</summary>
     /// <exception cref="OrleansConfigurationException">This release of Orleans differs.</exception>
     public static Func<GrainId, IGrainContext?> ActivationLookup(IServiceProvider services) =>
         LocalActivations.LookupOf(services)
-        ?? throw Unsupported($"the silo has no service {Activations} with the method {FindActivation}");
+        ?? throw OrleansCheck.Unsupported((Feature, LocalActivations.FindDifferences(services).First()));
 
-    private static IEnumerable<string> FindDifferences(Func<string, Type?> find)
+    /// <summary>Compares the names and signatures with the types that a function finds by their full names.</summary>
+    public static IEnumerable<string> Compare(Func<string, Type?> find)
     {
         foreach (var (name, expected) in Interfaces)
         {
@@ -120,14 +112,4 @@ internal static class OrleansInternals
         type.IsGenericType ? $"{type.Name.Split('`')[0]}<{NamesOf(type.GetGenericArguments())}>" : type.Name;
 
     private static string NamesOf(IEnumerable<Type> types) => string.Join(", ", types.Select(NameOf));
-
-    private static OrleansConfigurationException Unsupported(string differences)
-    {
-        var version = Runtime.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion;
-        return new(
-            $"UseRaftSingleActivation cannot give its guarantee on Orleans {version}, whose internals differ from those "
-                + $"that it relies on: {differences}. Use Orleans {TestedVersion}, or a release of Orleans.Raft that "
-                + "supports this version, or remove UseRaftSingleActivation."
-        );
-    }
 }

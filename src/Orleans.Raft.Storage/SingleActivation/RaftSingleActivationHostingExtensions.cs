@@ -62,6 +62,7 @@ public static class RaftSingleActivationHostingExtensions
 
         services.AddOptions<RaftSingleActivationOptions>();
         services.ConfigureFormatter<RaftSingleActivationOptions>();
+        services.RelyOnOrleans(OrleansInternals.Feature, OrleansInternals.FindDifferences);
         services.AddTransient<IConfigurationValidator, RaftSingleActivationOptionsValidator>();
 
         // A silo's status becomes Dead only after its lease is over, so the directory need not wait any longer.

@@ -20,7 +20,6 @@ internal sealed class RaftSingleActivationOptionsValidator(
     /// <inheritdoc/>
     public void ValidateConfiguration()
     {
-        OrleansInternals.Check();
         var (lease, election) = (options.Value.Lease, clustering.Value.ElectionTimeout);
         var least = (2 * election) + AfterElection;
         if (lease < least || lease > MaxLease)

@@ -103,7 +103,7 @@ public static class RaftStreamSiloBuilderExtensions
             services.AddSingleton<StreamMetrics>();
             services.AddSingleton<StreamTroubles>();
             services.AddSingleton<IHealthFindings>(static one => one.GetRequiredService<StreamTroubles>());
-            services.AddSingleton<IConfigurationValidator, OrleansStreaming.Validator>();
+            services.RelyOnOrleans(nameof(AddRaftStreams), OrleansStreaming.FindDifferences);
             services.TryAddSingleton<OtherTypeEvents>();
             services.AddSingleton<CallWatch>();
             services.AddSingleton(static one => new AgentCallFilter(

@@ -81,7 +81,7 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
 
     private Task OpenAsync(CancellationToken cancellationToken)
     {
-        FilterWrapping.Apply(_services, _services.GetRequiredService<CallRejections>(), Local.Logger);
+        FilterWrapping.Apply(_services, _services.GetRequiredService<CallRejections>());
         return Local.OpenAsync(cancellationToken);
     }
 

@@ -71,6 +71,7 @@ public static class RaftServiceCollectionExtensions
         services.AddSingleton<ClientGuard>();
         services.AddSingleton<RaftEndpointClient>();
         services.AddSingleton<CallRejections>();
+        services.RelyOnOrleans("Raft", FilterWrapping.FindDifferences, FilterWrapping.Loss);
         services.AddGrainService<RaftEndpoint>();
         services.TryAddSingleton(Platform.Current);
         services.TryAddSingleton(Platform.Current.Time);

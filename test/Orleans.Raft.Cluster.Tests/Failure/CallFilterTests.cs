@@ -137,7 +137,7 @@ public sealed class CallFilterTests
             || span.Contains($"{nameof(IReplicaGrain)}/", StringComparison.Ordinal)
         );
         Assert.DoesNotContain(_warnings.Lines, static line =>
-            line.Contains("does not find the list", StringComparison.Ordinal)
+            line.Contains("relies on internals", StringComparison.Ordinal)
         );
     }
 

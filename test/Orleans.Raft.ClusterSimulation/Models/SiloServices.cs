@@ -103,7 +103,7 @@ internal static class SiloServices
             : service.ImplementationType ?? service.ImplementationFactory?.Method.DeclaringType;
         return origin?.Assembly.FullName!.StartsWith("Orleans.Raft", StringComparison.Ordinal) is true
             && origin.DeclaringType != typeof(PortGuardExtensions)
-            && origin != typeof(Raft.Storage.Streams.OrleansStreaming.Validator);
+            && origin != typeof(OrleansCheck);
     }
 
     // A restore asks Orleans to deactivate all grains. No simulated grain is active at that time.

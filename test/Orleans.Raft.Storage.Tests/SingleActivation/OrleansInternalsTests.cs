@@ -1,4 +1,9 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Orleans.Hosting;
 using Orleans.Raft.Storage.SingleActivation;
+using Orleans.Raft.Storage.Tests.Clustering;
 using Orleans.Runtime;
 using Xunit;
 
@@ -15,8 +20,42 @@ public sealed class OrleansInternalsTests
     }
 
     [Fact]
-    public void The_release_of_Orleans_that_is_referenced_has_all_that_single_activation_relies_on() =>
-        Assert.Null(Record.Exception(() => OrleansInternals.Check()));
+    public void The_release_of_Orleans_that_is_referenced_has_all_that_the_features_rely_on()
+    {
+        using var host = Host.CreateEmptyApplicationBuilder(new())
+            .UseOrleans(static silo =>
+                silo.UseLocalhostClustering()
+                    .AddRaft(static raft => raft.InMemory = true)
+                    .UseRaftReminderService()
+                    .AddRaftStreams("events")
+            )
+            .Build();
+        var all = host.Services.GetServices<OrleansReliance>().ToArray();
+        Assert.Equal(
+            ["AddRaftStreams", "Expiry", "Raft", "The outbox", "The reminder service"],
+            all.Select(static one => one.Feature).Order(StringComparer.Ordinal)
+        );
+        Assert.Empty(all.SelectMany(one => one.FindDifferences(host.Services)));
+        Assert.Empty(OrleansInternals.FindDifferences(host.Services));
+    }
+
+    [Fact]
+    public void One_refusal_names_all_features_and_one_that_only_works_less_well_is_a_warning()
+    {
+        var log = new LogLines();
+        var refusal = Assert.Throws<OrleansConfigurationException>(() =>
+            Check(
+                log,
+                new("First", _ => ["a", "b"]),
+                new("Lesser", _ => ["c"], "It is slower."),
+                new("Unchanged", _ => []),
+                new("Last", _ => ["d"])
+            )
+        );
+        Assert.Matches("^First cannot .*: a; b. Last cannot .*: d. Use", refusal.Message);
+        Assert.DoesNotMatch("Lesser|Unchanged", refusal.Message);
+        Assert.Matches("Lesser relies .*: c. It is slower.", Assert.Single(log.Warnings));
+    }
 
     [Theory]
     [InlineData("IGrainDirectoryClient", null, "RecoverRegisteredActivations(MembershipVersion, ")]
@@ -32,9 +71,7 @@ public sealed class OrleansInternalsTests
     )
     {
         var refusal = Assert.Throws<OrleansConfigurationException>(() =>
-            OrleansInternals.Check(type =>
-                type.EndsWith($".{name}", StringComparison.Ordinal) ? instead : typeof(Silo).Assembly.GetType(type)
-            )
+            Check(new LogLines(), new OrleansReliance(OrleansInternals.Feature, _ => OrleansInternals.Compare(Find)))
         );
         Assert.Contains(told, refusal.Message, StringComparison.Ordinal);
         Assert.Contains(
@@ -42,5 +79,17 @@ public sealed class OrleansInternalsTests
             refusal.Message,
             StringComparison.Ordinal
         );
+
+        Type? Find(string type) =>
+            type.EndsWith($".{name}", StringComparison.Ordinal) ? instead : typeof(Silo).Assembly.GetType(type);
+    }
+
+    private static void Check(LogLines log, params OrleansReliance[] reliances)
+    {
+        var services = new ServiceCollection();
+        services.AddSingleton<ILoggerFactory>(log).AddLogging();
+        Array.ForEach(reliances, one => services.RelyOnOrleans(one.Feature, one.FindDifferences, one.Loss));
+        using var provider = services.BuildServiceProvider();
+        Assert.Single(provider.GetServices<IConfigurationValidator>()).ValidateConfiguration();
     }
 }

@@ -16,6 +16,10 @@ namespace Orleans.Raft.Storage.Outbox;
 internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttribute> inner)
     : IAttributeToFactoryMapper<PersistentStateAttribute>
 {
+    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
+        StorageOf(typeof(Grain<object>)) is null ? ["Grain<TState> does not have exactly one field of the type IStorage<TState>"] : [];
+
     /// <summary>A state that the activation has loaded; null if it is no constructor's argument and not the grain's own.</summary>
     public static IOutboxState? Find(IGrainContext context, string provider, string stateName)
     {
@@ -69,6 +73,10 @@ internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttr
         )!;
 
     // Grain<TState> shows its storage to no other class. It is that class's only field of its type.
+    private static FieldInfo? StorageOf(Type? grain) =>
+        Array.FindAll(grain?.GetFields(BindingFlags.Instance | BindingFlags.NonPublic) ?? [], static field => Is(field.FieldType, typeof(IStorage<>)))
+            is [var only] ? only : null;
+
     private static object? TakeOwnState(IGrainContext context, string provider)
     {
         var type = context.GrainInstance?.GetType();
@@ -77,9 +85,7 @@ internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttr
             type = type.BaseType;
         }
 
-        var field = type
-            ?.GetFields(BindingFlags.Instance | BindingFlags.NonPublic)
-            .FirstOrDefault(static field => Is(field.FieldType, typeof(IStorage<>)));
+        var field = StorageOf(type);
         if (field?.GetValue(context.GrainInstance) is not { } state)
         {
             return null;

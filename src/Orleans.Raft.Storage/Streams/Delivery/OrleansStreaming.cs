@@ -38,7 +38,6 @@ internal static class OrleansStreaming
     private const string State = "Orleans.Streams.PubSubGrainState";
     private const string Publisher = "Orleans.Streams.PubSubPublisherState";
     private const string Rendezvous = "pubsubrendezvous";
-    private const string TestedVersion = "10.4.2";
     private const BindingFlags Any =
         BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.Static;
 
@@ -84,21 +83,8 @@ internal static class OrleansStreaming
     public static Type? Find(string name) =>
         typeof(IStreamPubSub).Assembly.GetType(name) ?? typeof(IClusterClient).Assembly.GetType(name);
 
-    /// <summary>Compares the names and signatures with Orleans' types.</summary>
-    /// <param name="find">Finds a type by its full name.</param>
-    /// <exception cref="OrleansConfigurationException">Something differs.</exception>
-    public static void Check(Func<string, Type?> find)
-    {
-        if (FindDifferences(find).ToArray() is [_, ..] differences)
-        {
-            var version = typeof(IStreamPubSub).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>();
-            throw new OrleansConfigurationException(
-                $"AddRaftStreams cannot give its guarantees on Orleans {version?.InformationalVersion}, whose internals differ "
-                    + $"from those that it relies on: {string.Join("; ", differences)}. Use Orleans {TestedVersion}, or a "
-                    + "release of Orleans.Raft that supports this version."
-            );
-        }
-    }
+    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    public static IEnumerable<string> FindDifferences(IServiceProvider services) => Compare(Find);
 
     /// <summary>The answer to a delivery with which an agent continues after an event.</summary>
     public static object ContinueAfter(StreamSequenceToken token) => Call(Handshake, CreateHandshake, null, token);
@@ -146,7 +132,8 @@ internal static class OrleansStreaming
     private static object Call(string type, string method, object? target, params object[] arguments) =>
         Find(type)!.GetMethod(method, Any)!.Invoke(target, BindingFlags.DoNotWrapExceptions, null, arguments, null)!;
 
-    private static IEnumerable<string> FindDifferences(Func<string, Type?> find)
+    /// <summary>Compares the names and signatures with the types that a function finds by their full names.</summary>
+    public static IEnumerable<string> Compare(Func<string, Type?> find)
     {
         foreach (var (type, name, parameters) in Methods)
         {
@@ -180,12 +167,5 @@ internal static class OrleansStreaming
         {
             yield return $"{nameof(StreamingEvents)} does not raise {name}";
         }
-    }
-
-    /// <summary>Runs the check when the silo starts.</summary>
-    public sealed class Validator : IConfigurationValidator
-    {
-        /// <inheritdoc/>
-        public void ValidateConfiguration() => Check(Find);
     }
 }

@@ -6,7 +6,6 @@ namespace Orleans.Raft.Hosting;
 internal interface ILocalActivations
 {
     /// <summary>True from before an activation reads its state until it has deactivated.</summary>
-    /// <exception cref="OrleansConfigurationException">This release of Orleans does not tell.</exception>
     bool IsActive(GrainId grain);
 }
 
@@ -22,12 +21,11 @@ internal sealed class LocalActivations(IServiceProvider services) : ILocalActiva
     /// <summary>Its method that finds a grain's activation.</summary>
     public const string MethodName = "FindTarget";
 
-    private Func<GrainId, IGrainContext?> Find =>
-        field ??= LookupOf(services)
-            ?? throw new OrleansConfigurationException(
-                "Expiry cannot tell which grains are active, because this release of Orleans has no service "
-                    + $"{TypeName} with the method {MethodName}. Use a release of Orleans.Raft that supports it."
-            );
+    private Func<GrainId, IGrainContext?> Find => field ??= LookupOf(services)!;
+
+    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
+        LookupOf(services) is null ? [$"the silo has no service {TypeName} with the method {MethodName}"] : [];
 
     /// <summary>Finds the activation to which the silo delivers a grain's calls; null if Orleans differs.</summary>
     public static Func<GrainId, IGrainContext?>? LookupOf(IServiceProvider services)

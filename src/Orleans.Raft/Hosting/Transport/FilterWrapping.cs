@@ -1,8 +1,6 @@
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 using Orleans.Hosting;
-using Orleans.Raft.Replication;
 using Orleans.Runtime;
 using Orleans.Serialization.Invocation;
 
@@ -23,28 +21,43 @@ namespace Orleans.Raft.Hosting;
 /// has no such lists, the silo warns and works without this. A silo without filters is left as it is.
 /// </para>
 /// </remarks>
-internal static partial class FilterWrapping
+internal static class FilterWrapping
 {
+    private const string Tracing = "ActivityPropagation";
     private const BindingFlags Members = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
 
+    /// <summary>What a silo loses if <see cref="FindDifferences"/> finds some.</summary>
+    public const string Loss = "Its calls between silos may be traced, and errors may not name a filter that rejects them.";
+
+    /// <summary>For the <see cref="OrleansCheck"/>. It reads no list, which would create the application's filters.</summary>
+    public static IEnumerable<string> FindDifferences(IServiceProvider services)
+    {
+        var runtime = services.GetService<IGrainReferenceRuntime>();
+        if (!ListsOf<IOutgoingGrainCallFilter>(runtime).Any() || !ListsOf<IIncomingGrainCallFilter>(ClientOf(runtime)).Any())
+        {
+            yield return "Raft does not find the lists of grain call filters";
+        }
+
+        if (typeof(IClusterClient).Assembly.GetType($"Orleans.Runtime.{Tracing}OutgoingGrainCallFilter") is null)
+        {
+            yield return $"the names of the filters for tracing don't begin with {Tracing}";
+        }
+    }
+
     /// <summary>Wraps the filters of a silo. Called once, before Raft's first call.</summary>
-    public static void Apply(IServiceProvider services, CallRejections rejections, ILogger logger)
+    public static void Apply(IServiceProvider services, CallRejections rejections)
     {
         var runtime = services.GetRequiredService<IGrainReferenceRuntime>();
         if (services.GetServices<IOutgoingGrainCallFilter>().Any(IsTracing))
         {
-            WrapAll<IOutgoingGrainCallFilter>(runtime, logger, static (filter, _) =>
+            WrapAll<IOutgoingGrainCallFilter>(runtime, static (filter, _) =>
                 IsTracing(filter) ? new UntracedOutgoing(filter) : filter
             );
         }
 
         if (services.GetServices<IIncomingGrainCallFilter>().Any())
         {
-            var client = runtime
-                .GetType()
-                .GetFields(Members)
-                .FirstOrDefault(static field => field.FieldType.Name == "IRuntimeClient");
-            WrapAll<IIncomingGrainCallFilter>(client?.GetValue(runtime), logger, (filter, place) =>
+            WrapAll<IIncomingGrainCallFilter>(ClientOf(runtime), (filter, place) =>
             {
                 var inner = IsTracing(filter) ? new UntracedIncoming(filter) : filter;
                 return place == 0 ? new Watched(inner, rejections) : inner;
@@ -54,17 +67,19 @@ internal static partial class FilterWrapping
 
     private static bool IsTracing(object filter) =>
         filter.GetType() is { Namespace: "Orleans.Runtime" } type
-        && type.Name.StartsWith("ActivityPropagation", StringComparison.Ordinal);
+        && type.Name.StartsWith(Tracing, StringComparison.Ordinal);
+
+    private static object? ClientOf(IGrainReferenceRuntime? runtime) =>
+        runtime
+            ?.GetType()
+            .GetFields(Members)
+            .FirstOrDefault(static field => field.FieldType.Name == "IRuntimeClient")
+            ?.GetValue(runtime);
 
     // Each filter keeps its place, so a call that is under way passes every filter once.
-    private static void WrapAll<TFilter>(object? owner, ILogger logger, Func<TFilter, int, TFilter> wrap)
+    private static void WrapAll<TFilter>(object? owner, Func<TFilter, int, TFilter> wrap)
     {
-        if (FindList<TFilter>(owner) is not { } filters)
-        {
-            LogNotFound(logger, typeof(TFilter).Name);
-            return;
-        }
-
+        var filters = ListsOf<TFilter>(owner).Select(read => read(owner)).OfType<IList<TFilter>>().FirstOrDefault() ?? [];
         for (var place = 0; place < filters.Count; place++)
         {
             filters[place] = wrap(filters[place], place);
@@ -72,25 +87,15 @@ internal static partial class FilterWrapping
     }
 
     // Properties come first: one may build its list when it is first read.
-    private static IList<TFilter>? FindList<TFilter>(object? owner)
+    private static IEnumerable<Func<object?, object?>> ListsOf<TFilter>(object? owner)
     {
         var (type, list) = (owner?.GetType() ?? typeof(object), typeof(IList<TFilter>));
         var properties = type.GetProperties(Members).Where(property => property.PropertyType.IsAssignableTo(list));
         var fields = type.GetFields(Members).Where(field => field.FieldType.IsAssignableTo(list));
         return properties
-            .Select(property => property.GetValue(owner))
-            .Concat(fields.Select(field => field.GetValue(owner)))
-            .OfType<IList<TFilter>>()
-            .FirstOrDefault();
+            .Select(static property => (Func<object?, object?>)property.GetValue)
+            .Concat(fields.Select(static field => (Func<object?, object?>)field.GetValue));
     }
-
-    [LoggerMessage(
-        EventId = (int)RaftEvent.FiltersNotFound,
-        Level = LogLevel.Warning,
-        Message = "Raft does not find the list of {Filters} in this version of Orleans. Its calls between silos may be "
-            + "traced, and errors may not name a filter that rejects them. Upgrade Orleans.Raft."
-    )]
-    private static partial void LogNotFound(ILogger logger, string filters);
 
     private sealed class UntracedOutgoing(IOutgoingGrainCallFilter tracing) : IOutgoingGrainCallFilter
     {

@@ -112,7 +112,7 @@ internal enum RaftEvent
     CallRejected = 181174,
 
     /// <summary>Orleans' lists of grain call filters were not found.</summary>
-    FiltersNotFound = 181175,
+    OrleansDiffers = 181175,
 
     /// <summary>Membership shows another silo of this name, which does not answer.</summary>
     DoubleSilent = 181059,
