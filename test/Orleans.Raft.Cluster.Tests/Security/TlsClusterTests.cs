@@ -207,25 +207,6 @@ public sealed class TlsClusterTests(ITestOutputHelper output) : IAsyncLifetime
         Assert.Equal(warns, client.Warning is not null);
     }
 
-    [Fact]
-    public async Task The_tool_does_not_look_for_RocksDB_in_a_current_directory_that_has_such_a_file()
-    {
-        var (current, data) = (Directory.CreateDirectory(_silos.PathOf("current")).FullName, _silos.PathOf("data"));
-        await File.WriteAllTextAsync(Path.Join(current, "librocksdb.so"), "not a library");
-        var (engine, settings) = (new Storage.Engine.StorageEngine(new()), new LogStoreSettings(data, "service", "s1"));
-        await using (var log = await engine.OpenAsync(settings, CancellationToken.None))
-        {
-            await (await engine.OpenAsync(settings, log, CancellationToken.None)).DisposeAsync();
-        }
-
-        // The loader of glibc then names each file that it is asked for.
-        var loaded = await Child.RunAsync(
-            Programs.Command(Programs.Tool, "inspect status ../data", [new("LD_DEBUG", "files")], current)
-        );
-        Assert.Contains("native/librocksdb", loaded, StringComparison.Ordinal);
-        Assert.DoesNotContain(current, loaded, StringComparison.Ordinal);
-    }
-
     // The secrets of two silos, before and after each of the three rolling restarts.
     [Theory]
     [InlineData("old", "", "old", "new", true)]

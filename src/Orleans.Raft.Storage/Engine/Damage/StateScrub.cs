@@ -60,6 +60,7 @@ internal static class StateScrub
     private static async Task ReadSliceAsync(string path, Cursor cursor, Func<long, Task> pace)
     {
         RocksManifest.Check(path);
+        RocksLibrary.EnsureLoaded();
         var options = new DbOptions().SetMaxOpenFiles(MaxOpenFiles);
         var reading = new ReadOptions().SetVerifyChecksums(true).SetFillCache(false);
 

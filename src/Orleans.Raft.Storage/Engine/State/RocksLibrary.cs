@@ -7,32 +7,24 @@ using IOException = System.IO.IOException;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Loads RocksDB's native library. RocksDbSharp does not use .NET's search for native libraries: it looks beside its
-/// assembly's file and in the application's base directory, once. In a program that is published as a single file,
-/// assemblies have no file, and .NET extracts native libraries to a directory of its own. So the base directory is
-/// pointed there for the duration of that one search.
-/// <para>
-/// Before those places it searches the current directory, where any user may have put a library, and it takes no path. So
-/// if there is such a file, the process changes to the library's own directory for that search.
-/// </para>
+/// Loads RocksDB's native library by its path. RocksDbSharp takes none, and does not use .NET's search for native
+/// libraries. It tries full paths below the current directory, where any user may have put a library, then bare names,
+/// which the system looks up, and only then the program's directory. So the directory that has the program's own library
+/// is made the current one for that one search.
 /// </summary>
 internal static class RocksLibrary
 {
-    private const string BaseDirectoryKey = "APP_CONTEXT_BASE_DIRECTORY";
     private const string NativeDirectoriesKey = "NATIVE_DLL_SEARCH_DIRECTORIES";
 
     private static readonly Lazy<Exception?> Failure = new(Load);
 
-    [UnconditionalSuppressMessage("SingleFile", "IL3000", Justification = "An empty location is what is tested.")]
-    private static bool IsSingleFile => typeof(Native).Assembly.Location.Length == 0;
-
     /// <summary>
-    /// Loads the library now if that changes the base directory or the current one. Called at a program's start or while
-    /// services are registered, when no other thread reads them yet. A failure is reported by <see cref="EnsureLoaded"/>.
+    /// Loads the library now if that changes the current directory. Called at a program's start or while services are
+    /// registered, when no other thread relies on it yet. A failure is reported by <see cref="EnsureLoaded"/>.
     /// </summary>
     public static void LoadEarly()
     {
-        if (!Failure.IsValueCreated && (IsSingleFile || FindShadowingDirectory() is not null))
+        if (!Failure.IsValueCreated && FindDirectoryToLeave(FindHome()) is not null)
         {
             _ = Failure.Value;
         }
@@ -57,20 +49,13 @@ internal static class RocksLibrary
 
     private static Exception? Load()
     {
-        var directory = IsSingleFile ? FindDirectory() : null;
-        var baseDirectory = AppContext.GetData(BaseDirectoryKey);
-        var shadowing = FindShadowingDirectory();
+        var home = FindHome();
+        var current = FindDirectoryToLeave(home);
         try
         {
-            if (shadowing is not null)
+            if (current is not null)
             {
-                Directory.SetCurrentDirectory(directory ?? AppContext.BaseDirectory);
-            }
-
-            if (directory is not null)
-            {
-                // RocksDbSharp reads it as a URI, and ignores a path with a blank or a backslash.
-                AppContext.SetData(BaseDirectoryKey, new Uri(Path.Join(directory, "rocksdb")).AbsoluteUri);
+                Directory.SetCurrentDirectory(home);
             }
 
             RuntimeHelpers.RunClassConstructor(typeof(Native).TypeHandle);
@@ -82,58 +67,46 @@ internal static class RocksLibrary
         }
         finally
         {
-            if (directory is not null)
+            if (current is not null)
             {
-                AppContext.SetData(BaseDirectoryKey, baseDirectory);
-            }
-
-            if (shadowing is not null)
-            {
-                Directory.SetCurrentDirectory(shadowing);
+                Directory.SetCurrentDirectory(current);
             }
         }
     }
 
-    // The current directory, if RocksDbSharp could find a library there that is not the program's own.
-    private static string? FindShadowingDirectory()
+    private static string? FindDirectoryToLeave(string home)
     {
-        string current;
         try
         {
-            current = Directory.GetCurrentDirectory();
+            // The process could not return to a directory that it can't enter, and nothing can be loaded from there.
+            var current = Directory.GetCurrentDirectory();
+            return current != home && Directory.Exists(Path.Join(current, ".")) ? current : null;
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
             // Then RocksDbSharp can't search it either.
             return null;
         }
-
-        string[] folders = ["runtimes", "native", "amd64", "arm64"];
-        return
-            current != Path.TrimEndingDirectorySeparator(AppContext.BaseDirectory)
-            && (folders.Any(folder => Directory.Exists(Path.Join(current, folder))) || MayHaveLibrary(current))
-            ? current
-            : null;
     }
 
-    private static bool MayHaveLibrary(string directory)
+    // The directory in which RocksDbSharp finds the program's library. A program that is published as a single file may
+    // have extracted it to a directory of its own. A program without one is left with the system's.
+    [UnconditionalSuppressMessage("SingleFile", "IL3000", Justification = "An empty location is left out.")]
+    private static string FindHome()
     {
-        try
-        {
-            return Directory.EnumerateFileSystemEntries(directory, "*rocksdb*").Any();
-        }
-        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
-        {
-            // A file can be loaded from a directory that can be entered, and not listed.
-            return Directory.Exists(Path.Join(directory, "."));
-        }
-    }
-
-    private static string? FindDirectory()
-    {
+        var system = OperatingSystem.IsWindows() ? "win" : OperatingSystem.IsMacOS() ? "osx" : "linux";
+        var runtime = $"runtimes/{system}-{RuntimeInformation.ProcessArchitecture.ToString().ToLowerInvariant()}/native";
         string[] names = ["librocksdb.so", "librocksdb-musl.so", "librocksdb.dylib", "rocksdb.dll"];
-        return $"{AppContext.GetData(NativeDirectoriesKey)}{Path.PathSeparator}{AppContext.BaseDirectory}"
-            .Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
-            .FirstOrDefault(directory => names.Any(name => File.Exists(Path.Join(directory, name))));
+        string?[] places =
+        [
+            AppContext.BaseDirectory,
+            Path.GetDirectoryName(typeof(Native).Assembly.Location),
+            .. $"{AppContext.GetData(NativeDirectoriesKey)}".Split(Path.PathSeparator),
+        ];
+        var found = Array.Find(places, place =>
+            !string.IsNullOrEmpty(place)
+            && names.Any(name => File.Exists(Path.Join(place, name)) || File.Exists(Path.Join(place, runtime, name)))
+        );
+        return Path.TrimEndingDirectorySeparator(found ?? AppContext.BaseDirectory);
     }
 }
