@@ -67,6 +67,7 @@ public static class RaftClusteringHostingExtensions
             services.TryAddSingleton(TimeProvider.System);
             services.AddRaftEngine();
             services.AddPortGuard();
+            InterruptedStart.AddTo(services);
             ClusteringTls.AddTo(services);
             services.AddSingleton<CodedCertificate>(static services => () => CertificateOf(Options(services)));
             services.AddPlacementSource();

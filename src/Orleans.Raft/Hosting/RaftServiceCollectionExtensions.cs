@@ -57,6 +57,7 @@ public static class RaftServiceCollectionExtensions
             provider.GetRequiredService<RaftHost>()
         );
         services.AddPortGuard();
+        InterruptedStart.AddTo(services);
         services.AddTlsFiles();
         services.AddSingleton(static provider => new CertificateWatch(
             provider.GetRequiredService<TlsFiles>(),

@@ -20,7 +20,7 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
         silos.Start("1", "123");
         await silos['1'].FindAsync("start-silos", "Start s2, s3.");
 
-        // The status answers before the start has come to the wait, whose interruption is what ends quietly.
+        // The status answers before the start has come to the wait, and Orleans logs the interruption of its own stages.
         await silos.LogsAsync('1', "Membership table waits for the clustering group");
         var (code, log) = await silos.StopAsync('1');
         Assert.Equal(0, code);
