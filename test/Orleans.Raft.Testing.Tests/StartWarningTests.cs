@@ -3,6 +3,8 @@ using System.Collections.Immutable;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Orleans.EventSourcing;
+using Orleans.Providers;
 using Orleans.Serialization;
 using Orleans.Serialization.Configuration;
 using Orleans.Storage;
@@ -30,6 +32,7 @@ public sealed class MistakenSilo : IAsyncLifetime, ILoggerProvider, ILogger
             ]);
             silo.AddRaft(raft => raft.MovesPerSilo = 4).AddRaftStreams("events", options => options.Groups = 1);
             silo.AddMemoryGrainStorage("PubSubStore");
+            silo.AddStateStorageBasedLogConsistencyProviderAsDefault().AddLogStorageBasedLogConsistencyProvider("log");
             foreach (var name in (string[])["binary", "json", "wrapped"])
             {
                 silo.AddRaftGrainStorage(name, options =>
@@ -87,10 +90,17 @@ public sealed class StartWarningTests(MistakenSilo silo) : IClassFixture<Mistake
     [Fact]
     public void Lost_members_are_named_unless_they_are_meant_to_be_lost()
     {
-        Assert.Equal(3, With("would lose").Length);
+        Assert.Equal(5, With("would lose").Length);
         Assert.Single(With($": {typeof(Forgetful)}.IsOn, {typeof(Line)}.Note. "));
         Assert.Matches("'json' would lose.*Secretive._code", Assert.Single(With($"of {typeof(Secretive)},")));
         Assert.Single(With($"'binary' would lose members of {typeof(Counted)},"));
+    }
+
+    [Fact]
+    public void Of_an_event_sourced_grain_the_state_or_the_events_are_checked_whichever_it_stores()
+    {
+        Assert.Single(With($"of {typeof(Balance)}, the state of {typeof(BalanceGrain)}:"));
+        Assert.Single(With($"of {typeof(Paid)}, the state of {typeof(BookingsGrain)}:"));
     }
 
     [Fact]
@@ -187,3 +197,29 @@ public sealed class Counted
 
     public int Count { get; set; }
 }
+
+[GenerateSerializer]
+public sealed class Balance
+{
+    public int Cents { get; set; }
+}
+
+[GenerateSerializer]
+public abstract class Booking;
+
+[GenerateSerializer]
+public sealed class Paid : Booking
+{
+    public int Cents { get; set; }
+}
+
+public interface IBalanceGrain : IGrainWithStringKey;
+
+public interface IBookingsGrain : IGrainWithStringKey;
+
+[StorageProvider(ProviderName = "binary")]
+public sealed class BalanceGrain : JournaledGrain<Balance, Booking>, IBalanceGrain;
+
+[StorageProvider(ProviderName = "binary")]
+[LogConsistencyProvider(ProviderName = "log")]
+public sealed class BookingsGrain : JournaledGrain<List<Bare>, Booking>, IBookingsGrain;

@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Providers;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Serialization;
 using Orleans.Serialization.Serializers;
@@ -61,9 +62,9 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
         var classes =
             from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
             where !grain.IsAbstract
-            from state in IndexedState.StatesOf(grain)
-            where state.Provider == name && !state.Type.ContainsGenericParameters
-            select (Grain: grain, state.Type);
+            from type in ClassesOf(grain)
+            where !type.ContainsGenericParameters
+            select (Grain: grain, Type: type);
         var check = typeof(ProviderCheck).GetMethod(
             nameof(CheckClass),
             BindingFlags.Instance | BindingFlags.NonPublic
@@ -72,6 +73,22 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
         {
             check.MakeGenericMethod(type).Invoke(this, [grain, options]);
         }
+    }
+
+    // An event-sourced grain stores its state or its events. Those usually have an abstract base class.
+    private IEnumerable<Type> ClassesOf(Type grain)
+    {
+        var shown = IndexedState.StatesOf(grain).Where(one => one.Provider == name).Select(static one => one.Type);
+        var provider = grain.GetCustomAttribute<StorageProviderAttribute>()?.ProviderName;
+        return
+            (provider ?? ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME) == name
+            && StateClasses.EventSourcedStateOf(grain, services) is { GenericTypeArguments: [var stored] }
+            ? shown.Concat(
+                stored.IsAbstract
+                    ? stored.Assembly.GetTypes().Where(one => !one.IsAbstract && one.IsAssignableTo(stored))
+                    : [stored]
+            )
+            : shown;
     }
 
     private void CheckClass<T>(Type grain, RaftGrainStorageOptions options)

@@ -106,7 +106,7 @@ internal sealed class StateClasses(string provider, RaftMove move, IServiceProvi
             }
         }
 
-        if (EventSourcedStateOf(grain) is { } log)
+        if (EventSourcedStateOf(grain, services) is { } log)
         {
             yield return (
                 grain.FullName!,
@@ -121,8 +121,8 @@ internal sealed class StateClasses(string provider, RaftMove move, IServiceProvi
         }
     }
 
-    // The log-consistency provider decides whether the events are stored, or the state, or neither.
-    private Type? EventSourcedStateOf(Type grain)
+    /// <summary>The log-consistency provider decides whether the events are stored, or the state, or neither.</summary>
+    public static Type? EventSourcedStateOf(Type grain, IServiceProvider services)
     {
         if (BaseOf(grain, "JournaledGrain`2") is not { GenericTypeArguments: [var view, var entry] } journaled)
         {
