@@ -13,6 +13,8 @@ internal sealed class RaftJournalStorage(
     IServiceProvider services
 ) : IJournalStorageProvider, IJournalStorageCatalog, IJournalList
 {
+    private const int ConcurrentDeletions = 256;
+
     /// <inheritdoc/>
     public string Name => name;
 
@@ -82,6 +84,23 @@ internal sealed class RaftJournalStorage(
                 found.Head.FormatKey,
                 JournalProperties.ToMetadata(found.Head).Properties
             ));
+
+    /// <inheritdoc/>
+    public async Task<bool> TryDeleteAllAsync(CancellationToken cancellationToken)
+    {
+        var ids = await HeadsAsync(null, null, null, cancellationToken).Select(static one => one.Id).ToListAsync(cancellationToken);
+        if (ids.Exists(JobShards.Contains))
+        {
+            return false;
+        }
+
+        foreach (var some in ids.Chunk(ConcurrentDeletions))
+        {
+            await Task.WhenAll(some.Select(id => new RaftJournal(this, id).DeleteAsync(cancellationToken).AsTask()));
+        }
+
+        return true;
+    }
 
     private IAsyncEnumerable<(string Id, JournalHead Head)> HeadsAsync(
         string? prefix,

@@ -109,12 +109,12 @@ public sealed class RaftTestCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Deactivates the application's grains, and deletes the states, reminders, events, dead letters and explicit
+    /// Deactivates the application's grains, and deletes the states, journals, reminders, events, dead letters and explicit
     /// subscriptions. Undelivered events are discarded. Other storage providers and custom state machines keep their data.
     /// </summary>
     /// <exception cref="InvalidOperationException">One of the <see cref="Faults"/> has hit nothing. The reset is
     /// complete.</exception>
-    /// <exception cref="NotSupportedException">The cluster has journals or durable jobs, which it cannot delete.</exception>
+    /// <exception cref="NotSupportedException">Durable jobs were scheduled, which it cannot delete.</exception>
     public async Task ResetAsync(CancellationToken cancellationToken = default)
     {
         Faults.DiscardsEvents = true;

@@ -62,12 +62,13 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
             await DeleteEventsAsync(provider, cancellationToken);
         }
 
-        foreach (var family in Services.GetServices<IBackupFamily>().OfType<RowBackupFamily>())
+        foreach (var journals in Services.GetServices<IJournalList>())
         {
-            if (!await family.IsEmptyAsync(cancellationToken))
+            if (!await journals.TryDeleteAllAsync(cancellationToken))
             {
                 throw new NotSupportedException(
-                    $"A reset cannot delete the journals or durable jobs in '{family.Name}'. Start a new cluster instead."
+                    $"A reset cannot delete the durable jobs in the journal storage '{journals.Name}', because Orleans also "
+                        + "keeps them in memory. Start a new cluster instead."
                 );
             }
         }

@@ -1,12 +1,14 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Streams;
 using Xunit;
+using Xunit.Abstractions;
 
 namespace Orleans.Raft.Testing.Tests;
 
 [Collection(nameof(SharedCluster))]
-public sealed class DataTests(SharedCluster shared) : IAsyncLifetime
+public sealed class DataTests(SharedCluster shared, ITestOutputHelper output) : IAsyncLifetime
 {
     private readonly RaftTestCluster _test = shared.Test;
 
@@ -23,8 +25,11 @@ public sealed class DataTests(SharedCluster shared) : IAsyncLifetime
     {
         await Seller.RemindAsync();
         await Seller.AnnounceAsync("old", "sold");
+        await Task.WhenAll(Enumerable.Range(0, 100).Select(key => _test.Client.GetGrain<IBasketGrain>($"{key}").AddAsync("a")));
         await _test.DrainAsync();
+        var watch = Stopwatch.StartNew();
         await _test.ResetAsync();
+        output.WriteLine($"The reset of 100 active grains, a reminder and an event took {watch.ElapsedMilliseconds} ms.");
         Assert.Null(await _test.ReadStateAsync<Basket>(Tally));
         Assert.Empty(await Seller.ListAsync());
         Assert.Equal(0, await Seller.CountRemindersAsync());

@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Storage.Rows;
 
-/// <summary>A storage of journals as the console sees it, whose package must not depend on the prerelease one.</summary>
+/// <summary>A storage of journals as the console and the test cluster see it, whose packages must not depend on the prerelease one.</summary>
 internal interface IJournalList
 {
     /// <summary>The storage's name.</summary>
@@ -8,6 +8,12 @@ internal interface IJournalList
 
     /// <summary>The journals whose ids have a prefix, from one id on, in ordinal order.</summary>
     IAsyncEnumerable<JournalSummary> SummarizeAsync(string? prefix, string? first, CancellationToken cancellationToken);
+
+    /// <summary>
+    /// Deletes all journals, which no grain may have open. False, and nothing is deleted, if some hold durable jobs:
+    /// Orleans keeps those open, and would still run their jobs.
+    /// </summary>
+    Task<bool> TryDeleteAllAsync(CancellationToken cancellationToken);
 }
 
 /// <summary>A journal without its content.</summary>
