@@ -43,7 +43,8 @@ internal static class Departures
         var (known, own) = FindVoters(seen, silo);
         var working = seen
             .Silos.Values.Where(static other =>
-                other.Report?.Facts is { IsInService: true, Damage.Length: 0, Vote.IsWorking: true }
+                other.Report?.Facts is { IsInService: true, Damage.Length: 0, Vote.IsWorking: true } facts
+                && CopyFindings.WhyNotWriting(facts) is null
             )
             .Select(static other => other.Report!.Facts.Vote.Name)
             .Concat(known.Voters.Where(runsWithoutRaft))

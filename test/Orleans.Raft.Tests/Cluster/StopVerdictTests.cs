@@ -1,0 +1,111 @@
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+using Xunit;
+
+namespace Orleans.Raft.Tests.Hosting;
+
+/// <summary>The verdict and "can-stop", on the same reports.</summary>
+public sealed class StopVerdictTests
+{
+    private static readonly Dictionary<string, Action<SiloReport>> Troubles = new()
+    {
+        ["well"] = static _ => { },
+        ["down"] = static _ => { },
+        ["full"] = static report => report.Facts.IsShort = true,
+        ["no files"] = static report => (report.Facts.IsShort, report.Facts.LacksFiles) = (true, true),
+        ["disk hangs"] = static report => report.Facts.IsHanging = true,
+        ["stalled"] = static report => (report.Stall, report.Replicas[^1].Fault) = ("has stalled", Replica.Hangs),
+        ["lags"] = static report => report.Replicas[^1].HeldUp = "is behind",
+        ["unregistered"] = static report =>
+        {
+            report.Facts.Factors.Clear();
+            report.Replicas.RemoveAt(1);
+        },
+    };
+
+    private readonly CatalogScene _scene = new();
+
+    public StopVerdictTests() => _scene.Create("orders", 1, 3, "db-0 db-1 db-2");
+
+    [Fact]
+    public void A_stop_that_is_permitted_never_leaves_the_cluster_unavailable()
+    {
+        var permitted = (
+            from first in Troubles.Keys
+            from second in Troubles.Keys
+            from third in Troubles.Keys
+            where !WhyNotStop("db-0", first, second, third).Any()
+            select (first, second, third)
+        ).ToArray();
+        Assert.Contains(("full", "well", "well"), permitted);
+        Assert.Contains(("unregistered", "unregistered", "well"), permitted);
+        Assert.DoesNotContain(permitted, one =>
+            Judge("down", one.second, one.third).Any(static finding => finding.Severity is Verdict.Unavailable)
+        );
+    }
+
+    [Theory]
+    [InlineData("full")]
+    [InlineData("no files")]
+    [InlineData("disk hangs")]
+    public void A_voter_that_cannot_write_is_not_counted_on(string trouble) =>
+        Assert.Contains(
+            "without it, only 1 of the 3 voters of the membership table would work",
+            WhyNotStop("db-0", "well", trouble, "well")
+        );
+
+    [Fact]
+    public void The_verdict_on_silos_without_file_descriptors_names_that_limit_and_not_the_volume()
+    {
+        var worst = Judge("well", "no files", "no files")[0];
+        Assert.Equal(Verdict.Unavailable, worst.Severity);
+        Assert.Matches($"^Writes fail in 2 groups.*db-1 can't be used, since {Shortages.OfFiles}", worst.Message);
+        Assert.Equal(Remedies.OpenFiles("db-1").Text, worst.Remedy);
+        Assert.Contains(Shortages.OfFiles, Assert.Single(Judge("well", "well", "no files")).Message, StringComparison.Ordinal);
+    }
+
+    private Finding[] Judge(params string[] troubles)
+    {
+        var reports = ReportsOf(troubles);
+        var copies = CopyFindings.Of(_scene.Catalog, silo =>
+            reports[silo] is { } report ? new PeerAnswer { Report = report } : new PeerAnswer { Failure = "dead" }
+        );
+        return Diagnosis.Of(Situation.Of(copies, null, static _ => true));
+    }
+
+    private IEnumerable<string> WhyNotStop(string silo, params string[] troubles)
+    {
+        var seen = ReportsOf(troubles).ToDictionary(static one => one.Key, static one => new SiloObservation(one.Value, IsGone: false));
+        return Departures.WhyNotStop(_scene.Catalog, new Observations(seen), silo, static _ => false);
+    }
+
+    private Dictionary<string, SiloReport?> ReportsOf(string[] troubles) =>
+        troubles.Index().ToDictionary(static one => $"db-{one.Index}", one => ReportOf($"db-{one.Index}", one.Item));
+
+    private SiloReport? ReportOf(string silo, string trouble)
+    {
+        var report = new SiloReport
+        {
+            Facts = new()
+            {
+                IsInService = true,
+                Factors = { ["orders"] = 3 },
+                Vote = new() { Name = silo, IsWorking = true, Voters = { "db-0", "db-1", "db-2" } },
+            },
+        };
+        report.Replicas.Add(
+            CatalogGroups
+                .Placements(_scene.Catalog)
+                .OrderBy(static placement => placement.Group != CatalogGroups.MetaId)
+                .Select(placement => new ReplicaReport
+                {
+                    Group = $"{placement.Group}",
+                    Replica = placement.Replicas.Single(replica => replica.Silo == silo).Replica.Value,
+                    Voters = { placement.Replicas.Select(static replica => replica.Replica.Value) },
+                })
+        );
+        Troubles[trouble](report);
+        return trouble == "down" ? null : report;
+    }
+}
