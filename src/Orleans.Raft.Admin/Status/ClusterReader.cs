@@ -217,7 +217,8 @@ internal sealed class ClusterReader(AdminSilo silo)
         {
             (string Trouble, Func<SurveyedCandidate, bool> Has)[] troubles =
             [
-                ("Not running", one => !one.IsRunning),
+                ("Not running", one => one is { IsRunning: false, MayRun: false }),
+                ("Not answering", one => one.MayRun),
                 ("Running with an empty data directory", one => one.IsEmpty && !voters!.IsFirstStart),
                 ("Running without its folder clustering", one =>
                     one is { IsRunning: true, IsEmpty: false, HasTable: false } && !voters!.IsFirstStart

@@ -29,12 +29,14 @@ internal sealed partial class Link(
     private readonly long _createdAt = time.GetTimestamp();
     private Task _running = Task.CompletedTask;
     private string? _nextAddress;
+    private long? _acceptedAt;
 
     // Written by the dialing task, and by DisposeAsync after that task has ended; read from any thread.
     private volatile TaskCompletionSource<ClientConnection> _connecting = NewAttempt();
     private volatile TaskCompletionSource _dialNow = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile TransportException[] _failures = [];
     private volatile bool _wasRejectedBefore;
+    private volatile bool _isUnanswered;
 
     /// <inheritdoc/>
     public string Name { get; } = name;
@@ -68,6 +70,12 @@ internal sealed partial class Link(
     /// nothing, since the voter may just have ended.
     /// </summary>
     public string? Rejection => _wasRejectedBefore && IsNeeded() ? LastRejection : null;
+
+    /// <summary>
+    /// Whether a process takes the connections and leaves the handshake unanswered, as a voter does that is frozen or waits
+    /// for TLS. A connection that is closed at once does not count: a proxy does that for a voter that is down.
+    /// </summary>
+    public bool IsUnanswered => _isUnanswered && IsNeeded();
 
     private string? LastRejection =>
         Array.Find(_failures, static failure => failure.Kind is not TransportFailure.Other)?.Message;
@@ -171,12 +179,13 @@ internal sealed partial class Link(
     {
         var troubles = new List<string>();
         var failures = new List<Exception>();
-        var isTrouble = false;
+        var (isTrouble, isUnanswered) = (false, false);
         string[] first = Interlocked.Exchange(ref _nextAddress, null) is { } next ? [next] : [];
         foreach (var address in first.Union(addresses(Name)))
         {
             try
             {
+                _acceptedAt = null;
                 await ConnectAsync(address).ConfigureAwait(false);
                 troubles.Add($"{address}: the connection was closed.");
             }
@@ -192,6 +201,7 @@ internal sealed partial class Link(
                 troubles.Add($"{address}: {failure.Message}");
                 failures.Add(failure);
                 isTrouble |= failure is not SocketException && Current is null;
+                isUnanswered |= _acceptedAt is { } at && time.GetElapsedTime(at) >= TransportLimits.HandshakeTime / 2;
             }
 
             if (Current is not null)
@@ -202,6 +212,7 @@ internal sealed partial class Link(
 
         var stood = Current is not null;
         _wasRejectedBefore = LastRejection is not null;
+        _isUnanswered = isUnanswered && !stood;
         _failures = [.. failures.OfType<TransportException>()];
         Fail(
             troubles.Count == 0 ? $"No address of voter {Name} is known." : string.Join("; ", troubles),
@@ -240,6 +251,7 @@ internal sealed partial class Link(
 
         var (connected, remote) = await Dialer.DialAsync(host, port, _stopping.Token).ConfigureAwait(false);
         using var socket = connected;
+        (_acceptedAt, _isUnanswered) = (time.GetTimestamp(), true);
         await using var network = new NetworkStream(socket, ownsSocket: false);
         await using Stream stream = tls is null ? network : new SslStream(network, leaveInnerStreamOpen: true);
         if (stream is SslStream ssl)
@@ -255,7 +267,7 @@ internal sealed partial class Link(
             .RunAsync(token => ShakeHandsAsync(frames, token))
             .ConfigureAwait(false);
         var connection = new ClientConnection(frames, peer, time) { OnAddresses = OnAddresses };
-        (Trouble, _failures) = ("", []);
+        (Trouble, _failures, _isUnanswered) = ("", [], false);
         _connecting.TrySetResult(connection);
         _startLogs.End();
         LogConnected(peer.ToString(), address == $"{remote}" ? address : $"{address} ({remote})");

@@ -121,7 +121,7 @@ public sealed partial class RemedyTests
         );
     }
 
-    // A letter for each of s2 and s3: down, empty, or with its data and without the membership table.
+    // A letter for each of s2 and s3: down, empty, with its data and without the membership table, or not answering.
     [Theory]
     [InlineData("dd", "catalog-lost")]
     [InlineData("ee", "catalog-lost")]
@@ -129,6 +129,8 @@ public sealed partial class RemedyTests
     [InlineData("ww", "membership-lost")]
     [InlineData("we", "membership-lost")]
     [InlineData("wd", "membership-lost")]
+    [InlineData("uu", "unanswered")]
+    [InlineData("ud", "unanswered")]
     public void The_catalog_is_not_recovered_while_a_majority_runs_with_its_data(string others, string kind)
     {
         var voters = new VoterSurvey(
@@ -137,8 +139,9 @@ public sealed partial class RemedyTests
                 new("s1", IsVoter: true, IsRunning: true) { HasTable = true, Directory = "/data" },
                 .. others.Select(
                     (letter, i) =>
-                        new SurveyedCandidate($"s{i + 2}", IsVoter: true, letter != 'd')
+                        new SurveyedCandidate($"s{i + 2}", IsVoter: true, letter is not ('d' or 'u'))
                         {
+                            MayRun = letter == 'u',
                             IsEmpty = letter == 'e',
                             Directory = "/data",
                         }

@@ -32,7 +32,8 @@ internal static class Outages
             return absent.Length > 0 ? Remedies.StartSilos(string.Join(", ", absent)) : Remedies.Electing();
         }
 
-        return OfCatalog(findings, voters)
+        return OfUnanswered(findings, voters)
+            ?? OfCatalog(findings, voters)
             ?? (
                 voters is { HasMajority: false } ? Remedies.MembershipLost()
                 : findings.IsCatalogStopped ? OfStuck(findings) ?? Remedies.Electing()
@@ -47,6 +48,7 @@ internal static class Outages
         if (
             voters is { IsFirstStart: true }
             || !findings.Stuck.IsEmpty
+            || OfUnanswered(findings, voters) is not null
             || (isKnown ? !findings.IsCatalogStopped : voters is not { HasMajority: false })
         )
         {
@@ -77,6 +79,13 @@ internal static class Outages
                 Name(survivors) + (survivors.Length == 1 && findings.HasVanishedGroups ? " --allow-missing-groups" : "")
             );
     }
+
+    // Those voters may have all data, and even serve callers without this silo.
+    private static Remedy? OfUnanswered(CopyFindings findings, VoterSurvey? voters) =>
+        (voters is { HasMajority: false } || findings.IsCatalogStopped)
+        && voters?.Voters.Where(static one => one.MayRun).Select(static one => one.Name).ToArray() is [_, ..] names
+            ? Remedies.Unanswered(string.Join(", ", names))
+            : null;
 
     private static bool IsSame(string one, string other) => one.Equals(other, StringComparison.OrdinalIgnoreCase);
 

@@ -95,6 +95,15 @@ internal static class Remedies
                 + "and restart it."
         );
 
+    /// <summary>Processes take the connections to voters, and the handshake times out.</summary>
+    public static Remedy Unanswered(string silos) =>
+        new(
+            "unanswered",
+            $"Keep all data directories: the addresses of {silos} take connections, but no answer comes. If those silos "
+                + "use TLS, give this one the same settings. If they hang, restart them with their data directories. If they "
+                + "are gone for good, stop what listens at their addresses, and the status says how to continue."
+        );
+
     /// <summary>A certificate is in the last part of its life.</summary>
     public static Remedy CertificateExpires() =>
         new(

@@ -33,6 +33,9 @@ internal sealed record SurveyedCandidate(string Name, bool IsVoter, bool IsRunni
     /// <summary>It runs, and its data directory belongs to no cluster.</summary>
     public bool IsEmpty { get; init; }
 
+    /// <summary>It has not answered, although a process at its address takes connections.</summary>
+    public bool MayRun { get; init; }
+
     /// <summary>Its data directory; empty if that is unknown, or if it has no Raft storage.</summary>
     public string Directory { get; init; } = "";
 }

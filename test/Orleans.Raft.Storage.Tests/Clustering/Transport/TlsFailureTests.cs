@@ -49,6 +49,32 @@ public sealed class TlsFailureTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
+    public async Task A_voter_that_waits_for_TLS_may_run_until_its_port_is_closed()
+    {
+        var server = new StubHandler(_log, ServerTls(), new FakeTimeProvider());
+        await using var link = Dial(() => server.Port, null);
+        await using (server)
+        {
+            await Until.TrueAsync(() => link.IsUnanswered, "the first handshake is under way");
+            await AdvanceUntilAsync(() => link.Trouble.Contains("took longer than 5 s", StringComparison.Ordinal));
+            Assert.True(link.IsUnanswered);
+        }
+
+        await AdvanceUntilAsync(() => !link.IsUnanswered);
+
+        Task AdvanceUntilAsync(Func<bool> isSo) =>
+            Until.TrueAsync(
+                () =>
+                {
+                    var was = isSo();
+                    _time.Advance(was ? TimeSpan.Zero : TimeSpan.FromSeconds(0.5));
+                    return was;
+                },
+                () => link.Trouble
+            );
+    }
+
+    [Fact]
     public async Task A_client_whose_certificate_is_missed_is_told_what_it_needs()
     {
         using var withoutKey = X509CertificateLoader.LoadCertificate(_certificate.RawData);
