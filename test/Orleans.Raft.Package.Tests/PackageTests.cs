@@ -116,13 +116,18 @@ public sealed partial class PackageTests
         Assert.EndsWith("\nclean\n", printed, StringComparison.Ordinal);
     }
 
-    /// <summary>Makes the README's project, and returns its folder.</summary>
-    internal static async Task<string> MakeQuickStartAsync(Workshop workshop)
+    /// <summary>The README's commands and its program.</summary>
+    internal static async Task<(string Commands, string Program)> ReadQuickStartAsync()
     {
         var readme = await File.ReadAllTextAsync(Path.Combine(Workshop.Repository, "README.md"));
         var quickStart = readme[readme.IndexOf("\n## Quick start\n", StringComparison.Ordinal)..];
-        var (commands, program) = (Block(quickStart, "bash"), Block(quickStart, "csharp"));
+        return (Block(quickStart, "bash"), Block(quickStart, "csharp"));
+    }
 
+    /// <summary>Makes the README's project, and returns its folder.</summary>
+    internal static async Task<string> MakeQuickStartAsync(Workshop workshop)
+    {
+        var (commands, program) = await ReadQuickStartAsync();
         await workshop.RunAsync(BuiltAlready + commands, Workshop.Repository);
         var project = Path.Combine(workshop.Home, "counter");
         await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), program);
@@ -155,7 +160,7 @@ public sealed partial class PackageTests
         );
     }
 
-    private static string Block(string page, string language) =>
+    internal static string Block(string page, string language) =>
         CodeBlock().Matches(page).First(block => block.Groups[1].Value == language).Groups[2].Value;
 
     // The program takes the port after it for clients and the one after that for clustering, each 100 further on.
