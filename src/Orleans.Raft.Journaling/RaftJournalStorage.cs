@@ -88,7 +88,9 @@ internal sealed class RaftJournalStorage(
     /// <inheritdoc/>
     public async Task<bool> TryDeleteAllAsync(CancellationToken cancellationToken)
     {
-        var ids = await HeadsAsync(null, null, null, cancellationToken).Select(static one => one.Id).ToListAsync(cancellationToken);
+        var ids = await HeadsAsync(null, null, null, cancellationToken)
+            .Select(static one => one.Id)
+            .ToListAsync(cancellationToken);
         if (ids.Exists(JobShards.Contains))
         {
             return false;

@@ -38,11 +38,13 @@ internal sealed class StoppedHost(int stage, string ending) : ILifecycleParticip
         await using var registration = cancellationToken.Register(told.SetResult);
         await Console.Out.WriteLineAsync("> waiting");
         await (ending == "lonely" ? Task.CompletedTask : told.Task);
-        await (ending switch
-        {
-            "canceled" => Task.FromCanceled(cancellationToken),
-            "fails" => Task.FromException(new InvalidOperationException("The stage has failed.")),
-            _ => Task.CompletedTask,
-        });
+        await (
+            ending switch
+            {
+                "canceled" => Task.FromCanceled(cancellationToken),
+                "fails" => Task.FromException(new InvalidOperationException("The stage has failed.")),
+                _ => Task.CompletedTask,
+            }
+        );
     }
 }

@@ -32,7 +32,9 @@ public sealed class ResetTests
             JobName = "3",
             DueTime = TimeProvider.System.GetUtcNow().AddDays(1),
         };
-        await test.Services.GetRequiredService<ILocalDurableJobManager>().ScheduleJobAsync(request, CancellationToken.None);
+        await test
+            .Services.GetRequiredService<ILocalDurableJobManager>()
+            .ScheduleJobAsync(request, CancellationToken.None);
         var refusal = await Assert.ThrowsAsync<NotSupportedException>(() => test.ResetAsync());
         Assert.Contains("durable jobs", refusal.Message, StringComparison.Ordinal);
     }

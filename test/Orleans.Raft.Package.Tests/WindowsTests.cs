@@ -54,7 +54,10 @@ public sealed class WindowsTests(ITestOutputHelper output)
         var (commands, program) = await PackageTests.ReadQuickStartAsync();
         await RunAsync(commands, Workshop.Repository);
         workshop.Write("counter/Program.cs", program);
-        var counted = await RunAsync($"dotnet run -- {PackageTests.FreePort()}", Path.Combine(workshop.Home, "counter"));
+        var counted = await RunAsync(
+            $"dotnet run -- {PackageTests.FreePort()}",
+            Path.Combine(workshop.Home, "counter")
+        );
         Assert.Contains("Run number 1.", counted, StringComparison.Ordinal);
 
         // The page says to leave that line out after the quick start.

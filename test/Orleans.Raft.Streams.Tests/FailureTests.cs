@@ -260,7 +260,9 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
     public void A_silo_does_not_start_on_an_Orleans_whose_internals_differ(string changed, string named)
     {
         Assert.Single(Silo.Services.GetServices<IConfigurationValidator>().OfType<OrleansCheck>());
-        Assert.Contains(Silo.Services.GetServices<OrleansReliance>(), static one => one is { Feature: "AddRaftStreams", Loss: null });
+        Assert.Contains(Silo.Services.GetServices<OrleansReliance>(), static one =>
+            one is { Feature: "AddRaftStreams", Loss: null }
+        );
         var found = OrleansStreaming.Compare(name => name == changed ? typeof(object) : OrleansStreaming.Find(name));
         Assert.Contains(named, string.Join("; ", found), StringComparison.Ordinal);
     }

@@ -25,11 +25,15 @@ public sealed class DataTests(SharedCluster shared, ITestOutputHelper output) : 
     {
         await Seller.RemindAsync();
         await Seller.AnnounceAsync("old", "sold");
-        await Task.WhenAll(Enumerable.Range(0, 100).Select(key => _test.Client.GetGrain<IBasketGrain>($"{key}").AddAsync("a")));
+        await Task.WhenAll(
+            Enumerable.Range(0, 100).Select(key => _test.Client.GetGrain<IBasketGrain>($"{key}").AddAsync("a"))
+        );
         await _test.DrainAsync();
         var watch = Stopwatch.StartNew();
         await _test.ResetAsync();
-        output.WriteLine($"The reset of 100 active grains, a reminder and an event took {watch.ElapsedMilliseconds} ms.");
+        output.WriteLine(
+            $"The reset of 100 active grains, a reminder and an event took {watch.ElapsedMilliseconds} ms."
+        );
         Assert.Null(await _test.ReadStateAsync<Basket>(Tally));
         Assert.Empty(await Seller.ListAsync());
         Assert.Equal(0, await Seller.CountRemindersAsync());

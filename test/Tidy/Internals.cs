@@ -32,15 +32,18 @@ internal static partial class Internals
         {
             AttributeSyntax attribute => $"{attribute.Name}".Contains("UnsafeAccessor", StringComparison.Ordinal),
             MemberAccessExpressionSyntax access => access.Name.Identifier.Text == "NonPublic",
-            InvocationExpressionSyntax { ArgumentList.Arguments: [var first, ..] } call => Lookup().IsMatch($"{call.Expression}")
-                && !$"{first}".StartsWith("nameof(", StringComparison.Ordinal),
+            InvocationExpressionSyntax { ArgumentList.Arguments: [var first, ..] } call => Lookup()
+                .IsMatch($"{call.Expression}") && !$"{first}".StartsWith("nameof(", StringComparison.Ordinal),
             LiteralExpressionSyntax { Token.Value: string text } => TypeOfOrleans().IsMatch(text),
-            BinaryExpressionSyntax { Right: LiteralExpressionSyntax { Token.Value: string } } comparison => NameOfCode().IsMatch($"{comparison.Left}"),
+            BinaryExpressionSyntax { Right: LiteralExpressionSyntax { Token.Value: string } } comparison => NameOfCode()
+                .IsMatch($"{comparison.Left}"),
             _ => false,
         };
 
     // A JSON element and RocksDB have a method GetProperty too.
-    [GeneratedRegex(@"(\.Get(Type|NestedType|Interface|Member|Method|Field)|([Tt]ype|GetType\(\)|typeof\(.*\))\s*\.GetProperty)$")]
+    [GeneratedRegex(
+        @"(\.Get(Type|NestedType|Interface|Member|Method|Field)|([Tt]ype|GetType\(\)|typeof\(.*\))\s*\.GetProperty)$"
+    )]
     private static partial Regex Lookup();
 
     [GeneratedRegex(@"^Orleans\.(?!Raft)[A-Z][\w.`]*$")]

@@ -40,7 +40,8 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
     {
         _inner = services.GetRequiredKeyedService<ILocalDurableJobManager>(InnerKey);
         _check =
-            _inner.GetType().GetField(CheckField, BindingFlags.Instance | BindingFlags.NonPublic)?.GetValue(_inner) as SemaphoreSlim;
+            _inner.GetType().GetField(CheckField, BindingFlags.Instance | BindingFlags.NonPublic)?.GetValue(_inner)
+            as SemaphoreSlim;
         var storage = services.GetRequiredService<IOptions<DurableJobsOptions>>().Value.ActiveProviderName;
         _storage = services.GetKeyedService<RaftJournalStorage>(storage);
         _membership = services.GetRequiredService<IClusterMembershipService>();
@@ -58,7 +59,8 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         var inner = services.Last(static one =>
             one.ServiceType == typeof(ILocalDurableJobManager) && !one.IsKeyedService
         );
-        var create = inner.ImplementationFactory ?? throw OrleansCheck.Unsupported((Feature, "the job manager is not registered with a factory"));
+        var create = inner.ImplementationFactory
+            ?? throw OrleansCheck.Unsupported((Feature, "the job manager is not registered with a factory"));
         services.RelyOnOrleans(Feature, static one =>
             FindDifferences(one).Concat(JobManagerAddress.FindDifferences(one))
         );
@@ -72,7 +74,9 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
 
     /// <summary>For the <see cref="OrleansCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
-        services.GetRequiredService<AdoptingJobManager>()._check is null ? [$"the job manager lacks the field {CheckField}"] : [];
+        services.GetRequiredService<AdoptingJobManager>()._check is null
+            ? [$"the job manager lacks the field {CheckField}"]
+            : [];
 
     /// <summary>Orleans' own manager.</summary>
     public ILocalDurableJobManager Inner => _inner;

@@ -20,7 +20,9 @@ internal static class ExpiryRegistration
 
         services.TryAddSingleton<ILocalActivations, LocalActivations>();
         services.RelyOnOrleans("Expiry", static one =>
-            LocalActivations.FindDifferences(one).Where(_ => one.GetServices<StateExpiry>().Any(static expiry => expiry.All is not []))
+            LocalActivations
+                .FindDifferences(one)
+                .Where(_ => one.GetServices<StateExpiry>().Any(static expiry => expiry.All is not []))
         );
         services.AddSummarizedLog<ExpirySweeper>(["Name"]);
         services.AddSingleton(CreateClock).AddSingleton(CreateShared);

@@ -59,7 +59,8 @@ internal static class OrleansInternals
     };
 
     /// <summary>For the <see cref="OrleansCheck"/>.</summary>
-    public static IEnumerable<string> FindDifferences(IServiceProvider services) => Compare(typeof(Silo).Assembly.GetType);
+    public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
+        Compare(typeof(Silo).Assembly.GetType);
 
     /// <summary>Finds the activation to which the silo delivers a grain's calls. No public API does.</summary>
     /// <exception cref="OrleansConfigurationException">This release of Orleans differs.</exception>

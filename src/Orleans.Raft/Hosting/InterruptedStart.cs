@@ -17,7 +17,9 @@ internal sealed class InterruptedStart(IHostApplicationLifetime? lifetime = null
 {
     /// <summary>Adds it to a silo, once.</summary>
     public static void AddTo(IServiceCollection services) =>
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, InterruptedStart>());
+        services.TryAddEnumerable(
+            ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, InterruptedStart>()
+        );
 
     /// <summary>The exception that ends a start. A start that has timed out remains a failure.</summary>
     public static OperationCanceledException Create(
@@ -58,7 +60,9 @@ internal sealed class InterruptedStart(IHostApplicationLifetime? lifetime = null
     {
         if (
             lifetime!.ApplicationStopping.IsCancellationRequested
-            && unhandled.ExceptionObject is Exception ended and (OperationCanceledException or OrleansLifecycleCanceledException)
+            && unhandled.ExceptionObject
+                is Exception ended
+                    and (OperationCanceledException or OrleansLifecycleCanceledException)
             && ended.StackTrace?.Contains("Host.StartAsync(", StringComparison.Ordinal) is true
         )
         {

@@ -71,11 +71,14 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     {
         observer.Subscribe(nameof(RaftHost), OpenStage, Quiet(OpenAsync), _ => DisposeAsync().AsTask());
         observer.Subscribe(nameof(RaftHost), PeerCheckStage, Quiet(Local.JoinAsync));
-        observer.Subscribe(nameof(RaftHost), CheckStage, Quiet(Local.CheckAsync), token => Opened.Exit.DrainAsync(token));
+        observer.Subscribe(nameof(RaftHost), CheckStage, Quiet(Local.CheckAsync), token =>
+            Opened.Exit.DrainAsync(token)
+        );
         observer.Subscribe(nameof(RaftHost), ServiceLifecycleStage.Active, OnActiveAsync);
         observer.Subscribe(nameof(RaftHost), HandOverStage, static _ => Task.CompletedTask, Local.HandOverAsync);
 
-        Func<CancellationToken, Task> Quiet(Func<CancellationToken, Task> stage) => InterruptedStart.Quiet(stage, _services);
+        Func<CancellationToken, Task> Quiet(Func<CancellationToken, Task> stage) =>
+            InterruptedStart.Quiet(stage, _services);
     }
 
     /// <inheritdoc cref="LocalRaft.DisposeAsync"/>

@@ -20,7 +20,11 @@ public sealed class InterruptedStartTests(ITestOutputHelper output)
         using var folder = new TemporaryDirectory();
         var ports = LoopbackPorts.Take(2);
         await using var silo = new Child(
-            Programs.Command(SiloPrograms.Clustering, $"stopped {ports[0]} {ports[1]} {stage} {ending}", folder: folder.Path)
+            Programs.Command(
+                SiloPrograms.Clustering,
+                $"stopped {ports[0]} {ports[1]} {stage} {ending}",
+                folder: folder.Path
+            )
         );
         await silo.WaitForAsync(static answer => answer == "waiting");
         var ended = await silo.TerminateAsync();

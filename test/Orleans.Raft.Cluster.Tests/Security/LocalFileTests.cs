@@ -30,7 +30,9 @@ public sealed partial class LocalFileTests
         {
             var asked = Library().Matches(printed).Select(static match => match.Groups[1].Value).ToArray();
             Assert.NotEmpty(asked);
-            Assert.All(asked, path => Assert.StartsWith(Path.GetDirectoryName(program)!, path, StringComparison.Ordinal));
+            Assert.All(asked, path =>
+                Assert.StartsWith(Path.GetDirectoryName(program)!, path, StringComparison.Ordinal)
+            );
         }
     }
 
@@ -44,7 +46,10 @@ public sealed partial class LocalFileTests
 
         Assert.DoesNotContain("Every user", await RunSiloAsync(current.Path), StringComparison.Ordinal);
         Assert.Equal(mode, File.GetUnixFileMode(volume.FullName));
-        Assert.Equal(["ballast", "identity", "lock"], volume.GetFiles().Select(static one => one.Name).Order(StringComparer.Ordinal));
+        Assert.Equal(
+            ["ballast", "identity", "lock"],
+            volume.GetFiles().Select(static one => one.Name).Order(StringComparer.Ordinal)
+        );
         Assert.NotEmpty(volume.GetDirectories());
         Assert.All(volume.GetDirectories(), static folder =>
             Assert.Equal(OwnerOnly, folder.UnixFileMode & ~UnixFileMode.SetGroup)

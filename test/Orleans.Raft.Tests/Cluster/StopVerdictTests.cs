@@ -62,7 +62,11 @@ public sealed class StopVerdictTests
         Assert.Equal(Verdict.Unavailable, worst.Severity);
         Assert.Matches($"^Writes fail in 2 groups.*db-1 can't be used, since {Shortages.OfFiles}", worst.Message);
         Assert.Equal(Remedies.OpenFiles("db-1").Text, worst.Remedy);
-        Assert.Contains(Shortages.OfFiles, Assert.Single(Judge("well", "well", "no files")).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            Shortages.OfFiles,
+            Assert.Single(Judge("well", "well", "no files")).Message,
+            StringComparison.Ordinal
+        );
     }
 
     private Finding[] Judge(params string[] troubles)
@@ -76,7 +80,8 @@ public sealed class StopVerdictTests
 
     private IEnumerable<string> WhyNotStop(string silo, params string[] troubles)
     {
-        var seen = ReportsOf(troubles).ToDictionary(static one => one.Key, static one => new SiloObservation(one.Value, IsGone: false));
+        var seen = ReportsOf(troubles)
+            .ToDictionary(static one => one.Key, static one => new SiloObservation(one.Value, IsGone: false));
         return Departures.WhyNotStop(_scene.Catalog, new Observations(seen), silo, static _ => false);
     }
 
@@ -91,7 +96,12 @@ public sealed class StopVerdictTests
             {
                 IsInService = true,
                 Factors = { ["orders"] = 3 },
-                Vote = new() { Name = silo, IsWorking = true, Voters = { "db-0", "db-1", "db-2" } },
+                Vote = new()
+                {
+                    Name = silo,
+                    IsWorking = true,
+                    Voters = { "db-0", "db-1", "db-2" },
+                },
             },
         };
         report.Replicas.Add(

@@ -94,8 +94,12 @@ internal static class RocksLibrary
     [UnconditionalSuppressMessage("SingleFile", "IL3000", Justification = "An empty location is left out.")]
     private static string FindHome()
     {
-        var system = OperatingSystem.IsWindows() ? "win" : OperatingSystem.IsMacOS() ? "osx" : "linux";
-        var runtime = $"runtimes/{system}-{RuntimeInformation.ProcessArchitecture.ToString().ToLowerInvariant()}/native";
+        var system =
+            OperatingSystem.IsWindows() ? "win"
+            : OperatingSystem.IsMacOS() ? "osx"
+            : "linux";
+        var runtime =
+            $"runtimes/{system}-{RuntimeInformation.ProcessArchitecture.ToString().ToLowerInvariant()}/native";
         string[] names = ["librocksdb.so", "librocksdb-musl.so", "librocksdb.dylib", "rocksdb.dll"];
         string?[] places =
         [

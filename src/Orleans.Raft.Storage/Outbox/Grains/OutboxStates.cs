@@ -18,7 +18,9 @@ internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttr
 {
     /// <summary>For the <see cref="OrleansCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
-        StorageOf(typeof(Grain<object>)) is null ? ["Grain<TState> does not have exactly one field of the type IStorage<TState>"] : [];
+        StorageOf(typeof(Grain<object>)) is null
+            ? ["Grain<TState> does not have exactly one field of the type IStorage<TState>"]
+            : [];
 
     /// <summary>A state that the activation has loaded; null if it is no constructor's argument and not the grain's own.</summary>
     public static IOutboxState? Find(IGrainContext context, string provider, string stateName)
@@ -74,8 +76,12 @@ internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttr
 
     // Grain<TState> shows its storage to no other class. It is that class's only field of its type.
     private static FieldInfo? StorageOf(Type? grain) =>
-        Array.FindAll(grain?.GetFields(BindingFlags.Instance | BindingFlags.NonPublic) ?? [], static field => Is(field.FieldType, typeof(IStorage<>)))
-            is [var only] ? only : null;
+        Array.FindAll(grain?.GetFields(BindingFlags.Instance | BindingFlags.NonPublic) ?? [], static field =>
+            Is(field.FieldType, typeof(IStorage<>))
+        )
+            is [var only]
+            ? only
+            : null;
 
     private static object? TakeOwnState(IGrainContext context, string provider)
     {

@@ -27,13 +27,17 @@ internal static class FilterWrapping
     private const BindingFlags Members = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
 
     /// <summary>What a silo loses if <see cref="FindDifferences"/> finds some.</summary>
-    public const string Loss = "Its calls between silos may be traced, and errors may not name a filter that rejects them.";
+    public const string Loss =
+        "Its calls between silos may be traced, and errors may not name a filter that rejects them.";
 
     /// <summary>For the <see cref="OrleansCheck"/>. It reads no list, which would create the application's filters.</summary>
     public static IEnumerable<string> FindDifferences(IServiceProvider services)
     {
         var runtime = services.GetService<IGrainReferenceRuntime>();
-        if (!ListsOf<IOutgoingGrainCallFilter>(runtime).Any() || !ListsOf<IIncomingGrainCallFilter>(ClientOf(runtime)).Any())
+        if (
+            !ListsOf<IOutgoingGrainCallFilter>(runtime).Any()
+            || !ListsOf<IIncomingGrainCallFilter>(ClientOf(runtime)).Any()
+        )
         {
             yield return "Raft does not find the lists of grain call filters";
         }
@@ -79,7 +83,8 @@ internal static class FilterWrapping
     // Each filter keeps its place, so a call that is under way passes every filter once.
     private static void WrapAll<TFilter>(object? owner, Func<TFilter, int, TFilter> wrap)
     {
-        var filters = ListsOf<TFilter>(owner).Select(read => read(owner)).OfType<IList<TFilter>>().FirstOrDefault() ?? [];
+        var filters = ListsOf<TFilter>(owner).Select(read => read(owner)).OfType<IList<TFilter>>().FirstOrDefault()
+            ?? [];
         for (var place = 0; place < filters.Count; place++)
         {
             filters[place] = wrap(filters[place], place);
