@@ -201,6 +201,9 @@ public sealed class Counted
 [GenerateSerializer]
 public sealed class Balance
 {
+    [Id(0)]
+    public string? Owner { get; set; }
+
     public int Cents { get; set; }
 }
 
@@ -210,6 +213,9 @@ public abstract class Booking;
 [GenerateSerializer]
 public sealed class Paid : Booking
 {
+    [Id(0)]
+    public string? Owner { get; set; }
+
     public int Cents { get; set; }
 }
 

@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Storage.Rows;
 
-/// <summary>A storage of journals as the console and the test cluster see it, whose packages must not depend on the prerelease one.</summary>
+/// <summary>A storage of journals for the console and the test cluster, which don't depend on its package.</summary>
 internal interface IJournalList
 {
     /// <summary>The storage's name.</summary>

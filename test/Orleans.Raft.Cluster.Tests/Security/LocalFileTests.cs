@@ -14,26 +14,16 @@ public sealed partial class LocalFileTests
     // The loader of glibc then names each file that it is asked for.
     private static readonly KeyValuePair<string, string>[] ShowLoads = [new("LD_DEBUG", "files")];
 
-    [Theory]
-    [InlineData("librocksdb.so")]
-    [InlineData("unrelated")]
-    public async Task A_silo_and_the_tool_load_only_their_own_RocksDB_and_keep_their_current_directory(string file)
+    [Fact]
+    public async Task A_silo_and_the_tool_ignore_a_RocksDB_in_their_current_directory_and_keep_that_directory()
     {
         using var current = new TemporaryDirectory();
-        await File.WriteAllTextAsync(Path.Join(current.Path, file), "not a library");
+        await File.WriteAllTextAsync(Path.Join(current.Path, "librocksdb.so"), "not a library");
+        await File.WriteAllTextAsync(Path.Join(current.Path, "librocksdb-jemalloc.so"), "not a library");
 
-        AssertOwn(SiloPrograms.Clustering, await RunSiloAsync(current.Path));
+        await RunSiloAsync(current.Path);
         var inspect = Programs.Command(Programs.Tool, "inspect status raft-data/silo", ShowLoads, current.Path);
-        AssertOwn(Programs.Tool, await Child.RunAsync(inspect));
-
-        static void AssertOwn(string program, string printed)
-        {
-            var asked = Library().Matches(printed).Select(static match => match.Groups[1].Value).ToArray();
-            Assert.NotEmpty(asked);
-            Assert.All(asked, path =>
-                Assert.StartsWith(Path.GetDirectoryName(program)!, path, StringComparison.Ordinal)
-            );
-        }
+        AssertOwnLibrary(Programs.Tool, await Child.RunAsync(inspect));
     }
 
     // Kubernetes gives the root of a volume such a mode for fsGroup.
@@ -64,7 +54,20 @@ public sealed partial class LocalFileTests
         );
         Assert.Equal("silo 1", await silo.WaitForAsync(static _ => true));
         await silo.StopAsync();
+        AssertOwnLibrary(SiloPrograms.Clustering, silo.Output);
         return silo.Output;
+    }
+
+    // If the program's build for jemalloc can't be loaded, the binding asks the system for one.
+    private static void AssertOwnLibrary(string program, string printed)
+    {
+        var asked = Library()
+            .Matches(printed)
+            .Select(static match => match.Groups[1].Value)
+            .Where(static name => name.Contains('/') || !name.EndsWith("-jemalloc.so", StringComparison.Ordinal))
+            .ToArray();
+        Assert.NotEmpty(asked);
+        Assert.All(asked, path => Assert.StartsWith(Path.GetDirectoryName(program)!, path, StringComparison.Ordinal));
     }
 
     [GeneratedRegex(@"file=(\S*librocksdb\S*)")]

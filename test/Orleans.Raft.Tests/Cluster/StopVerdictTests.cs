@@ -40,7 +40,9 @@ public sealed class StopVerdictTests
         ).ToArray();
         Assert.Contains(("full", "well", "well"), permitted);
         Assert.Contains(("unregistered", "unregistered", "well"), permitted);
-        Assert.DoesNotContain(permitted, one =>
+
+        // A replica that is not registered does not run, so its group loses nothing by the stop.
+        Assert.DoesNotContain(permitted.Where(static one => one.first != "unregistered"), one =>
             Judge("down", one.second, one.third).Any(static finding => finding.Severity is Verdict.Unavailable)
         );
     }

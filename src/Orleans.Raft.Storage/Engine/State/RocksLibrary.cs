@@ -10,7 +10,8 @@ namespace Orleans.Raft.Storage.Engine;
 /// Loads RocksDB's native library by its path. RocksDbSharp takes none, and does not use .NET's search for native
 /// libraries. It tries full paths below the current directory, where any user may have put a library, then bare names,
 /// which the system looks up, and only then the program's directory. So the directory that has the program's own library
-/// is made the current one for that one search.
+/// is made the current one for that one search. On Linux, the binding still prefers a build for jemalloc that the
+/// system has.
 /// </summary>
 internal static class RocksLibrary
 {

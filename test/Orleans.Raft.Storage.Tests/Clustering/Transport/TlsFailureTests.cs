@@ -52,7 +52,8 @@ public sealed class TlsFailureTests(ITestOutputHelper output) : IDisposable
     public async Task A_voter_that_waits_for_TLS_may_run_until_its_port_is_closed()
     {
         var server = new StubHandler(_log, ServerTls(), new FakeTimeProvider());
-        await using var link = Dial(() => server.Port, null);
+        var port = server.Port;
+        await using var link = Dial(() => port, null);
         await using (server)
         {
             await Until.TrueAsync(() => link.IsUnanswered, "the first handshake is under way");
