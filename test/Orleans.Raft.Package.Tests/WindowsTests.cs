@@ -83,7 +83,7 @@ public sealed class WindowsTests(ITestOutputHelper output)
                 $"$ErrorActionPreference = 'Stop'; $PSNativeCommandUseErrorActionPreference = $true\n{script}"
             );
             return workshop.RunAsync(
-                PackageTests.BuiltAlready
+                (folder == Workshop.Repository ? PackageTests.BuiltAlready : "")
                     + "POWERSHELL_TELEMETRY_OPTOUT=1 POWERSHELL_UPDATECHECK=Off pwsh -NoProfile -File ~/steps.ps1",
                 folder
             );
