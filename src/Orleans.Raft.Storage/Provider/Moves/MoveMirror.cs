@@ -16,6 +16,9 @@ internal sealed partial class MoveMirror(ProviderMove move)
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(500);
+
+    // Mirroring a state costs as much as writing it. But the way back has to catch up with the rest, while calls wait.
+    private static readonly TimeSpan LongestRest = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan RestAfterFailure = TimeSpan.FromSeconds(5);
 
     private volatile IReadOnlyList<RaftMoveProblem> _problems = [];
@@ -47,7 +50,7 @@ internal sealed partial class MoveMirror(ProviderMove move)
             return;
         }
 
-        var isReturning = note.Phase is RaftMovePhase.Returning;
+        var (isReturning, began) = (note.Phase is RaftMovePhase.Returning, move.Time.GetTimestamp());
         var pass = new MovePass(move)
         {
             Parallelism = isReturning ? ReturningParallelism : MovePass.DefaultParallelism,
@@ -73,11 +76,14 @@ internal sealed partial class MoveMirror(ProviderMove move)
             .After(
                 isReturning ? TimeSpan.Zero
                     : _problems.Count > 0 ? RestAfterFailure
-                    : Rest,
+                    : RestAfter(move.Time.GetElapsedTime(began)),
                 move.Time
             )
             .UntilAsync(() => move.Note.Phase != note.Phase, Interval, cancellationToken);
     }
+
+    private TimeSpan RestAfter(TimeSpan round) =>
+        move.HasCallers ? TimeSpan.FromTicks(Math.Clamp(3 * round.Ticks, Rest.Ticks, LongestRest.Ticks)) : Rest;
 
     private async Task<StateVisit> MirrorAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
     {
