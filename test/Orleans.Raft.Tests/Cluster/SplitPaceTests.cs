@@ -41,4 +41,15 @@ public sealed class SplitPaceTests
         Assert.InRange(bytes, 0, Page);
         Assert.InRange(rested / all, leastRest, 0.8);
     }
+
+    [Fact]
+    public void A_round_that_does_not_end_ceases_to_rest_within_an_hour()
+    {
+        var pace = new SplitPace(Page, Page, TimeSpan.FromSeconds(3));
+
+        var rests = Enumerable.Range(0, 100_000).Select(_ => pace.RestAfter(PageTime, isCopy: true)).ToList();
+
+        Assert.Equal(TimeSpan.Zero, rests[^1]);
+        Assert.InRange(rests.Sum(static rest => rest.TotalMinutes), 10, 60);
+    }
 }

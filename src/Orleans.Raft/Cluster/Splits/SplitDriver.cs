@@ -97,8 +97,11 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
             receiver = await SendAsync(target, Kind.Reset, receiver, history: source.Progress.History);
         }
 
-        receiver = await ReclaimAsync(target, receiver, static one =>
-            one.Progress is { Stage: SplitStage.Clearing, History: not CutShort }
+        receiver = await ReclaimAsync(
+            target,
+            receiver,
+            mayRest: source.Progress.Stage is not SplitStage.Sealed,
+            static one => one.Progress is { Stage: SplitStage.Clearing, History: not CutShort }
         );
         return await CopyAsync(receiver);
     }
@@ -173,7 +176,9 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
             return false;
         }
 
-        source = await ReclaimAsync(split.Source, source, one => IsOwn(one) && !one.Owns(split.Slots.First));
+        source = await ReclaimAsync(split.Source, source, mayRest: true, one =>
+            IsOwn(one) && !one.Owns(split.Slots.First)
+        );
 
         // No driver would delete the rows of a replica that lags now and is the survivor of a recovery later.
         return !IsOwn(source)
@@ -181,7 +186,12 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
             && await port.IsEverywhereAsync(split.Source, source.Progress.Index);
     }
 
-    private async Task<SplitAnswer> ReclaimAsync(int group, SplitAnswer state, Func<SplitAnswer, bool> isDue)
+    private async Task<SplitAnswer> ReclaimAsync(
+        int group,
+        SplitAnswer state,
+        bool mayRest,
+        Func<SplitAnswer, bool> isDue
+    )
     {
         while (port.IsDriving && isDue(state))
         {
@@ -190,7 +200,7 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
             if (isDue(state))
             {
                 state = await SendAsync(group, Kind.Reclaim, state, state.Page);
-                await PaceAsync(port.Now - began, isCopy: false, mayRest: isDue(state));
+                await PaceAsync(port.Now - began, isCopy: false, mayRest && isDue(state));
             }
         }
 

@@ -30,7 +30,11 @@ internal sealed class SplitPace(int firstPageBytes, int maxPageBytes, TimeSpan l
     // Rests, in multiples of a page's time. Each round that shrinks too little takes the next.
     private static readonly double[] Rests = [4, 2, 1, 0.5, 0];
 
+    // A round may also be endless, if new rows keep arriving ahead of its cursor. So the next is taken after this much rest, too.
+    private static readonly TimeSpan MostRestInRound = TimeSpan.FromMinutes(10);
+
     private int _hurry;
+    private TimeSpan _rested;
     private bool _hasRested;
     private TimeSpan _pause = TimeSpan.FromMilliseconds(50);
     private long _lastBytes = long.MaxValue;
@@ -52,9 +56,15 @@ internal sealed class SplitPace(int firstPageBytes, int maxPageBytes, TimeSpan l
     /// <param name="isCopy">False for a page of deletions, with which no writer competes.</param>
     public TimeSpan RestAfter(TimeSpan took, bool isCopy)
     {
-        var rest = took * Rests[isCopy ? _hurry : 0];
-        _hasRested |= isCopy && rest > TimeSpan.Zero;
-        return rest < LongestRest ? rest : LongestRest;
+        var rest = took * Rests[isCopy ? Math.Min(_hurry, Rests.Length - 1) : 0];
+        rest = rest < LongestRest ? rest : LongestRest;
+        if (isCopy && rest > TimeSpan.Zero)
+        {
+            (_hasRested, _rested) = (true, _rested + rest);
+            (_hurry, _rested) = _rested < MostRestInRound ? (_hurry, _rested) : (_hurry + 1, TimeSpan.Zero);
+        }
+
+        return rest;
     }
 
     /// <summary>Takes a round that has been copied. True if the next one is to be the last.</summary>
@@ -67,7 +77,7 @@ internal sealed class SplitPace(int firstPageBytes, int maxPageBytes, TimeSpan l
         var isSmall = pages == 1 && (bytes <= _smallBytes || PageBytes == _smallBytes);
         if (_hasRested)
         {
-            _hurry += bytes > _lastBytes * 0.6 ? 1 : 0;
+            (_hurry, _rested) = (_hurry + (bytes > _lastBytes * 0.6 ? 1 : 0), TimeSpan.Zero);
         }
         else if (took is not null && !isSmall && bytes > _lastBytes / 2)
         {
