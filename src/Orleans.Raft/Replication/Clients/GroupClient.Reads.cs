@@ -150,7 +150,7 @@ internal sealed partial class GroupClient
                     read.By = by;
                     read.Answer.TrySetResult(answer);
                     break;
-                case RefusalKind.Failed:
+                case RefusalKind.Failed when !read.IsDiverted:
                     Refuse_NeedsGate(
                         read,
                         $"the state machine failed on the query: {Encoding.UTF8.GetString(answer.Span)}"
@@ -162,6 +162,7 @@ internal sealed partial class GroupClient
                 default:
                     if (read.To == by)
                     {
+                        OnUnanswered_NeedsGate(read);
                         read.AvoidsLocal |= by == _routes.Local;
                         if (kind == RefusalKind.Gone)
                         {
@@ -217,13 +218,9 @@ internal sealed partial class GroupClient
 
     private void SendRead_NeedsGate(OpenRead read)
     {
-        var isForLeader = !read.IsPage && !_leader.IsNone && !read.HasLost(_leader) && _routes.PrefersLeader;
-        var useLocal =
-            read.Only.IsNone
-            && !isForLeader
-            && _routes.ReadsLocally
-            && !read.AvoidsLocal
-            && !read.HasLost(_routes.Local);
+        var mayUseLocal = read.Only.IsNone && _routes.ReadsLocally && !read.AvoidsLocal && !read.HasLost(_routes.Local);
+        read.IsDiverted = mayUseLocal && !read.IsPage && _routes.PrefersLeader && MayDivert_NeedsGate(read);
+        var useLocal = mayUseLocal && !read.IsDiverted;
         read.To =
             useLocal ? _routes.Local
             : read.Only.IsNone ? Target_NeedsGate()
@@ -244,6 +241,13 @@ internal sealed partial class GroupClient
             read.SendAgainAt = _clock.Now + _settings.RetryAfter;
         }
     }
+
+    private bool MayDivert_NeedsGate(OpenRead read) =>
+        !_leader.IsNone && _leader != _routes.Local && !read.HasLost(_leader) && _clock.Now >= _divertsFrom;
+
+    // The leader is busy, its disk hangs, or the answer fits no message. The own replica may have none of these troubles.
+    private void OnUnanswered_NeedsGate(OpenRead read) =>
+        _divertsFrom = read.IsDiverted ? _clock.Now + (10 * _settings.ResendAfter) : _divertsFrom;
 
     // One silent replica may be down. Several are more likely slow, and repeats would make them slower, so the delay
     // doubles.
@@ -296,6 +300,7 @@ internal sealed partial class GroupClient
             {
                 // A leader that is slow to answer a read still leads: commands must not look for another one because of
                 // it. If there is another one, the next replica's answer names it.
+                OnUnanswered_NeedsGate(read);
                 read.SilentCount += read.To.IsNone ? 0 : 1;
                 PassOver(read);
                 read.SendAgainAt = TimeSpan.MaxValue;
@@ -363,6 +368,9 @@ internal sealed partial class GroupClient
 
         /// <summary>The replica that it was last sent to; none once that has refused it or has timed out.</summary>
         public ReplicaId To { get; set; }
+
+        /// <summary>True if it was last sent to the leader only for the sake of that one's cache.</summary>
+        public bool IsDiverted { get; set; }
 
         /// <summary>True when the next try goes to the leader rather than to the silo's own replica.</summary>
         public bool AvoidsLocal { get; set; }

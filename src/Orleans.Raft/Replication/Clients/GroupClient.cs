@@ -61,6 +61,9 @@ internal sealed partial class GroupClient : IGroupClientPort
     // When the silo's own replica last answered a read.
     private TimeSpan _localAnswerAt;
 
+    // Until then, reads are not diverted from the own replica to the leader, which has failed to answer one.
+    private TimeSpan _divertsFrom = TimeSpan.MinValue;
+
     public GroupClient(
         RaftGroupId group,
         GroupClientSettings settings,

@@ -282,7 +282,23 @@ public sealed class GroupClientTests
         _replicas.Dead = 1;
         TimeOf(_client.ReadAsync(default, default));
 
-        Assert.Equal([2, 1, 2, 1, 2], _replicas.Reads.Select(static replica => (int)replica.Value));
+        // The next read does not wait for that leader again.
+        TimeOf(_client.ReadAsync(default, default));
+        Assert.Equal([2, 1, 2, 1, 2, 2], _replicas.Reads.Select(static replica => (int)replica.Value));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_read_that_went_to_the_leader_for_its_cache_returns_if_that_refuses_it(bool isTooLarge)
+    {
+        (_replicas.Leader, _replicas.Local, _replicas.PrefersLeader) = (1, new ReplicaId(2), true);
+        TimeOf(_client.ReadAsync(default, default));
+        _replicas.LeadersRefusal = isTooLarge ? RefusalKind.Failed : RefusalKind.Busy;
+
+        TimeOf(_client.ReadAsync(default, default));
+
+        Assert.Equal([2, 1, 2], _replicas.Reads.Select(static replica => (int)replica.Value));
     }
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_nextGuess")]
@@ -346,6 +362,9 @@ public sealed class GroupClientTests
 
         public bool PrefersLeader { get; set; }
 
+        /// <summary>How the leader answers reads.</summary>
+        public RefusalKind LeadersRefusal { get; set; }
+
         IReadOnlyList<ReplicaId> IGroupRoutes.Replicas { get; } = [new(1), new(2), new(3)];
 
         public IReadOnlyList<GroupMember> Members => [];
@@ -378,7 +397,9 @@ public sealed class GroupClientTests
                 Client.OnReadAnswer(
                     request,
                     replica,
-                    IsBusy ? RefusalKind.Busy : RefusalKind.None,
+                    IsBusy ? RefusalKind.Busy
+                        : replica.Value == Leader ? LeadersRefusal
+                        : RefusalKind.None,
                     new ReplicaId(Leader),
                     Term,
                     body
