@@ -9,13 +9,12 @@ internal sealed class CacheWatch(long cacheBytes)
     // The number of "block_read_count" among the counters that RocksDB keeps for each thread.
     private const int BlockReads = 2;
     private const long WindowMilliseconds = 5_000;
-
-    private const int CacheBytesPerHead = 4 * HeadTable.PlaceBytes;
     private const int MostHeads = 16 << 20;
 
     private long _lookups;
     private long _misses;
     private long _dueAt;
+    private HeadTable? _table;
     private volatile HeadTable? _heads;
     private volatile float _hits = float.NaN;
 
@@ -56,9 +55,23 @@ internal sealed class CacheWatch(long cacheBytes)
         _dueAt = Environment.TickCount64 + WindowMilliseconds;
 
         // The estimate changes with each compaction, and each change of the verdict leaves a cache with the wrong rows.
-        var exceeds = liveBytes() > (_heads is null ? cacheBytes : cacheBytes / 2);
-        _heads = exceeds ? _heads ?? new HeadTable((int)Math.Min(cacheBytes / CacheBytesPerHead, MostHeads)) : null;
+        _heads = liveBytes() > (_heads is null ? cacheBytes : cacheBytes / 2) ? _table ??= CreateTable() : null;
         var (misses, lookups) = (Interlocked.Exchange(ref _misses, 0), Interlocked.Exchange(ref _lookups, 0));
         _hits = lookups == 0 ? float.NaN : Math.Max(0, 1 - ((float)misses / lookups));
+    }
+
+    // The cache is native memory, and may be far larger than the managed heap can be.
+    private HeadTable CreateTable()
+    {
+        try
+        {
+            var bytes = Math.Min(cacheBytes / 4, Platform.Current.MemoryBytes / 16);
+            return new HeadTable((int)Math.Min(bytes / HeadTable.PlaceBytes, MostHeads));
+        }
+        catch (OutOfMemoryException)
+        {
+            // The table only saves reads, so a tiny one will do.
+            return new HeadTable(capacity: 256);
+        }
     }
 }
