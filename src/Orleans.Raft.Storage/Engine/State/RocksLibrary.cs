@@ -19,13 +19,16 @@ internal static class RocksLibrary
 
     private static readonly Lazy<Exception?> Failure = new(Load);
 
+    private static volatile bool _hasBegun;
+
     /// <summary>
     /// Loads the library now if that changes the current directory. Called at a program's start or while services are
     /// registered, when no other thread relies on it yet. A failure is reported by <see cref="EnsureLoaded"/>.
     /// </summary>
     public static void LoadEarly()
     {
-        if (!Failure.IsValueCreated && FindDirectoryToLeave(FindHome()) is not null)
+        // In this order: a load that another thread has begun may have changed the directory, and must be waited for.
+        if (!Failure.IsValueCreated && (FindDirectoryToLeave(FindHome()) is not null || _hasBegun))
         {
             _ = Failure.Value;
         }
@@ -50,6 +53,7 @@ internal static class RocksLibrary
 
     private static Exception? Load()
     {
+        _hasBegun = true;
         var home = FindHome();
         var current = FindDirectoryToLeave(home);
         try
