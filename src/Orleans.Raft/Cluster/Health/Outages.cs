@@ -48,7 +48,6 @@ internal static class Outages
         if (
             voters is { IsFirstStart: true }
             || !findings.Stuck.IsEmpty
-            || OfUnanswered(findings, voters) is not null
             || (isKnown ? !findings.IsCatalogStopped : voters is not { HasMajority: false })
         )
         {
