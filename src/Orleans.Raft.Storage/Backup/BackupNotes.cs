@@ -92,7 +92,8 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
 
     /// <summary>Whether another storage has a family's records (docs/internals/safety.md#backups-of-moves).</summary>
     public bool IsElsewhere(IBackupFamily family) =>
-        MoveOf(family.Name) is { } move ? move.Phase is RaftMovePhase.InOther : family.MoveCall is not null;
+        family.FollowsMoves
+        && (MoveOf(family.Name) is { } move ? move.Phase is RaftMovePhase.InOther : family.MoveCall is not null);
 
     public BackupNotes WithMove(string provider, MoveNote move) =>
         this with

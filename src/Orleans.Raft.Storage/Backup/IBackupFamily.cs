@@ -23,6 +23,9 @@ internal interface IBackupFamily
     /// <summary>The call with which this silo leaves the records to another storage unless a move says otherwise.</summary>
     string? MoveCall => null;
 
+    /// <summary>False if this silo serves the records from Raft whatever the note of a former move says.</summary>
+    bool FollowsMoves => true;
+
     /// <summary>Writes the groups' records in a form that does not depend on the number of groups.</summary>
     /// <param name="destination">The family's file.</param>
     /// <param name="groups">All its groups, in order. With <see cref="MarkedGroup.Since"/>, only their changes are

@@ -32,6 +32,9 @@ internal sealed class ReminderBackupFamily(
     public override string? MoveCall => (services.GetService<IReminderTable>() as MovingReminderTable)?.Call;
 
     /// <inheritdoc/>
+    public override bool FollowsMoves => MoveCall is not null;
+
+    /// <inheritdoc/>
     public override async Task<bool> IsEmptyAsync(CancellationToken cancellationToken) =>
         !await _catalog.ExportAsync(progress: null, cancellationToken).AnyAsync(cancellationToken);
 

@@ -30,6 +30,9 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     public virtual string? MoveCall => null;
 
     /// <inheritdoc/>
+    public virtual bool FollowsMoves => true;
+
+    /// <inheritdoc/>
     public async Task<(long Records, int Largest)> WriteAsync(
         Stream destination,
         IReadOnlyList<MarkedGroup> groups,
