@@ -6,11 +6,12 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// A table of fixed size for the beginnings of rows, which the replicas of one store share. A key has four places, and
-/// pushes another one out if they are all taken. Entries belong to an owner, who forgets all of them by taking a new number.
+/// pushes another one out if they are all taken. Entries belong to an owner, who forgets all of them by taking a new
+/// number.
 /// </summary>
 /// <remarks>
-/// The table has no references, because the garbage collector would spend more time on them than the disk does on the rows. So
-/// a key of any length is represented by 128 bits of its SHA-256.
+/// The table has no references, because the garbage collector would spend more time on them than the disk does on the
+/// rows. So a key of any length is represented by 128 bits of its SHA-256.
 /// </remarks>
 /// <param name="capacity">The number of places.</param>
 internal sealed class HeadTable(int capacity)

@@ -16,7 +16,8 @@ internal enum Operation
     Upsert,
 
     /// <summary>
-    /// Writes a state as an active grain does: only its first write reads it. With a number of calls, each state is taken once.
+    /// Writes a state as an active grain does: only its first write reads it. With a number of calls, each state is
+    /// taken once.
     /// </summary>
     Rewrite,
 
@@ -40,8 +41,8 @@ internal sealed record Order(Operation Operation, string Target, int Callers, lo
     public int Seed { get; init; }
 
     /// <summary>
-    /// Keys are chosen by Zipf's law with the exponent 0.99, instead of uniformly. As with grains, each key is used on one
-    /// silo, and by one call at a time.
+    /// Keys are chosen by Zipf's law with the exponent 0.99, instead of uniformly. As with grains, each key is used on
+    /// one silo, and by one call at a time.
     /// </summary>
     public bool IsSkewed { get; init; }
 

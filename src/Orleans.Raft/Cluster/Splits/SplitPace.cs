@@ -12,9 +12,9 @@ namespace Orleans.Raft.Cluster;
 /// at least that large. If they hardly shrink at all, a longer pause is accepted.
 /// </para>
 /// <para>
-/// A page competes with the callers for processors and disks, so on a busy silo the driver <b>rests</b> after each. But the
-/// longer a round takes, the more rows change meanwhile. So the rests get shorter whenever a round is not much smaller than
-/// the one before, and only a split that has ceased to rest accepts larger rounds or a longer pause.
+/// A page competes with the callers for processors and disks, so on a busy silo the driver <b>rests</b> after each. But
+/// the longer a round takes, the more rows change meanwhile. So the rests get shorter whenever a round is not much
+/// smaller than the one before, and only a split that has ceased to rest accepts larger rounds or a longer pause.
 /// </para>
 /// </summary>
 /// <param name="firstPageBytes">The size of pages at first.</param>
@@ -30,7 +30,8 @@ internal sealed class SplitPace(int firstPageBytes, int maxPageBytes, TimeSpan l
     // Rests, in multiples of a page's time. Each round that shrinks too little takes the next.
     private static readonly double[] Rests = [4, 2, 1, 0.5, 0];
 
-    // A round may also be endless, if new rows keep arriving ahead of its cursor. So the next is taken after this much rest, too.
+    // A round may also be endless, if new rows keep arriving ahead of its cursor. So the next is taken after this much
+    // rest, too.
     private static readonly TimeSpan MostRestInRound = TimeSpan.FromMinutes(10);
 
     private int _hurry;

@@ -146,7 +146,7 @@ internal sealed partial class GroupClient
                     End_NeedsGate(read, "done");
                     _settings.Calls?.OnDone(_group, isWrite: false);
                     Tasks.ReadBacklog.OnAnswer();
-                    _localAnswerAt = by == _routes.Local ? _clock.Now : _localAnswerAt;
+                    _own.AnswerAt = by == _routes.Local ? _clock.Now : _own.AnswerAt;
                     read.By = by;
                     read.Answer.TrySetResult(answer);
                     break;
@@ -243,11 +243,11 @@ internal sealed partial class GroupClient
     }
 
     private bool MayDivert_NeedsGate(OpenRead read) =>
-        !_leader.IsNone && _leader != _routes.Local && !read.HasLost(_leader) && _clock.Now >= _divertsFrom;
+        !_leader.IsNone && _leader != _routes.Local && !read.HasLost(_leader) && _clock.Now >= _own.DivertsFrom;
 
     // The leader is busy, its disk hangs, or the answer fits no message. The own replica may have none of these troubles.
     private void OnUnanswered_NeedsGate(OpenRead read) =>
-        _divertsFrom = read.IsDiverted ? _clock.Now + (10 * _settings.ResendAfter) : _divertsFrom;
+        _own.DivertsFrom = read.IsDiverted ? _clock.Now + (10 * _settings.ResendAfter) : _own.DivertsFrom;
 
     // One silent replica may be down. Several are more likely slow, and repeats would make them slower, so the delay
     // doubles.
@@ -282,7 +282,7 @@ internal sealed partial class GroupClient
         var (first, grace) = (now + _settings.Budget, ResendGrace);
 
         // The silo's own replica gets no grace once it has stopped answering: the leader may be well.
-        var stalled = now - _localAnswerAt > _settings.ResendAfter / 2 ? _routes.Local : ReplicaId.None;
+        var stalled = now - _own.AnswerAt > _settings.ResendAfter / 2 ? _routes.Local : ReplicaId.None;
         foreach (var read in Tasks.Reads.Values)
         {
             first = read.Deadline < first ? read.Deadline : first;

@@ -59,10 +59,8 @@ internal sealed partial class GroupClient : IGroupClientPort
     private (long Writes, long Reads) _done;
 
     // When the silo's own replica last answered a read.
-    private TimeSpan _localAnswerAt;
-
-    // Until then, reads are not diverted from the own replica to the leader, which has failed to answer one.
-    private TimeSpan _divertsFrom = TimeSpan.MinValue;
+    // Until the second time, reads are not diverted from it to the leader, which has failed to answer one.
+    private (TimeSpan AnswerAt, TimeSpan DivertsFrom) _own = (default, TimeSpan.MinValue);
 
     public GroupClient(
         RaftGroupId group,

@@ -80,8 +80,8 @@ internal sealed class GroupRuntime : IGroupRoutes
 
     /// <inheritdoc/>
     /// <remarks>
-    /// If every replica answers reads, all caches compete for the same rows. But the leader needs a round trip of its own to
-    /// confirm a read, which between zones takes longer than the disk.
+    /// If every replica answers reads, all caches compete for the same rows. But the leader needs a round trip of its
+    /// own to confirm a read, which between zones takes longer than the disk.
     /// </remarks>
     public bool PrefersLeader => Replica is { ExceedsCache: true } && Distance.Places == 0;
 

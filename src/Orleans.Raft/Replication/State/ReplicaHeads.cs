@@ -1,14 +1,16 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Lets a leader check a write without the disk (docs/internals/safety.md#hints). A grain reads its state once, and then
-/// writes it for hours. With more data than the cache holds, the row has left the cache by the next write, and the leader
-/// would read a whole block to compare a version. So it keeps the <b>head</b> of each row that it writes: the few bytes that
+/// Lets a leader check a write without the disk (docs/internals/safety.md#hints). A grain reads its state once, and
+/// then writes it for hours. With more data than the cache holds, the row has left the cache by the next write, and the
+/// leader would read a whole block to compare a version. So it keeps the <b>head</b> of each row that it writes: the
+/// few bytes that
 /// <see cref="WriteChecks"/> needs.
 /// </summary>
 /// <remarks>
-/// A replica begins to keep heads when it is first asked for one, as only leaders are. From then on it passes every change of
-/// a row on to the table, so a head that is found is that of the latest row. Only the replica's loop calls this class.
+/// A replica begins to keep heads when it is first asked for one, as only leaders are. From then on it passes every
+/// change of a row on to the table, so a head that is found is that of the latest row. Only the replica's loop calls
+/// this class.
 /// </remarks>
 /// <param name="machine">Knows the heads of its rows.</param>
 /// <param name="store">Has the table, while its data exceeds its cache.</param>

@@ -93,7 +93,7 @@ public sealed class RememberedRowsTests
 
     private async Task WriteAsync(byte row, byte value)
     {
-        _state.Apply(new CommandPosition(++_index, 0), new[] { row, value });
+        _state.Apply(new CommandPosition(++_index, 1, 0), new[] { row, value });
         await _state.CommitAsync(new EntryId(1, _index), AppliedState.None.ConfState);
         _state.OnVisible();
     }
