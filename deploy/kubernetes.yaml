@@ -211,7 +211,7 @@ spec:
             httpGet: { path: /traffic, port: http }
             periodSeconds: 5
             timeoutSeconds: 5
-            # Gives an updated silo 15 s to take its leaders back before the next one stops. Older versions of Kubernetes
+            # Gives an updated silo 15 s to begin leading again before the next one stops. Older versions of Kubernetes
             # ignore minReadySeconds with Parallel.
             successThreshold: 4
             failureThreshold: 3
