@@ -150,7 +150,7 @@ internal sealed partial class GroupClient
                     read.By = by;
                     read.Answer.TrySetResult(answer);
                     break;
-                case RefusalKind.Failed when !read.IsDiverted:
+                case RefusalKind.Failed when !read.IsDiverted && read.To == by:
                     Refuse_NeedsGate(
                         read,
                         $"the state machine failed on the query: {Encoding.UTF8.GetString(answer.Span)}"
