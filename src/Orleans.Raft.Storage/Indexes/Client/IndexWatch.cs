@@ -25,11 +25,14 @@ internal sealed partial class IndexWatch(
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
-    // Queries are reported when they have failed for this long, and for as long again after the last one.
+    // Queries are reported when they have failed for this long, and until the next one is overdue by as much.
     private static readonly TimeSpan FailingTime = TimeSpan.FromSeconds(5);
 
+    // Failures that are further apart don't continue each other.
+    private static readonly TimeSpan LongestGap = TimeSpan.FromMinutes(2);
+
     private readonly BackgroundWork _work = new(raft.Time);
-    private readonly ConcurrentDictionary<ulong, (StoredIndex Index, long First, long Last)> _failing = new();
+    private readonly ConcurrentDictionary<ulong, Streak> _failing = new();
     private volatile Finding[] _stored = [];
 
     /// <inheritdoc/>
@@ -45,14 +48,18 @@ internal sealed partial class IndexWatch(
     public void OnNotReady(StoredIndex index)
     {
         var now = raft.Time.GetTimestamp();
-        var isContinued = _failing.TryGetValue(index.Id, out var before) && IsRecent(before.Last);
-        _failing[index.Id] = (index, isContinued ? before.First : now, now);
+        _failing[index.Id] =
+            _failing.TryGetValue(index.Id, out var before)
+            && raft.Time.GetElapsedTime(before.Last, now) is var gap
+            && gap <= LongestGap
+                ? new(index, before.First, now, gap)
+                : new(index, now, now, TimeSpan.Zero);
     }
 
     /// <inheritdoc/>
     public IEnumerable<Finding> Report() =>
         _failing
-            .Values.Where(one => IsRecent(one.Last) && raft.Time.GetElapsedTime(one.First, one.Last) >= FailingTime)
+            .Values.Where(one => IsRecent(one) && raft.Time.GetElapsedTime(one.First, one.Last) >= FailingTime)
             .OrderBy(static one => one.Index.Id)
             .Select(one =>
                 Finding.Degraded(
@@ -65,7 +72,7 @@ internal sealed partial class IndexWatch(
     private static bool IsExpiry(StoredIndex index) =>
         index.Name.StartsWith(DeclaredIndex.ExpiryPrefix, StringComparison.Ordinal);
 
-    private bool IsRecent(long timestamp) => raft.Time.GetElapsedTime(timestamp) <= FailingTime;
+    private bool IsRecent(Streak streak) => raft.Time.GetElapsedTime(streak.Last) <= streak.Gap + FailingTime;
 
     private string Name(StoredIndex index) =>
         $"the index '{index.Name}' (version {index.Version}) of '{groups.Provider}'";
@@ -149,4 +156,7 @@ internal sealed partial class IndexWatch(
 
     [LoggerMessage(EventId = 4, Message = "The check of the indexes of '{Name}' has failed and will be repeated")]
     private partial void LogPostponed(LogLevel level, Exception exception, string name);
+
+    /// <summary>Failed queries of an index: the timestamps of the first and the last, and the time between the last two.</summary>
+    private sealed record Streak(StoredIndex Index, long First, long Last, TimeSpan Gap);
 }
