@@ -34,6 +34,9 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     /// <summary>Whether all silos know the terms of long values.</summary>
     public bool TakesLongTerms => _catalog.FeatureLevel >= FeatureLevels.LongValues;
 
+    /// <summary>Tells the verdict of a call that has failed although no group has failed it.</summary>
+    public void OnFailed(string error, TimeSpan waited = default) => _catalog.OnFailed(providerName, waited, error);
+
     /// <summary>The groups that own the provider's slots.</summary>
     public async ValueTask<SlotOwners> OwnersAsync(CancellationToken cancellationToken) =>
         (_family ?? await AskAsync(cancellationToken)).Owners;

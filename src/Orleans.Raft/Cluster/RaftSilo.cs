@@ -58,7 +58,7 @@ internal sealed partial class RaftSilo
         Catalog = new CatalogView(settings, members, Peers, progress);
         Successors = new Successors(settings, members, Channels);
         Links = new LinkWatch(settings, members, Channels, Peers, groups, Successors);
-        Troubles = new SiloTroubles(groups, _calls, Links, _stalls);
+        Troubles = new SiloTroubles(settings, groups, _calls, Links, _stalls);
         Load = new LoadWatch(settings, states, groups, Channels, Successors) { IsBridge = () => Peers.IsBridge };
         Admission = new Admission(Load.DebtOf);
         Shared = ShareSettings();

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Rows;
@@ -42,7 +43,7 @@ internal sealed class SlotOwners(GroupFamily family)
     }
 
     /// <summary>Begins an operation's wait for owners, which is over after the family's request timeout.</summary>
-    public SlotWait BeginWait() => new(family.Catalog.BudgetOf(family.Name));
+    public SlotWait BeginWait() => new(family.Catalog, family.Name);
 
     /// <summary>Called after a group has refused slots. Returns when it is worth asking their last known owner.</summary>
     /// <param name="refusing">The group.</param>
@@ -150,11 +151,14 @@ internal sealed class SlotOwners(GroupFamily family)
 }
 
 /// <summary>One operation's wait for slots that are between two owners.</summary>
-internal sealed class SlotWait((TimeSpan Timeout, TimeProvider Time) budget)
+internal sealed class SlotWait(IFamilyCatalog catalog, string family)
 {
     private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(32));
 
-    private readonly Deadline _deadline = Deadline.After(budget.Timeout, budget.Time);
+    private readonly Deadline _deadline = Deadline.After(
+        catalog.BudgetOf(family).Timeout,
+        catalog.BudgetOf(family).Time
+    );
     private int _pauses;
 
     /// <summary>Waits a little longer than the last time.</summary>
@@ -163,11 +167,13 @@ internal sealed class SlotWait((TimeSpan Timeout, TimeProvider Time) budget)
     {
         if (!await _deadline.TryPauseAsync(Pauses.After(_pauses++), cancellationToken))
         {
-            throw new RaftUnavailableException(
+            var timeout = catalog.BudgetOf(family).Timeout;
+            var error =
                 $"Group {refusing} does not own {(slot is null ? "some of the slots" : $"slot {slot}")}, and no other "
-                    + $"group has taken over within {budget.Timeout}. Nothing was done. A split may be held up: "
-                    + "'orleans-raft autopilot plan' shows why."
-            );
+                + $"group has taken over within {timeout}. Nothing was done. A split may be held up: "
+                + "'orleans-raft autopilot plan' shows why.";
+            catalog.OnFailed(family, timeout, error);
+            throw new RaftUnavailableException(error);
         }
     }
 }

@@ -4,14 +4,31 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>Adds to a silo's report what only that silo can see, for the <see cref="Diagnosis"/> of all silos.</summary>
+/// <param name="settings">The silo.</param>
 /// <param name="groups">Its groups.</param>
 /// <param name="calls">Knows which of its calls fail.</param>
 /// <param name="links">Knows which silos it reaches.</param>
 /// <param name="stalls">Knows whether it stalls.</param>
-internal sealed class SiloTroubles(GroupRegistry groups, FailingCalls calls, LinkWatch links, StallWatch stalls)
+internal sealed class SiloTroubles(
+    RaftSiloSettings settings,
+    GroupRegistry groups,
+    FailingCalls calls,
+    LinkWatch links,
+    StallWatch stalls
+)
 {
+    // Separate, because the groups' own answers would count as successes. Each family stands as its first group.
+    private readonly FailingCalls _aboveGroups = new(settings.Clock);
+
     /// <summary>Finds the silo's own faults. It runs for each report, so it must not wait.</summary>
     public Func<IEnumerable<Finding>> FindOwn { get; set; } = static () => [];
+
+    /// <summary>A call has failed although no group has failed it, and not through a mistake of its caller.</summary>
+    /// <param name="name">The family.</param>
+    /// <param name="waited">How long the call took.</param>
+    /// <param name="error">The cause, without keys or values.</param>
+    public void OnFailed(string name, TimeSpan waited, string error) =>
+        _aboveGroups.OnFailed(new(name, 0), isWrite: false, waited, error);
 
     /// <summary>Adds what a request asks for.</summary>
     public void Complete(PeerRequest request, SiloReport report)
@@ -25,7 +42,15 @@ internal sealed class SiloTroubles(GroupRegistry groups, FailingCalls calls, Lin
                 )
             );
             report.Stall = stalls.Recent ?? "";
-            report.Problems.Add(FindOwn().Prepend(stalls.Problem).OfType<Finding>().Select(FindingsCodec.Encode));
+            var failing =
+                from one in _aboveGroups.Report(static (_, _) => TimeSpan.Zero)
+                select Finding.Degraded(
+                    $"Calls of '{one.Family}' keep failing on {settings.Silo}. The last error: {one.Error}",
+                    Remedies.CallsFail(settings.Silo)
+                );
+            report.Problems.Add(
+                failing.Append(stalls.Problem).Concat(FindOwn()).OfType<Finding>().Select(FindingsCodec.Encode)
+            );
         }
     }
 }

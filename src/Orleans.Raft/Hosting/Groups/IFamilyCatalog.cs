@@ -35,4 +35,7 @@ internal interface IFamilyCatalog : IRaftGroupFactory
     /// processors from admitted requests.
     /// </summary>
     Exception? Reject(IRaftGroup group, RequestKind kind) => null;
+
+    /// <inheritdoc cref="Cluster.SiloTroubles.OnFailed"/>
+    void OnFailed(string name, TimeSpan waited, string error) { }
 }

@@ -212,4 +212,8 @@ internal sealed class RaftGroupFactory(LocalRaft raft) : IFamilyCatalog
 
     /// <inheritdoc/>
     public (TimeSpan Timeout, TimeProvider Time) BudgetOf(string name) => (raft.TimeoutOf(name), raft.Time);
+
+    /// <inheritdoc/>
+    public void OnFailed(string name, TimeSpan waited, string error) =>
+        (raft.IsOpen ? raft.Opened : null)?.Troubles.OnFailed(name, waited, error);
 }

@@ -24,7 +24,7 @@ internal sealed class FailingCalls(IReplicaClock clock)
     private static readonly TimeSpan Lingering = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan LingeringAfterSuccess = TimeSpan.FromSeconds(2);
 
-    // An entry is written only under the lock of its group's client.
+    // Two callers that write an entry at once lose one failure from its count.
     private readonly ConcurrentDictionary<(RaftGroupId Group, bool IsWrite), Streak> _streaks = new();
     private volatile bool _hasFailed;
 
