@@ -42,6 +42,8 @@ tests:
         values: 1x5
       - series: orleans_raft_without_majority{job="orleans-raft", instance="s1", silo="s1"}
         values: 17x5
+      - series: orleans_raft_problems{job="orleans-raft", instance="s1", silo="s1", kind="majority-lost"}
+        values: 1x5
       - series: orleans_raft_disk_free_bytes{job="orleans-raft", instance="s1", silo="s1"}
         values: 140000000x5
       - series: orleans_raft_disk_size_bytes{job="orleans-raft", instance="s1", silo="s1"}
@@ -69,6 +71,60 @@ tests:
         eval_time: 3m
         exp_samples:
           - { labels: '{alertname="RaftCatalogLost"}', value: 1 }
+
+  - name: A silo that is cut off advises no recovery while another has the majorities
+    interval: 1m
+    input_series:
+      - series: up{job="orleans-raft", instance="s1"}
+        values: 1x5
+      - series: orleans_raft_in_majority{job="orleans-raft", instance="s1", silo="s1", of="catalog"}
+        values: 1x5
+      - series: orleans_raft_in_majority{job="orleans-raft", instance="s1", silo="s1", of="membership"}
+        values: 1x5
+      - series: orleans_raft_without_majority{job="orleans-raft", instance="s3", silo="s3"}
+        values: 17x5
+      - series: orleans_raft_catalog_lost{job="orleans-raft", instance="s3", silo="s3"}
+        values: 1x5
+      - series: orleans_raft_membership_lost{job="orleans-raft", instance="s3", silo="s3"}
+        values: 1x5
+      - series: orleans_raft_membership_lost{job="orleans-raft", instance="s4", silo="s4"}
+        values: 1x5
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 3m
+        exp_samples: []
+
+  - name: A lost membership table fires while the catalog works
+    interval: 1m
+    input_series:
+      - series: up{job="orleans-raft", instance="s1"}
+        values: 1x5
+      - series: orleans_raft_in_majority{job="orleans-raft", instance="s1", silo="s1", of="catalog"}
+        values: 1x5
+      - series: orleans_raft_in_majority{job="orleans-raft", instance="s1", silo="s1", of="membership"}
+        values: 0x5
+      - series: orleans_raft_membership_lost{job="orleans-raft", instance="s1", silo="s1"}
+        values: 1x5
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="RaftMembershipLost"}', value: 1 }
+
+  - name: Stores that have failed on running silos are critical, and advise no recovery
+    interval: 1m
+    input_series:
+      - series: up{job="orleans-raft", instance="s1"}
+        values: 1x5
+      - series: orleans_raft_without_majority{job="orleans-raft", instance="s1", silo="s1"}
+        values: 17x5
+      - series: orleans_raft_problems{job="orleans-raft", instance="s1", silo="s1", kind="restart-first"}
+        values: 1x5
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="RaftProblem", severity="critical"}', value: 1 }
 
   - name: A cut link fires as a problem, and calls no silo unreachable
     interval: 1m

@@ -34,8 +34,9 @@ groups:
             on the page of targets in Prometheus.
 
       # Each of these three needs the one before it to be solved first, so only the first that applies fires.
+      # A silo that is cut off misses all others, so it does not count while another silo has the majority.
       - alert: RaftCatalogLost
-        expr: max by (job) (orleans_raft_catalog_lost) > 0
+        expr: max by (job) (orleans_raft_catalog_lost) > 0 unless on (job) orleans_raft_in_majority{of="catalog"} == 1
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -48,7 +49,10 @@ groups:
             latest writes. Then empty the directories of all other silos, and start all silos.
 
       - alert: RaftMembershipLost
-        expr: max by (job) (orleans_raft_membership_lost) > 0 unless max by (job) (orleans_raft_catalog_lost) > 0
+        expr: |
+          max by (job) (orleans_raft_membership_lost > 0 unless orleans_raft_catalog_lost > 0)
+          unless on (job) orleans_raft_in_majority{of="membership"} == 1
+          unless on (job) (orleans_raft_catalog_lost > 0 unless on (job) orleans_raft_in_majority{of="catalog"} == 1)
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -61,8 +65,7 @@ groups:
 
       - alert: RaftMajorityLost
         expr: |
-          max by (job) (orleans_raft_without_majority) > 0
-          unless max by (job) (orleans_raft_catalog_lost + orleans_raft_membership_lost) > 0
+          max by (job) (orleans_raft_without_majority and on (job, instance) orleans_raft_problems{kind="majority-lost"}) > 0
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -73,8 +76,19 @@ groups:
             not, run 'orleans-raft group recover --all'. That can lose the latest writes.
 
       - alert: RaftProblem
-        # The kinds of problem that have no alert of their own.
-        expr: max by (job, kind) (orleans_raft_problems{kind=~"authority-missing|calls-fail|certificate-files|expiry-paused|expiry-undeclared|index-failing|link-cut|move-stuck|pool-starved|process-stalls|rejected|restart-first|unregistered|worker-silent"}) > 0
+        # Callers fail, and a recovery would be the wrong remedy.
+        expr: max by (job, kind) (orleans_raft_problems{kind=~"command-throws|restart-first|restore|unanswered"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          runbook: troubleshooting.html#in-the-status
+          summary: The status reports a problem of the kind {{ $labels.kind }}.
+          remedy: >-
+            'orleans-raft status' names the cause and its remedy.
+
+      - alert: RaftProblem
+        # The other kinds of problem that have no alert of their own.
+        expr: max by (job, kind) (orleans_raft_problems{kind=~"authority-missing|calls-fail|certificate-files|expiry-paused|expiry-undeclared|index-failing|link-cut|move-stuck|open-files|pool-starved|process-stalls|rejected|unregistered|voters-unreachable|worker-silent"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:

@@ -121,12 +121,19 @@ internal sealed class VoterRoutes : IAdminRoutes
         return new(409, $"{cause} Nothing was changed. {remedy}");
     }
 
-    // The answering silo has a connection to each voter that runs.
+    // The answering silo has a connection to each voter that runs, or reaches its silo in another way.
     private static bool IsRunning(AdminSilo admin, RaftClusteringVoter voter) =>
         admin.Services.GetService<ClusteringNode>() is not { } node
         || IsNamed(voter, node.Name)
         || node.Links.LinkTo(voter.Name) is { IsHeard: true } or { Rejection: not null }
-        || (admin.Local.IsOpen && admin.Local.Opened.Links.IsCut(voter.Name));
+        || (
+            admin.Local.IsOpen
+            && (
+                admin.Local.Opened.Links.IsCut(voter.Name)
+                || admin.Local.Opened.Channels.Find(voter.Name)
+                    is { SilentSince: null, PeerIncarnation.IsDefault: false }
+            )
+        );
 
     private static async Task<object?> ListAsync(AdminCall call) =>
         new

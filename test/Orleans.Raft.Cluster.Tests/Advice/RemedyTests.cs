@@ -166,6 +166,22 @@ public sealed partial class RemedyTests
     }
 
     [Fact]
+    public void A_voter_that_is_cut_from_voters_whose_silos_answer_advises_nothing_that_empties_them()
+    {
+        var voters = new VoterSurvey(
+            IsFirstStart: false,
+            [new("s1", true, IsRunning: true) { HasTable = true }, new("s2", true, false), new("s3", true, false)]
+        );
+        var copies = CopyFindings.None with { CatalogCopies = [("s1", true), ("s2", true), ("s3", true)] };
+        var finding = Assert.Single(Judge(copies with { Answering = ["s1", "s2", "s3"] }));
+        Assert.Equal(Remedies.VotersUnreachable("s2, s3").Text, finding.Remedy);
+        Assert.StartsWith("This silo reaches no majority of the voters", finding.Message, StringComparison.Ordinal);
+        Assert.Equal("membership-lost", Assert.Single(Judge(copies with { Answering = ["s1"] })).Kind);
+
+        Finding[] Judge(CopyFindings found) => Diagnosis.Of(Situation.Of(found, voters, static _ => true));
+    }
+
+    [Fact]
     public void The_recovery_names_all_survivors_and_no_path_that_would_not_work()
     {
         Assert.Equal("/data --allow-missing-groups", Arguments(CatalogDown with { HasVanishedGroups = true }));

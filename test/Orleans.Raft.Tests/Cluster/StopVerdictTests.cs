@@ -17,6 +17,16 @@ public sealed class StopVerdictTests
         ["disk hangs"] = static report => report.Facts.IsHanging = true,
         ["stalled"] = static report => (report.Stall, report.Replicas[^1].Fault) = ("has stalled", Replica.Hangs),
         ["lags"] = static report => report.Replicas[^1].HeldUp = "is behind",
+        ["calls fail"] = static report =>
+            report.FailedCalls.Add(
+                new FailedCalls
+                {
+                    Family = "orders",
+                    Indexes = { 0 },
+                    IsWrite = true,
+                    Error = "No.",
+                }
+            ),
         ["unregistered"] = static report =>
         {
             report.Facts.Factors.Clear();
@@ -43,8 +53,25 @@ public sealed class StopVerdictTests
 
         // A replica that is not registered does not run, so its group loses nothing by the stop.
         Assert.DoesNotContain(permitted.Where(static one => one.first != "unregistered"), one =>
-            Judge("down", one.second, one.third).Any(static finding => finding.Severity is Verdict.Unavailable)
+            Judge("down", one.second, one.third)
+                .Any(finding =>
+                    finding.Severity is Verdict.Unavailable && (finding.Kind, one.first) != ("calls-fail", "calls fail")
+                )
         );
+    }
+
+    [Fact]
+    public void The_silo_whose_calls_fail_may_stop_and_the_others_may_not()
+    {
+        Assert.StartsWith(
+            "without it, the status would be: Writes to orders/0 keep failing on db-1.",
+            Assert.Single(WhyNotStop("db-0", "well", "calls fail", "well")),
+            StringComparison.Ordinal
+        );
+        Assert.Empty(WhyNotStop("db-1", "well", "calls fail", "well"));
+
+        // A release that fails on all silos can be rolled back.
+        Assert.Empty(WhyNotStop("db-0", "calls fail", "calls fail", "calls fail"));
     }
 
     [Theory]

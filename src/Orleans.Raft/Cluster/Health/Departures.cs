@@ -5,7 +5,10 @@ namespace Orleans.Raft.Cluster;
 /// <summary>Decides whether a silo can be stopped now, and whether it can be removed for good.</summary>
 internal static class Departures
 {
-    /// <summary>Why a stop of a silo would take a majority from a group or from the membership table.</summary>
+    /// <summary>
+    /// Why a silo can't be stopped: the <see cref="Diagnosis"/> without it would be "unavailable", or a group or the
+    /// membership table would be left with a majority that can't be counted on.
+    /// </summary>
     /// <param name="catalog">The catalog.</param>
     /// <param name="seen">A new round of requests to all silos.</param>
     /// <param name="silo">The silo.</param>
@@ -28,6 +31,10 @@ internal static class Departures
         {
             yield return $"without it, {Words.List(needing.Order(RaftGroupId.Order))} would have no majority of working replicas"
                 + (isAnyCut ? " that reach each other" : "");
+        }
+        else if (Diagnosis.OfStop(catalog, seen, silo) is { } finding)
+        {
+            yield return $"without it, the status would be: {finding.Message.TrimEnd('.')}";
         }
 
         foreach (

@@ -1,3 +1,5 @@
+using Orleans.Raft.Wire;
+
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
@@ -34,6 +36,33 @@ internal static class Diagnosis
                 : [],
         ];
         return [.. findings.OrderByDescending(static finding => finding.Severity)];
+    }
+
+    /// <summary>
+    /// What would be unavailable by the reports that remain when a silo stops; null if nothing. What is unavailable
+    /// anyway does not count, since the stop may be a part of its remedy. The exception is calls that fail only on other
+    /// silos: the stop would move this silo's grains there.
+    /// </summary>
+    public static Finding? OfStop(Catalog catalog, Observations seen, string silo)
+    {
+        if (seen[silo].Report is not { Replicas.Count: > 0 } running)
+        {
+            return null;
+        }
+
+        // Its facts stay, so that groups which it does not register are not taken for lost.
+        var stopped = new SiloReport { Silo = silo, Facts = running.Facts };
+        var anyway = FindWith(running)
+            .Where(one => one.Kind != Remedies.CallsFail(silo).Kind || running.FailedCalls.Count > 0)
+            .Select(static one => one.Kind);
+        return FindWith(stopped).ExceptBy(anyway, static one => one.Kind).FirstOrDefault();
+
+        IEnumerable<Finding> FindWith(SiloReport own)
+        {
+            var copies = CopyFindings.Of(catalog, name => new() { Report = name == silo ? own : seen[name].Report });
+            return Of(Situation.Of(copies, voters: null, static _ => true))
+                .Where(static one => one.Severity is Verdict.Unavailable);
+        }
     }
 
     /// <summary>What gives the vote of a silo that is gone a successor, while no spare runs.</summary>
@@ -91,7 +120,9 @@ internal static class Diagnosis
             yield return situation.IsTableLost
                 ? Finding.Unavailable(
                     situation.Voters is { IsFirstStart: true }
-                        ? $"The membership table has not been created yet, {Effect}"
+                            ? $"The membership table has not been created yet, {Effect}"
+                        : Outages.OfUnreached(copies, situation.Voters) is not null
+                            ? "This silo reaches no majority of the voters, so it can't use the membership table."
                         : $"The membership table has no majority, {Effect}",
                     precondition!
                 )

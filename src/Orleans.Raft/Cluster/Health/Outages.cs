@@ -32,7 +32,7 @@ internal static class Outages
             return absent.Length > 0 ? Remedies.StartSilos(string.Join(", ", absent)) : Remedies.Electing();
         }
 
-        return OfUnanswered(findings, voters)
+        return OfUnreached(findings, voters)
             ?? OfCatalog(findings, voters)
             ?? (
                 voters is { HasMajority: false } ? Remedies.MembershipLost()
@@ -79,12 +79,25 @@ internal static class Outages
             );
     }
 
-    // Those voters may have all data, and even serve callers without this silo.
-    private static Remedy? OfUnanswered(CopyFindings findings, VoterSurvey? voters) =>
-        (voters is { HasMajority: false } || findings.IsCatalogStopped)
-        && voters?.Voters.Where(static one => one.MayRun).Select(static one => one.Name).ToArray() is [_, ..] names
-            ? Remedies.Unanswered(string.Join(", ", names))
+    /// <summary>
+    /// The remedy for a silo that lacks a majority while voters run that it does not reach; otherwise null. They may
+    /// have all data, and even serve callers without this silo.
+    /// </summary>
+    public static Remedy? OfUnreached(CopyFindings findings, VoterSurvey? voters)
+    {
+        var isLacking = voters is { HasMajority: false } || findings.IsCatalogStopped;
+        return !isLacking ? null
+            : Find(static one => one.MayRun) is { } silent ? Remedies.Unanswered(silent)
+            : voters is { HasMajority: false }
+            && Find(one => !one.IsRunning && findings.Answering.Any(silo => IsSame(silo, one.Name))) is { } cut
+                ? Remedies.VotersUnreachable(cut)
             : null;
+
+        string? Find(Func<SurveyedCandidate, bool> isMeant) =>
+            voters?.Voters.Where(isMeant).Select(static one => one.Name).ToArray() is [_, ..] names
+                ? string.Join(", ", names)
+                : null;
+    }
 
     private static bool IsSame(string one, string other) => one.Equals(other, StringComparison.OrdinalIgnoreCase);
 

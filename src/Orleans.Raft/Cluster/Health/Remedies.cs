@@ -104,6 +104,14 @@ internal static class Remedies
                 + "are gone for good, stop what listens at their addresses, and the status says how to continue."
         );
 
+    /// <summary>Silos answer as silos, and this one does not reach their voters.</summary>
+    public static Remedy VotersUnreachable(string silos) =>
+        new(
+            "voters-unreachable",
+            $"Keep all data directories: {silos} can be reached, but not from here at the address in Voters. Check that "
+                + "address, and the network and the firewalls on its port."
+        );
+
     /// <summary>A certificate is in the last part of its life.</summary>
     public static Remedy CertificateExpires() =>
         new(
@@ -212,9 +220,10 @@ internal static class Remedies
     public static Remedy LinkCut(string silo) =>
         new(
             "link-cut",
-            "Repair the network between them. Storage recovers by itself, because the leaders move to silos that reach "
-                + $"both sides. To end the failures of Orleans' calls sooner, stop {silo} and no other silo, as soon as "
-                + $"'orleans-raft silo can-stop {silo}' succeeds. Keep its data directory.",
+            "Repair the network between them. Storage recovers by itself in each group that has a replica on a silo "
+                + $"that reaches all others. To end the failures of Orleans' calls sooner, stop {silo} as soon as "
+                + $"'orleans-raft silo can-stop {silo}' succeeds, and keep its data directory. Ask for the status again "
+                + "before you stop another silo.",
             silo
         );
 

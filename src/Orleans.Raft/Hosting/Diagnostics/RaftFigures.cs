@@ -98,7 +98,7 @@ internal static class RaftFigures
                     .DefaultIfEmpty(new("none", 0))
         );
 
-    /// <summary>Shows lost majorities. Their alerts advise recoveries, so a silo that the voters reject shows none.</summary>
+    /// <summary>Shows lost majorities. Their alerts advise recoveries, so a silo that only can't join the others shows none.</summary>
     public static void ShowOutages(RaftMetrics metrics, Func<RaftSilo> silo, IClusteringVote? vote)
     {
         metrics.Show(
@@ -119,11 +119,25 @@ internal static class RaftFigures
             "1 while no majority of the voters runs with its copy of the membership table.",
             () => Read(static (_, voters) => voters is { IsFirstStart: false, HasMajority: false } ? 1 : 0)
         );
+        metrics.ShowByTag(
+            "orleans-raft-in-majority",
+            "1",
+            "1 while this silo reaches a majority of the catalog's replicas, or of the membership table's voters.",
+            "of",
+            () =>
+                [
+                    new("catalog", silo().Survey.Judge().ReachesCatalog ? 1 : 0),
+                    new("membership", vote?.Report() is { IsWorking: true } ? 1 : 0),
+                ]
+        );
 
         int Read(Func<CopyFindings, VoterSurvey?, int> figure)
         {
             var (findings, voters) = (silo().Survey.Judge(), vote?.Survey);
-            return Outages.IsShutOut(findings, voters, vote?.Rejections.Count ?? 0) ? 0 : figure(findings, voters);
+            var isApart =
+                Outages.IsShutOut(findings, voters, vote?.Rejections.Count ?? 0)
+                || Outages.OfUnreached(findings, voters) is not null;
+            return isApart ? 0 : figure(findings, voters);
         }
     }
 
