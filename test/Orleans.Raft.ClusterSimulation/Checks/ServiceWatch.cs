@@ -14,6 +14,9 @@ internal sealed class ServiceWatch(SimCluster cluster)
     // By key: its calls that have failed in a row, since the majorities were last in doubt.
     private readonly Dictionary<string, (TimeSpan Since, int Count)> _failing = [];
     private readonly World _world = cluster.World;
+
+    // By silo: when the first and the last of the calls ended that have failed since its last answer.
+    private readonly Dictionary<SimSilo, (TimeSpan First, TimeSpan Last)> _unserved = [];
     private TimeSpan _doubted;
 
     public async Task RunAsync()
@@ -28,11 +31,27 @@ internal sealed class ServiceWatch(SimCluster cluster)
         }
     }
 
+    /// <summary>Whether all calls on a silo have failed for some time, up to now.</summary>
+    public bool KeepsFailing(SimSilo silo, TimeSpan span) =>
+        _unserved.TryGetValue(silo, out var failed)
+        && failed.Last - failed.First >= span
+        && _world.Now - failed.Last < Seconds(1);
+
     /// <summary>Judges a call that has just ended.</summary>
     public void OnEnded(string key, SimSilo silo, TimeSpan began, Task call)
     {
         // The others are answers, or have their cause in the caller.
         var error = call.Exception?.InnerException;
+        if (error is RaftException or OutcomeUnknownException)
+        {
+            var isContinued = _unserved.TryGetValue(silo, out var before) && began - before.Last < Seconds(2);
+            _unserved[silo] = (isContinued ? before.First : _world.Now, _world.Now);
+        }
+        else
+        {
+            _unserved.Remove(silo);
+        }
+
         if (error is not (RaftException or OutcomeUnknownException) || error is RaftBusyException || !silo.IsActive)
         {
             _failing.Remove(key);
@@ -52,7 +71,7 @@ internal sealed class ServiceWatch(SimCluster cluster)
     }
 
     private bool HasWellMajorities() =>
-        cluster.Network is { Cuts: [], Lagging.Count: 0, LossPercent: 0, DelayPercent: 0 }
+        cluster.Network is { Cuts: [], Lagging.Count: 0, WithoutBatches.Count: 0, LossPercent: 0, DelayPercent: 0 }
         && cluster.Present.All(one => one.Disk is { Slowness: 1, IsFull: false } && one.Disk.HangsUntil < _world.Now)
         && CatalogGroups
             .Placements(cluster.Catalog!)

@@ -5,7 +5,7 @@ namespace Orleans.Raft.ClusterSimulation;
 /// (docs/internals/safety.md#health). A silo learns of a change only with its next survey, so it is held only to facts that
 /// have lasted for <see cref="Notice"/>, on a network that neither loses nor delays messages.
 /// </summary>
-internal sealed class VerdictWatch(SimCluster cluster)
+internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
 {
     // A link counts as cut after about 7 s, and a survey takes up to 7 s more.
     private static readonly TimeSpan Notice = Seconds(15);
@@ -167,6 +167,11 @@ internal sealed class VerdictWatch(SimCluster cluster)
                 from other in steady
                 where Lasts(Fact.Cut, one, other) && IsBound(one) && IsBound(other)
                 select $"{one.Name} does not reach {other.Name}"
+            )
+            .Concat(
+                steady
+                    .Where(silo => IsBound(silo) && service.KeepsFailing(silo, Notice))
+                    .Select(static silo => $"all calls on {silo.Name} keep failing")
             )
             .FirstOrDefault();
 

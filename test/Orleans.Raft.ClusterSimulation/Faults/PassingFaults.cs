@@ -30,7 +30,7 @@ internal sealed class PassingFaults(SimCluster cluster)
                 cluster.Sink.FailurePercent = on ? percent : 0
             ),
             Fault.SlowDisk => ForAWhileAsync(kind, name, on => disk.Slowness = on ? 5 * percent : 1),
-            Fault.FullDisk => ForAWhileAsync(kind, name, on => disk.IsFull = on),
+            Fault.FullDisk => ForAWhileAsync(kind, name, on => (disk.IsFull, disk.LacksFiles) = (on, percent == 2)),
             Fault.HangingDisk => HangAsync(machine),
             Fault.WrongClocks when cluster.Mix.Has(Work.Expiry) => SetOneClockAsync(machine.Silo!),
             Fault.WrongClocks => SetClockAsync(machine.Silo!, Seconds(_random.OneOf(-3600, -20, 20, 3600))),

@@ -12,7 +12,7 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>Registers the product as an application does, and models in place of Orleans' runtime and the disk.</summary>
 internal static class SiloServices
 {
-    public const string Storage = "states";
+    public const string UsualStorage = "states";
     public const string Streams = "events";
 
     // Finding the codecs takes longer than a whole run, and they have no state.
@@ -21,6 +21,9 @@ internal static class SiloServices
         // Its constructor needs Orleans' runtime, for services that no simulated event uses.
         .AddSingleton((OnDeserializedCallbacks)RuntimeHelpers.GetUninitializedObject(typeof(OnDeserializedCallbacks)))
         .BuildServiceProvider();
+
+    /// <summary>The name of the provider in this run.</summary>
+    public static string Storage { get; set; } = UsualStorage;
 
     public static Serializer Serializer { get; } = Serialization.GetRequiredService<Serializer>();
 

@@ -20,7 +20,11 @@ internal sealed class SimDisk(SimMachine machine)
 
     public TimeSpan HangsUntil { get; set; }
 
+    /// <summary>The stores can make no file.</summary>
     public bool IsFull { get; set; }
+
+    /// <summary>Whether the cause of that is the process's limit of open files, while the volume has room.</summary>
+    public bool LacksFiles { get; set; }
 
     /// <summary>What the state store announces, from 0 to 1.</summary>
     public double Debt { get; set; }

@@ -48,7 +48,10 @@ internal sealed class SimLog(World world, SimDisk disk) : ILogStore
         new()
         {
             OldestPendingAge = _pending.TryPeek(out var oldest) ? world.Now - oldest.Since : TimeSpan.Zero,
-            Shortage = disk.IsFull ? "the volume is full" : null,
+            Shortage =
+                !disk.IsFull ? null
+                : disk.LacksFiles ? Shortages.OfFiles
+                : "the volume is full",
             LastSequence = _content.Sequence,
         };
 

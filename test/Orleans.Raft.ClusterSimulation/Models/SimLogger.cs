@@ -52,6 +52,7 @@ internal sealed class SimLogger(SimCluster cluster, string category) : ILoggerFa
             ),
             _ => exception
                 is not (null or TimeoutException or IOException or InvalidDataException or StateElsewhereException)
-                && !Outcomes.IsExpected(exception),
+                && !Outcomes.IsExpected(exception)
+                && !cluster.World.ExpectsSlips,
         };
 }

@@ -92,7 +92,8 @@ internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, IS
 
     public long MeasureRows(long generation) => 100L * ((MemoryState)_rows.OpenView(generation)).Rows.Count;
 
-    public (long Free, long Size)? MeasureVolume() => (machine.Disk.IsFull ? 0 : VolumeBytes / 2, VolumeBytes);
+    public (long Free, long Size)? MeasureVolume() =>
+        (machine.Disk is { IsFull: true, LacksFiles: false } ? 0 : VolumeBytes / 2, VolumeBytes);
 
     private async Task InTurnAsync(Func<ValueTask> write)
     {

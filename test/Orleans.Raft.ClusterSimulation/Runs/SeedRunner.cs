@@ -37,6 +37,7 @@ internal sealed class SeedRunner
     /// <summary>False if the worker is stuck, so that no further world can run.</summary>
     public bool Run(World world, Func<World, Task> scenario)
     {
+        SiloServices.Storage = SiloServices.UsualStorage;
         var ended = new ManualResetEventSlim();
         (_world = world).Start(() => scenario(world), ended.Set);
         for (var events = -1L; !ended.Wait(StallLimit); events = world.Events)

@@ -8,6 +8,10 @@ internal sealed class Story
 {
     private static readonly TimeSpan LongestSplitUnderLoad = Seconds(30);
 
+    // They sort before and after the names of the other families and states, or begin like one of them.
+    private static readonly string[] Providers = ["states", "Default", "event", "z.states-2", new('p', 60)];
+    private static readonly string[] StateNames = ["note", "Nöte", "i", "zz.note"];
+
     private readonly World _world;
     private readonly SimCluster _cluster;
     private readonly RowWatch _rows;
@@ -19,9 +23,14 @@ internal sealed class Story
     public Story(World world, Mix mix)
     {
         // The service id is hashed into the slot of each state.
-        mix = mix with { ServiceId = $"service-{world.Random.Next()}" };
+        var number = world.Random.Next();
+        mix = mix with { ServiceId = $"service-{number}" };
+        SiloServices.Storage = Providers[number % Providers.Length];
+        StateWorkload.Name = StateNames[number % StateNames.Length];
         world.LimitDivisor = world.Random.OneOf(1, 1, 8, 64, 256);
-        world.Tell($"{mix}, with 1/{world.LimitDivisor} of the limits");
+        world.Tell(
+            $"{mix}, states {StateWorkload.Name} in {SiloServices.Storage}, with 1/{world.LimitDivisor} of the limits"
+        );
         (_world, _cluster) = (world, new SimCluster(world, mix, new SimSink(world)));
         (_rows, _retention) = (new RowWatch(_cluster), new RetentionWatch(_cluster));
         (Increments, _service) = (new IncrementWatch(_cluster), new ServiceWatch(_cluster));
@@ -53,7 +62,7 @@ internal sealed class Story
         );
         _world.Spawn(new PlanWatch(_cluster).RunAsync);
         _world.Spawn(_service.RunAsync);
-        _world.Spawn(new VerdictWatch(_cluster).RunAsync);
+        _world.Spawn(new VerdictWatch(_cluster, _service).RunAsync);
         await (_cluster.Mix.Has(Work.ScheduledBackups) ? _retention.AddForeignBackupAsync() : Task.CompletedTask);
         if (_cluster.Mix is { Founders: >= 5, FirstLevel: FeatureLevels.Known } && _cluster.Mix.Has(Fault.LostMajority))
         {

@@ -8,8 +8,8 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>A split stalls in its last step: the source has given the slots up, and the target does not own them yet.</summary>
 internal static class HandOverScenarios
 {
-    private static readonly RaftGroupId Source = new(SiloServices.Storage, 0);
-    private static readonly RaftGroupId Target = new(SiloServices.Storage, 1);
+    private static readonly RaftGroupId Source = new(SiloServices.UsualStorage, 0);
+    private static readonly RaftGroupId Target = new(SiloServices.UsualStorage, 1);
 
     private static readonly Mix Steady = new() { Groups = 1, DeadAfter = Seconds(600) };
 

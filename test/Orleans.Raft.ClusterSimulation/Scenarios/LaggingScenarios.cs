@@ -7,7 +7,7 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>A silo answers and looks well, but lacks the news of one group, or has yet to find its own damage.</summary>
 internal static class LaggingScenarios
 {
-    private static readonly RaftGroupId Group = new(SiloServices.Storage, 0);
+    private static readonly RaftGroupId Group = new(SiloServices.UsualStorage, 0);
 
     private static readonly Mix Steady = new()
     {

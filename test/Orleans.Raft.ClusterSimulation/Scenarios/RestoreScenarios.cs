@@ -18,7 +18,7 @@ internal static class RestoreScenarios
     private const string Streams = "events";
     private const string States = "-states.bak";
 
-    private static readonly RaftGroupId Group = new(SiloServices.Storage, 0);
+    private static readonly RaftGroupId Group = new(SiloServices.UsualStorage, 0);
 
     [Scenario(Seeds = 1)]
     public static async Task Nothing_is_written_during_a_restore_even_by_callers_that_have_read_before(World world)

@@ -9,7 +9,7 @@ namespace Orleans.Raft.ClusterSimulation;
 /// </summary>
 internal static class RoundTripScenarios
 {
-    private const string Provider = SiloServices.Storage;
+    private const string Provider = SiloServices.UsualStorage;
 
     private static readonly TimeSpan Zones = Millis(2);
 

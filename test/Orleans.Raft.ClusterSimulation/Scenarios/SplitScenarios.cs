@@ -11,7 +11,7 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>Groups are split while callers use them.</summary>
 internal static class SplitScenarios
 {
-    private const string Provider = SiloServices.Storage;
+    private const string Provider = SiloServices.UsualStorage;
     private const int States = 200;
 
     [Scenario(Seeds = 1)]

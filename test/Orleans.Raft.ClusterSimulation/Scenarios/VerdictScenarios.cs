@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Orleans.Storage;
 using Xunit;
 using static Orleans.Raft.ClusterSimulation.Pairs;
 
@@ -238,6 +239,39 @@ internal static class VerdictScenarios
         await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, Remedies.PoolStarved("s2").Text);
     }
 
+    [Scenario(Seeds = 1)]
+    public static async Task No_silo_is_healthy_while_states_keep_failing_to_deserialize(World world)
+    {
+        using var silos = await StartAsync(world, 3, static orleans => orleans.AddNotes(Groups));
+        var storage = Remote.To(silos[1], static own =>
+            own.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage)
+        );
+        world.ExpectsSlips = true;
+        await storage.WriteStateAsync("note", GrainId.Create("note", "4711"), new GrainState<long>(-1));
+        for (var round = 0; round < 5; round++, await world.WaitAsync(Seconds(1)))
+        {
+            await Assert.ThrowsAnyAsync<Exception>(() => silos.ReadAsync(1, 4711));
+        }
+
+        Assert.Equal(
+            "Calls of 'states' keep failing on s2. The last error: states 'note' of the grain type note can't be deserialized.",
+            Assert.Single((await silos.HealthAsync(0)).Problems).Message
+        );
+        await AssertClearsAsync(silos, world, Seconds(6));
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task Only_the_silos_on_the_larger_side_of_a_partition_show_the_catalogs_majority(World world)
+    {
+        using var silos = await StartAsync(world, 3);
+        var apart = silos[2].Machine;
+        silos.Cluster.Network.Cuts.Add((from, to) => (from == apart) != (to == apart));
+        await silos.UntilAsync(() =>
+            silos[2].Local.Opened.Survey.Judge() is { IsCatalogStopped: true, ReachesCatalog: false }
+        );
+        Assert.True(silos[0].Local.Opened.Survey.Judge().ReachesCatalog);
+    }
+
     // Few faults of the mixes last long enough for the verdicts to be judged, so here all do.
     [Scenario(Seeds = 2)]
     public static Task LastingFaults(World world)
@@ -251,12 +285,35 @@ internal static class VerdictScenarios
                 var machines = cluster.Machines.OrderBy(_ => world.Random.Next()).ToArray();
                 cluster.Note(isFull ? Fault.FullDisk : Fault.OneWayPartition, $"{machines[0].Name}, {cuts} links cut");
                 cluster.Network.Cuts.Add((from, to) => from == machines[0] && machines[1..(1 + cuts)].Contains(to));
-                machines[^1].Disk.IsFull = isFull;
+                (machines[^1].Disk.IsFull, machines[^1].Disk.LacksFiles) = (isFull, cuts > 0);
                 await world.WaitAsync(Seconds(22));
                 cluster.Network.Cuts.Clear();
                 machines[^1].Disk.IsFull = false;
                 await Health.AwaitAsync(cluster);
             }
+        });
+    }
+
+    // No survey shows this fault, so only the callers' results can tell the verdict.
+    [Scenario(Seeds = 1)]
+    public static Task UnservedWorker(World world)
+    {
+        var story = new Story(
+            world,
+            new Mix
+            {
+                Silos = 4,
+                CallPause = Seconds(0.5),
+                RequestTimeout = Seconds(3),
+            }
+        );
+        var worker = story.Cluster.Machines[^1];
+        worker.HoldsReplicas = false;
+        return story.RunAsync(async _ =>
+        {
+            story.Cluster.Network.WithoutBatches.Add(worker);
+            await world.WaitAsync(Seconds(40));
+            story.Cluster.Network.WithoutBatches.Clear();
         });
     }
 

@@ -13,9 +13,10 @@ internal sealed class Note
 internal sealed class StateWorkload(SimCluster cluster, Load load, string round, bool isStrict)
     : RegisterWorkload(cluster, load, $"{round}note", Keys.OfStates(cluster, Name, round, count: 24), callers: 4)
 {
-    public const string Name = "note";
-
     private readonly Dictionary<(string Key, string Version), string> _versions = [];
+
+    /// <summary>The grain type of its states in this run, and their name.</summary>
+    public static string Name { get; set; } = "note";
 
     /// <summary>Is told of each read and change.</summary>
     public required ServiceWatch Service { get; init; }
