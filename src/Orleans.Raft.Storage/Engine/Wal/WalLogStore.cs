@@ -31,6 +31,9 @@ internal sealed class WalLogStore : ILogStore
     private int _answered;
     private bool _isMarked;
 
+    // Writer only: what it has written since it last made the keeper look at the volume.
+    private long _unwatchedBytes;
+
     private readonly AutoResetEvent _wakeKeeper = new(initialState: true);
     private volatile bool _isStopping;
 
@@ -41,6 +44,10 @@ internal sealed class WalLogStore : ILogStore
     // How long a disk that has filled up, or has room again, may go unnoticed.
     private static readonly TimeSpan RoomInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RoomPause = TimeSpan.FromMilliseconds(100);
+
+    // The state store grows with the log. While a large segment lasts, it could take the whole reserve within one
+    // interval, and then leave no room for the record that cuts the log.
+    private const long RoomBytesInterval = 2 << 20;
 
     private WalLogStore(IFileSystem files, LogStoreSettings settings, RaftEngineOptions options, TimeProvider time)
     {
@@ -229,6 +236,12 @@ internal sealed class WalLogStore : ILogStore
     private void Answer(PendingWrite write)
     {
         _answered++;
+        if ((_unwatchedBytes += write.RecordBytes) >= RoomBytesInterval)
+        {
+            _unwatchedBytes = 0;
+            _wakeKeeper.Set();
+        }
+
         write.Complete();
     }
 
