@@ -37,7 +37,9 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
     )
     {
         var (places, notes) = (await _service.Peers.ListAsync(), _service.Silo.Ledger.Known);
-        var own = OfOwnLineage([.. places.SelectMany(place => place.Backups)], notes)
+        var listed = OfOwnLineage([.. places.SelectMany(place => place.Backups)], notes).ToArray();
+        var own = listed
+            .Where(one => one.Problem is null)
             .OrderByDescending(one => one.Chain?.Increments)
             .DistinctBy(one => one.Id)
             .Where(one => (one.Chain?.Until ?? one.Time) >= since)
@@ -47,6 +49,7 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
             .. places
                 .Where(place => place.Failure is not null)
                 .Select(place => $"{place.Silo} could not list its backups: {place.Failure}"),
+            .. FindUnusable(listed, notes, since),
         ];
         foreach (var (place, backup) in own.Index())
         {
@@ -88,6 +91,17 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
         }
     }
 
+    // A backup that is being written, or was interrupted, never had a version.
+    private static IEnumerable<string> FindUnusable(RaftBackup[] listed, BackupNotes notes, DateTimeOffset since) =>
+        listed
+            .Where(one => one.Id == Guid.Empty || ChainListing.IsRefused(one))
+            .Where(one => one.Cluster == Guid.Empty || (one.Chain?.Until ?? one.Time) >= since)
+            .Where(one => !Array.Exists(listed, copy => copy.Name == one.Name && copy.Problem is null))
+            .Select(one => one.Problem)
+            .Union(notes.Faults.Where(fault => fault.GoneSince >= since).Select(fault => fault.Problem))
+            .OfType<string>();
+
+    // A backup whose manifest cannot be read may be of any cluster.
     private IEnumerable<RaftBackup> OfOwnLineage(RaftBackup[] all, BackupNotes notes)
     {
         var (clusters, own) = (new HashSet<Guid>(), _service.Silo.Cluster);
@@ -97,7 +111,7 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
             next = (notes.OriginOf(cluster) ?? Array.Find(lineages, one => one.Cluster == cluster)?.Origin)?.Cluster;
         }
 
-        return all.Where(one => one.Problem is null && clusters.Contains(one.Cluster));
+        return all.Where(one => one.Cluster == Guid.Empty || clusters.Contains(one.Cluster));
     }
 
     // Up to the first link that cannot be read, since no later one could be restored.
@@ -112,6 +126,7 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
             backup.Name,
             listing.Increments[backup.Name],
             KeptBackup.Of(backup),
+            failed: null,
             cancellationToken
         );
         var chain = await BackupChain.ReadAsync(

@@ -28,6 +28,7 @@ internal sealed class BackupPeers(BackupSilo silo)
 
     // In a request for a time, asks for traces in place of marks. Silos of 0.3.0 ignore it.
     private const string WithTraces = "traces";
+    private const string WithThoroughTraces = "thorough-traces";
 
     private static readonly TimeSpan ListTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan WorkTimeout = TimeSpan.FromSeconds(25);
@@ -95,8 +96,8 @@ internal sealed class BackupPeers(BackupSilo silo)
 
     /// <summary>The mark for a time, among those of all running silos.</summary>
     /// <param name="query">What is asked for.</param>
-    /// <param name="isForRestore">Whether the mark is to fill this cluster, whose own marks then have no
-    /// precedence.</param>
+    /// <param name="isForRestore">Whether the mark is to fill this cluster, whose own marks and service then
+    /// have no precedence.</param>
     /// <param name="cancellationToken">Ends the search.</param>
     /// <exception cref="RaftException">The choice is not clear, the newest mark is lost, or a silo could not
     /// look.</exception>
@@ -109,10 +110,10 @@ internal sealed class BackupPeers(BackupSilo silo)
         var choice = await MarkChoice.FindAsync(
             query with
             {
-                ServiceId = silo.ServiceId,
+                ServiceId = isForRestore ? null : silo.ServiceId,
             },
             isForRestore ? null : silo.Cluster,
-            time => ReadTracesAsync(time, cancellationToken)
+            time => ReadTracesAsync(time, query.AcceptOlder, cancellationToken)
         );
         return isForRestore ? choice.RequireData() : choice;
     }
@@ -133,6 +134,11 @@ internal sealed class BackupPeers(BackupSilo silo)
         // The own sink is asked for this one name, because a listing of a slow sink may time out.
         var own = silo.Sink is { } sink ? await sink.DescribeAsync(name, cancellationToken) : null;
         var places = await ListAsync();
+
+        // Only a listing shows a backup of which nothing but increments is left.
+        own ??= places
+            .FirstOrDefault(place => place.Silo == silo.Name)
+            ?.Backups.FirstOrDefault(one => one.Name == name);
         (string Silo, RaftBackup Backup)[] copies =
         [
             .. places
@@ -217,18 +223,24 @@ internal sealed class BackupPeers(BackupSilo silo)
                 + "If the backup is on your own machine, give the path of its folder, such as ./backups/NAME."
         );
 
-    private async Task<List<BackupTrace>> ReadTracesAsync(DateTimeOffset time, CancellationToken cancellationToken)
+    private async Task<List<BackupTrace>> ReadTracesAsync(
+        DateTimeOffset time,
+        bool isThorough,
+        CancellationToken cancellationToken
+    )
     {
         // The notes first, so that the places have had all that they name. The own sink is asked directly, so that its
         // failure is reported.
         var notes = silo.Ledger.Known;
-        var traces = silo.Sink is { } sink ? await BackupTrace.ReadAllAsync(sink, time, cancellationToken) : [];
+        var traces = silo.Sink is { } sink
+            ? await BackupTrace.ReadAllAsync(sink, time, isThorough, cancellationToken)
+            : [];
         var others = KnowChains ? silo.Running.Where(other => other != silo.Name) : [];
         var request = new BackupRequest
         {
             Kind = Kind.At,
             Number = time.UtcTicks,
-            File = WithTraces,
+            File = isThorough ? WithThoroughTraces : WithTraces,
         };
         foreach (
             var (other, answer) in await Task.WhenAll(
@@ -272,8 +284,8 @@ internal sealed class BackupPeers(BackupSilo silo)
         }
 
         var time = new DateTimeOffset(request.Number, TimeSpan.Zero);
-        var traces = await BackupTrace.ReadAllAsync(sink, time, cancellationToken);
-        if (request.File == WithTraces)
+        var traces = await BackupTrace.ReadAllAsync(sink, time, request.File == WithThoroughTraces, cancellationToken);
+        if (request.File is WithTraces or WithThoroughTraces)
         {
             return AnswerOf(new Findings(traces));
         }

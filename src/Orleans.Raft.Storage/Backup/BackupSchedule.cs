@@ -51,6 +51,7 @@ internal static class BackupSchedule
             ? null
             : (Func<RaftBackup, DateTimeOffset>)(one => PeriodOf(one.Time, options));
         var unpromised = all.Where(one => !IncrementSchedule.IsPromised(one, notes, now, options.KeepIncrements))
+            .Where(one => !ChainListing.IsRefused(one) && !(ChainListing.IsLost(one) && IsCurrent(one, all)))
             .Except(FindLastOfFamilies(all, cluster, notes))
             .ToList();
         List<RaftBackup> expired =
@@ -68,7 +69,8 @@ internal static class BackupSchedule
 
     /// <summary>
     /// The backups to delete (docs/internals/safety.md#backup-retention): scheduled ones of the cluster that are
-    /// incomplete, or older than the newest <paramref name="keep"/> that are not known to be damaged.
+    /// incomplete, or older than the newest <paramref name="keep"/> that are not known to be damaged. A chain whose
+    /// full backup has lost its manifest counts as damaged.
     /// </summary>
     /// <param name="all">The backups in one sink.</param>
     /// <param name="cluster">This cluster.</param>
@@ -88,18 +90,18 @@ internal static class BackupSchedule
     {
         // A cluster that replaces a lost one has the same configuration, and is empty until it is restored.
         var own = all.Where(backup => backup.IsScheduled && backup.Cluster == cluster)
-            .ToLookup(static backup => backup.Problem is null);
+            .ToLookup(static backup => backup.Problem is null || ChainListing.IsLost(backup));
         var kept = own[true].Where(backup => backup.Id == lastGood).Select(KeyOf).ToHashSet();
         foreach (
             var backup in own[true].Where(one => one.Id != lastGood).OrderByDescending(static backup => backup.Time)
         )
         {
-            if (kept.Count >= keep || (backup.Chain is null && kept.Contains(KeyOf(backup))))
+            if (kept.Count >= keep || (backup is { Chain: null, Problem: null } && kept.Contains(KeyOf(backup))))
             {
                 yield return backup;
             }
 
-            kept.UnionWith(notes.IsUnusable(backup.Name) ? [] : [KeyOf(backup)]);
+            kept.UnionWith(backup.Problem is not null || notes.IsUnusable(backup.Name) ? [] : [KeyOf(backup)]);
         }
 
         foreach (var backup in own[false])

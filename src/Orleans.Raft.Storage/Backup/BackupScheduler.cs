@@ -166,7 +166,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
         }
     }
 
-    // A check must not take these deletions for losses. The remains of a backup that was lost stay a loss.
+    // A check must not take these deletions for losses. An incomplete backup that it knows stays a loss.
     private async Task RetireAsync(
         RaftBackup[] deleted,
         List<RaftBackup> whole,
@@ -183,7 +183,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
         }
 
         BackupNotes Retire(BackupNotes notes, RaftBackup backup) =>
-            backup.Problem is null
+            backup.Problem is null || ChainListing.IsLost(backup)
                 ? notes with
                 {
                     Check = notes.CheckOrNone.Retire(

@@ -461,11 +461,12 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             silo.Options.Interval is { } interval
                 ? new BackupScheduler(silo, Peers).RunAsync(silo.Options.IncrementInterval ?? interval, _work.Stopping)
                 : Task.CompletedTask,
-            silo.Options.IncrementInterval is { } shorter
-                ? new IncrementScheduler(silo, Peers, shorter, new(silo, _work.Stopping)).RunAsync(
-                    shorter,
-                    _work.Stopping
-                )
-                : Task.CompletedTask
+            silo.Options.IncrementInterval is { } shorter ? TakeIncrementsAsync(shorter) : Task.CompletedTask
         );
+
+    private async Task TakeIncrementsAsync(TimeSpan interval)
+    {
+        await using var tally = new ChainTally(silo, _work.Stopping);
+        await new IncrementScheduler(silo, Peers, interval, tally).RunAsync(interval, _work.Stopping);
+    }
 }

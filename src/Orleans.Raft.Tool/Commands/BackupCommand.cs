@@ -140,13 +140,21 @@ internal sealed class BackupCommand : IRemoteCommand
         foreach (var backup in backups.Where(static one => one.Problem is null))
         {
             progress.Report(new(found.Count, backups.Count, $"Checking the files of {backup.Name}."));
-            var kept = await new ChainInspector(sink, keys: null).InspectAsync(
-                backup.Name,
-                listing.Increments[backup.Name],
-                KeptBackup.Of(backup),
-                stopping
-            );
-            found.AddRange(kept is null ? [] : [kept]);
+            try
+            {
+                var kept = await new ChainInspector(sink, keys: null).InspectAsync(
+                    backup.Name,
+                    listing.Increments[backup.Name],
+                    KeptBackup.Of(backup),
+                    failed: null,
+                    stopping
+                );
+                found.AddRange(kept is null ? [] : [kept]);
+            }
+            catch (Exception exception) when (ChainFiles.IsRefusal(exception))
+            {
+                found.Add(KeptBackup.Of(backup) with { Refusal = exception.Message });
+            }
         }
 
         return new() { Check = new() { Kept = found } };
@@ -231,7 +239,7 @@ internal sealed class BackupCommand : IRemoteCommand
         }
     }
 
-    // Increments of earlier releases and of large clusters have no counts.
+    // Increments of earlier releases have no counts, nor have those that were written while the keys were being read.
     private static object CountAtLastMark(JsonNode backup, string kind) =>
         backup["chain"].Number(kind) is { } count ? Figure.Of(count)
         : backup["chain"] is null ? Figure.Of(Sum(backup, "records", kind))

@@ -69,10 +69,10 @@ internal sealed class RestoreCommand : IRemoteCommand
                         + $"machine, add --from DIRECTORY.{BackupCommand.FailuresIn(all)}"
                     : $"{sink} has no folder '{name}' with a {BackupManifest.Complete}."
             ),
-            [var backup, ..] when backup["problem"] is { } problem => throw new CommandException(
-                ExitCode.Failed,
-                $"{problem} Nothing was restored."
-            ),
+
+            // The mark may be before an increment that cannot be read. Otherwise the restore fails before it writes.
+            [var backup, ..] when backup["problem"] is { } problem && !ChainListing.IsRefused(Mark.Of(backup)) =>
+                throw new CommandException(ExitCode.Failed, $"{problem} Nothing was restored."),
             [_, var second, ..] same when second["problem"] is null => throw new CommandException(
                 ExitCode.Failed,
                 $"Several backups have the name '{name}': "

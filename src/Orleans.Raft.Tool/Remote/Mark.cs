@@ -40,14 +40,14 @@ internal static class Mark
         var query = new RaftBackupQuery
         {
             Time = time,
-            ServiceId = own?.Text("serviceId"),
+            ServiceId = options.IsForRestore ? null : own?.Text("serviceId"),
             Cluster = cluster,
             AcceptOlder = acceptsOlder,
         };
         var choice = await LocalWork.RunAsync(async () =>
         {
             var found = await MarkChoice.FindAsync(query, options.IsForRestore ? null : (Guid?)own?["cluster"], until =>
-                BackupTrace.ReadAllAsync(sink, until, session.Interrupted)
+                BackupTrace.ReadAllAsync(sink, until, acceptsOlder, session.Interrupted)
             );
             return options.IsForRestore ? found.RequireData() : found;
         });

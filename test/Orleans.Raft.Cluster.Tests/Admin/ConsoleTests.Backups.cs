@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Backups;
 using Orleans.Raft.Cluster.Tests.Page;
+using Orleans.Raft.Storage.Backup;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Admin;
@@ -35,6 +36,7 @@ public sealed partial class ConsoleTests
         await RestoreClearedStateAsync(browser, scene, sink);
         await OpenAsync(browser, "backups", "Times that can be restored");
         await WaitAsync(browser, "main", "With the key 2027");
+        await WaitAsync(browser, "main", MarkTime.Show((await sink.ListBackupsAsync())[^1].Time));
         Assert.DoesNotContain(key, await browser.TextAsync("main"), StringComparison.Ordinal);
         await KeepAsync(browser, "console-increments.png");
 

@@ -61,6 +61,7 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         await using var fresh = new AdminScene(silos: 1, founders: 1, groups: 3, (orleans, _) => WithKeys(orleans));
         await fresh.StartAsync(0);
         await ChooseAmongClustersAsync(fresh, rotated);
+        await PassUnreadableIncrementsAsync(fresh, early, rotated);
         var restore = $"restore {Marks.At(rotated)} --from {Sink}";
         await RefusesAsync(fresh, restore, "the key 'second', which is not known here");
         await RestartAsync(fresh, ("first", Marks.NewKey()), ("second", _second));
@@ -167,6 +168,9 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         var versions = (await scene.ExpectAsync("state history basket alice --json")).Json.Items("versions");
         Assert.Equal(3, versions.Length);
         await scene.ExpectAsync($"state get basket alice --from {versions[0].Text("mark")}", 0, "poison");
+        await Sink.WriteAsync("spoiled", BackupManifest.Complete, new MemoryStream("{"u8.ToArray()), default);
+        await scene.ExpectAsync("state history basket carol", 1, "The backup 'spoiled' is damaged");
+        await Sink.DeleteAsync("spoiled", BackupManifest.Complete, default);
 
         var asked = await scene.ExpectAsync($"state restore basket alice {Marks.At(early)}", 1, input: "no\n");
         output.WriteLine($"{asked}");
@@ -221,7 +225,14 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
 
     private async Task ChooseAmongClustersAsync(AdminScene fresh, RaftBackup late)
     {
-        var other = late with { Name = "other", Id = Guid.NewGuid(), Cluster = Guid.NewGuid(), Increment = null };
+        var other = late with
+        {
+            Name = "other",
+            Id = Guid.NewGuid(),
+            Cluster = Guid.NewGuid(),
+            ServiceId = "other",
+            Increment = null,
+        };
         await BackupManifest.WriteAsync(Sink, other, BackupManifest.Complete, default);
         var (restore, cluster) = ($"restore --at now --from {Sink}", Lineage.Show(late.Cluster));
         await RefusesAsync(fresh, restore, "Choose a cluster with --cluster");
@@ -234,6 +245,23 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         await RefusesAsync(fresh, restore, "add --accept-older");
         await fresh.ExpectAsync($"{restore} --accept-older", 1, $"is {late.Increment!.Previous}, as of", input: "no\n");
         File.Move(away, file);
+    }
+
+    // A listing reads the newest increment, and only the check of the files reads one in the middle.
+    private async Task PassUnreadableIncrementsAsync(AdminScene fresh, RaftBackup early, RaftBackup late)
+    {
+        var full = (await Sink.ListBackupsAsync()).Single(one => one.Name == late.Increment!.Base);
+        foreach (var name in new[] { full.Chain!.Newest, late.Name })
+        {
+            var path = Path.Combine($"{Sink}", name, BackupManifest.Complete);
+            await using var locked = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None);
+            await fresh.ExpectAsync(
+                $"backup list --from {Sink}",
+                0,
+                $"'{full.Name}' or of its increments cannot be read"
+            );
+            await fresh.ExpectAsync($"restore {early.Name} --from {Sink}", 1, "Type 'yes'", input: "no\n");
+        }
     }
 
     private async Task AssertKeysAreHiddenAsync(AdminScene scene)

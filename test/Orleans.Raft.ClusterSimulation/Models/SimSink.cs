@@ -31,6 +31,9 @@ internal sealed class SimSink(World world) : IRaftBackupSink
     /// <summary>The backups whose files are listed but cannot be read.</summary>
     public HashSet<string> Archived { get; } = [];
 
+    /// <summary>Whether the manifests of those can still be read, as if a rule archived only large files.</summary>
+    public bool ArchivesOnlyParts { get; set; }
+
     /// <summary>Is told the backup and the name of each file that is stored.</summary>
     public event Action<string, string>? Stored;
 
@@ -58,7 +61,8 @@ internal sealed class SimSink(World world) : IRaftBackupSink
     {
         await ArriveAsync(SinkAccess.Read, file, cancellationToken);
         return !_files.TryGetValue((backup, file), out var bytes) ? null
-            : Archived.Contains(backup) ? throw new IOException($"{backup}/{file} is archived.")
+            : Archived.Contains(backup) && (!ArchivesOnlyParts || BackupNames.IsPart(file))
+                ? throw new IOException($"{backup}/{file} is archived.")
             : new MemoryStream(bytes, writable: false);
     }
 

@@ -39,6 +39,75 @@ internal static class KeptBackupScenarios
     }
 
     [Scenario(Seeds = 1)]
+    public static async Task A_chain_that_has_lost_its_first_manifest_is_kept_and_hides_no_loss(World world)
+    {
+        using var place = new BackupPlace(world)
+        {
+            Configure = static backups => (backups.Interval, backups.Keep) = (Seconds(60), 3),
+        };
+        var silos = await place.StartAsync("p");
+        var old = await MarkAsync(silos, "old");
+        await silos.UntilAsync(() => NotesOf(silos).Chain!.Last!.Base != old.Base);
+        var (last, stuck) = (await MarkAsync(silos, "last"), new Halt(world));
+        place.Sink.Hold = (name, file) => stuck.PassAsync(file == Part && IncrementName.Parse(name) is null);
+        if (world.Random.Percent(50))
+        {
+            place.Sink[last.Base, BackupManifest.Incomplete] = place.Sink[last.Base, BackupManifest.Complete];
+        }
+
+        place.Sink.Lose(last.Base, BackupManifest.Complete);
+        await silos.UntilAsync(() => stuck.IsReached);
+        Assert.True(place.Sink.Has(last.Base, Part) && place.Sink.Has(last.Name, Part));
+        await RefusedAsync(place.FindAsync(), last.Base, "--accept-older");
+
+        await DeleteAsync(silos, last.Base);
+        Assert.DoesNotContain(place.Sink.Names, name => IncrementName.BaseOf(name) == last.Base);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task Parts_that_cannot_be_read_are_reported_and_not_listed_as_restorable(World world)
+    {
+        using var place = new BackupPlace(world) { Sink = { ArchivesOnlyParts = true } };
+        var silos = await place.StartAsync("p");
+        var link = await MarkAsync(silos, "first");
+        place.Sink.Archived.Add(link.Base);
+        await silos.UntilAsync(() => NotesOf(silos).Check?.Turn?.Failures > 1);
+        await silos.UntilCheckAsync(0, Check, HealthStatus.Degraded, $"{Part} is archived");
+        var listed = await place.Sink.ListBackupsAsync();
+        Assert.Empty(MarkSpan.Of(listed, NotesOf(silos)));
+        Assert.Contains(
+            "is archived",
+            MarkSpan.Restorable(listed[0], NotesOf(silos)).Problem,
+            StringComparison.Ordinal
+        );
+
+        place.Sink.Archived.Clear();
+        await silos.UntilCheckAsync(0, Check, HealthStatus.Healthy);
+        Assert.Single(MarkSpan.Of(listed, NotesOf(silos)));
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task An_archived_increment_stops_neither_listings_nor_checks_nor_retention(World world)
+    {
+        using var place = new BackupPlace(world)
+        {
+            Configure = static backups => (backups.Interval, backups.Keep) = (Seconds(30), 2),
+        };
+        var silos = await place.StartAsync("p");
+        var first = await MarkAsync(silos, "first");
+        await silos.UntilAsync(() => NotesOf(silos).Chain!.Last!.Base != first.Base);
+        var second = await MarkAsync(silos, "second");
+        place.Sink.Archived.UnionWith(place.Sink.Names.Where(name => IncrementName.Parse(name)?.Base == first.Base));
+
+        await silos.UntilAsync(() => NotesOf(silos).Chain!.Last!.Base != second.Base);
+        await silos.UntilAsync(() => !place.Sink.Names.Contains(second.Base));
+        var listed = (await place.Sink.ListBackupsAsync()).Single(one => one.Name == first.Base);
+        Assert.Contains("is archived", listed.Problem, StringComparison.Ordinal);
+        Assert.True(place.Sink.Has(first.Name, Part));
+        Assert.Null(NotesOf(silos).Check!.Turn!.Failure);
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task An_emptied_store_is_reported_also_after_the_next_backup(World world)
     {
         using var place = new BackupPlace(world);
@@ -107,12 +176,20 @@ internal static class KeptBackupScenarios
     {
         using var place = new BackupPlace(world) { Configure = static backups => backups.VerifyInterval = Seconds(30) };
         var silos = await place.StartAsync("p");
-        var link = await MarkAsync(silos, "first");
+        await MarkAsync(silos, "first");
+        var link = await MarkAsync(silos, "second");
         await silos.UntilAsync(() => NotesOf(silos).Check!.Find(link.Base)!.Verified > link.Time);
 
         place.Sink.Damage(link.Name, Part);
         await silos.UntilCheckAsync(0, Check, HealthStatus.Degraded, $"{link.Name} has failed a verification");
         Assert.NotEqual(link.Base, (await MarkAsync(silos, "new chain")).Base);
+
+        var listed = (await place.Sink.ListBackupsAsync()).Single(one => one.Name == link.Base);
+        await silos.UntilAsync(() => MarkSpan.Restorable(listed, NotesOf(silos)).Chain!.States == 1);
+        Assert.Equal(
+            place.Sink.ManifestOf(link.Name, BackupManifest.Complete).Increment!.Previous,
+            MarkSpan.Restorable(listed, NotesOf(silos)).Chain!.Newest
+        );
         await DeleteAsync(silos, link.Base);
         await silos.UntilCheckAsync(0, Check, HealthStatus.Healthy);
     }
@@ -166,7 +243,11 @@ internal static class KeptBackupScenarios
         Assert.InRange(NotesOf(silos).Check!.Kept.Single().Increments, 20, 30);
 
         // The reads are for the full backup, the last increment, and the two files that the unfinished one may have.
-        Assert.Equal([SinkAccess.List, .. Enumerable.Repeat(SinkAccess.Read, 4), SinkAccess.ListFiles], requests);
+        // The last one opens a part.
+        Assert.Equal(
+            [SinkAccess.List, .. Enumerable.Repeat(SinkAccess.Read, 4), SinkAccess.ListFiles, SinkAccess.Read],
+            requests
+        );
 
         async Task NextCheckAsync()
         {

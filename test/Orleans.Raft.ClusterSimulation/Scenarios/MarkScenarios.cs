@@ -28,6 +28,52 @@ internal static class MarkScenarios
     }
 
     [Scenario(Seeds = 1)]
+    public static async Task An_older_mark_that_is_accepted_is_before_a_file_that_is_cut_off(World world)
+    {
+        using var place = new BackupPlace(world);
+        var silos = await place.StartAsync("p", count: 3);
+        await MarkAsync(silos, "before");
+        var cut = await MarkAsync(silos, "cut");
+        await MarkAsync(silos, "last");
+        place.Lose(silos);
+
+        var (file, left) = (
+            world.Random.OneOf(Part, BackupManifest.Complete),
+            place.Sink.ManifestOf(cut.Name, BackupManifest.Complete).Increment!.Previous
+        );
+        place.Sink[cut.Name, file] = place.Sink[cut.Name, file][..^9];
+        Assert.Equal(left, await place.FindAsync(new() { AcceptOlder = true }));
+        var fresh = await place.StartAsync("r", count: 3, waitsForRestore: true);
+        var choice = await CallAsync(fresh, static service =>
+            service.Peers.FindAtAsync(new() { AcceptOlder = true }, isForRestore: true, default)
+        );
+        Assert.Equal((left, true), (choice.Mark!.Name, choice.Skipped is not null));
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_restore_does_not_prefer_the_backups_of_its_own_service(World world)
+    {
+        using var place = new BackupPlace(world);
+        var mistake = await place.StartAsync("m");
+        var own = await MarkAsync(mistake, "first start");
+        var production = place.Sink.ManifestOf(own.Name, BackupManifest.Complete) with
+        {
+            Name = "production",
+            Cluster = world.Outside.NewGuid(),
+            ServiceId = "shop",
+            Increment = null,
+            Parts = [new() { File = Part, Records = 1 }],
+        };
+        place.Sink[production.Name, Part] = [];
+        await BackupManifest.WriteAsync(place.Sink, production, BackupManifest.Complete, default);
+        await RefusedAsync(
+            CallAsync(mistake, static service => service.Peers.FindAtAsync(new(), isForRestore: true, default)),
+            Lineage.Show(production.Cluster),
+            IdOf(mistake)
+        );
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task Failed_and_interrupted_increments_hide_no_mark_and_are_no_lost_ones(World world)
     {
         using var place = new BackupPlace(world) { Sink = { KeepsFolders = true } };
@@ -177,6 +223,11 @@ internal static class MarkScenarios
         await silos.UntilDoneAsync(() => silos.WriteAllAsync(0, 35, "again"));
         await Task.WhenAll(Enumerable.Range(1, 10).Select(key => silos.ClearAsync(0, key)));
         await UntilCountAsync(25);
+
+        // With the keys at hand, an increment waits for its count however slow the store is.
+        place.Sink.Delay = (_, file) => world.WaitAsync(Seconds(file == Part ? 2 : 0));
+        await silos.ClearAsync(0, 11);
+        await UntilCountAsync(24);
 
         Task UntilCountAsync(int states) =>
             silos.UntilAsync(() => place.Sink.ListBackupsAsync(), all => all[0].Chain?.States == states);

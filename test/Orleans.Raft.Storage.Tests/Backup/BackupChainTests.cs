@@ -224,6 +224,21 @@ public sealed class BackupChainTests : IDisposable
         Assert.Empty(Directory.GetFiles(directory.Path));
     }
 
+    [Fact]
+    public void The_seen_keys_count_each_existing_key_once_in_each_family()
+    {
+        using var directory = new TemporaryDirectory();
+        using var seen = new SeenKeys(directory.Path, maxMemoryBytes: 1 << 16);
+        var (random, existing, count) = (new Random(1), new HashSet<(int, int)>(), 0);
+        for (var step = 0; step < 30_000; step++)
+        {
+            var (key, family, isDeleted) = (random.Next(4000), random.Next(2), random.Next(3) == 0);
+            _ = isDeleted ? existing.Remove((key, family)) : existing.Add((key, family));
+            count += seen.Set(isDeleted ? Deletion($"{key}") : State($"{key}", ""), family);
+            Assert.Equal(existing.Count, count);
+        }
+    }
+
     private async Task<RaftBackup[]> WriteChainAsync()
     {
         var full = await _writer.WriteAsync(null, 0, State("a", "0"), State("b", "0"), State("c", "0"));

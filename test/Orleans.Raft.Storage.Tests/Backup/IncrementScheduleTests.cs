@@ -139,6 +139,36 @@ public sealed class IncrementScheduleTests
         }
     }
 
+    [Theory]
+    [InlineData(1, null, 0, false)]
+    [InlineData(1, null, 1, true)]
+    [InlineData(1, 24, 1, false)]
+    [InlineData(2, null, 1, false)]
+    [InlineData(2, 1, 2, true)]
+    public void A_chain_without_its_full_backup_expires_like_others_but_not_before_it_is_replaced(
+        int keep,
+        int? hours,
+        int later,
+        bool isExpired
+    )
+    {
+        var options = new RaftBackupOptions { Keep = keep, KeepIncrements = hours * 60 * Minute };
+        RaftBackup[] good =
+        [
+            .. Enumerable.Range(0, later + 1).Select(day => Backup(Start.AddDays(day), Start.AddDays(day))),
+        ];
+        var lost = Backup(Start.AddHours(12), Start.AddHours(12)) with { Id = Guid.Empty, Problem = "It is missing." };
+        var (expired, _) = BackupSchedule.Retain(
+            [.. good, lost],
+            Cluster,
+            good[^1].Id,
+            BackupNotes.None,
+            Start.AddDays(Math.Max(later, 1)),
+            options
+        );
+        Assert.Equal(isExpired, expired.Contains(lost));
+    }
+
     private static ChainLink Link(string name, int number, uint round) =>
         new(name, default, number, Start, "s1", round, new(Cluster, 0, "shop@1", IsEncrypted: false));
 

@@ -59,6 +59,16 @@ public sealed class MarkChoiceTests
     }
 
     [Fact]
+    public void A_record_that_cannot_be_read_counts_only_while_its_cluster_may_have_the_newest_data()
+    {
+        var record = new BackupTrace(Id(2), At(30)) { Lost = new(At(30), "It is archived.") };
+        Assert.Equal(3, ClusterOf([record, Chain(3, 90, From(2, 40, 50)), Chain(4, 10, records: 0)]));
+        Assert.Equal(1, ClusterOf([record, Chain(1, 90)]));
+        AssertAsks([record, Chain(1, 10)]);
+        AssertAsks([record, Chain(1, 10), Chain(1, 90)]);
+    }
+
+    [Fact]
     public void The_empty_backups_of_a_replacement_hide_no_lost_ones_and_are_restored_only_by_name()
     {
         var empty = Chain(2, 50, records: 0);

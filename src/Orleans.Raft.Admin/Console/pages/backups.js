@@ -1,6 +1,6 @@
 import { h } from '../dom.js';
 import { get, post } from '../api.js';
-import { bytes, count, date, duration, number } from '../format.js';
+import { bytes, count, date, duration, markTime, number } from '../format.js';
 import { action, card, confirm, empty, facts, heading, siloLink, table } from '../parts.js';
 import { recentJobs } from '../tables.js';
 
@@ -9,7 +9,7 @@ const sum = (backup, field, kind) => backup.parts.filter(part => !kind || part.k
 const contents = backup => `${count(sum(backup, 'records', 'states'), 'state')} and ${count(sum(backup, 'records', 'reminders'), 'reminder')}`
   + (sum(backup, 'records', 'rows') > 0 ? `, and ${count(sum(backup, 'records', 'rows'), 'row')} of journals and streams` : '');
 const size = backup => sum(backup, 'bytes') + (backup.chain?.bytes ?? 0);
-const increments = ({ chain }) => `${count(chain.increments, 'increment')} until ${date(chain.until)}`;
+const increments = ({ chain }) => `${count(chain.increments, 'increment')} until ${markTime(chain.until)}`;
 const shortId = ({ cluster }) => cluster.slice(0, 8);
 const atLastMark = (backup, kind) => backup.problem ? '–' : backup.chain?.[kind] != null ? number(backup.chain[kind])
   : number(sum(backup, 'records', kind)) + (backup.chain ? ' at first' : '');
@@ -41,7 +41,7 @@ const restore = (view, backup, { serviceId }, remarks = []) => confirm(view, {
   title: `Restore ${backup.name}?`,
   text: [
     ...remarks,
-    `${backup.increment ? 'All states, reminders, journals and streams' : contents(backup)} as of ${date(backup.time)} are written into this cluster, which must be empty.`,
+    `${backup.increment ? 'All states, reminders, journals and streams' : contents(backup)} as of ${markTime(backup.time)} are written into this cluster, which must be empty.`,
     ...backup.chain ? [`Its ${increments(backup)} are not restored. For those, choose “Restore to a time”.`] : [],
     'Idle grains are deactivated. Until the restore is complete, grains cannot read or write, and no reminder fires.',
     ...backup.serviceId === serviceId ? [] : [`The backup is of the service “${backup.serviceId}”, and this is “${serviceId}”.`],
@@ -83,8 +83,8 @@ const incrementFacts = (view, { intervalSeconds, keepSeconds, last, isOverdue })
 ];
 
 const spans = data => table(data.spans, span => `${span.cluster} ${span.from}`, [
-  { title: 'From', cell: span => h('div.wrap', date(span.from), ' ', span.cluster !== data.cluster && h('span.tag', `Other cluster ${shortId(span)}`)) },
-  { title: 'Until', cell: span => date(span.until) },
+  { title: 'From', cell: span => h('div.wrap', markTime(span.from), ' ', span.cluster !== data.cluster && h('span.tag', `Other cluster ${shortId(span)}`)) },
+  { title: 'Until', cell: span => h('div.wrap', markTime(span.until)) },
   { title: 'Marks', cell: span => number(span.marks), isNumber: true },
 ]);
 
@@ -112,7 +112,7 @@ const list = (view, data) => table(data.backups, backup => `${backup.name} ${bac
       backup.damage && !backup.problem && h('p.soft', backup.damage),
       backup.problem && [h('span.tag.bad', 'Unusable'), h('p.soft', backup.problem)]),
   },
-  { title: 'As of', cell: backup => isKnown(backup) ? date(backup.time) : '–', isMinor: true },
+  { title: 'As of', cell: backup => isKnown(backup) ? markTime(backup.time) : '–', isMinor: true },
   { title: 'States', cell: backup => atLastMark(backup, 'states'), isNumber: true, isMinor: true },
   { title: 'Reminders', cell: backup => atLastMark(backup, 'reminders'), isNumber: true, isMinor: true },
   data.backups.some(backup => backup.chain) && { title: 'Increments', cell: ({ chain }) => number(chain?.increments), isNumber: true, isMinor: true },

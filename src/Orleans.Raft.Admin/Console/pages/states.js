@@ -1,6 +1,6 @@
 import { h } from '../dom.js';
 import { get, post, postBytes } from '../api.js';
-import { bytes, date, programKey, visible } from '../format.js';
+import { bytes, markTime, programKey, visible } from '../format.js';
 import { action, card, confirm, cursorPager, empty, facts, groupLink, heading, href, search, select, table } from '../parts.js';
 
 // A search of backups is a job, which hands out what it has found once.
@@ -38,7 +38,7 @@ function restoreVersion(view, { id }, { mark, time }) {
   let found, plan;
   const write = more => postBytes('state/restore', { id, serializerId: found.serializerId, ...more }, Uint8Array.from(atob(found.payload), letter => letter.charCodeAt(0)));
   confirm(view, {
-    title: `Read the version of ${date(time)}?`,
+    title: `Read the version of ${markTime(time)}?`,
     text: 'The next step shows it, and asks before it restores.',
     verb: 'Read',
     run: async () => {
@@ -65,7 +65,7 @@ const renderHistory = ({ state, versions, hasMore, unread }, view) => [
   heading(h('span.key', visible(state.key)), `The versions of “${visible(state.name)}” in the kept backups, each with the first mark that has it.`),
   h('div', unread.map(problem => h('p.notice.warn', `Versions may be missing. ${problem}`))),
   card(null, table(versions, version => version.mark, [
-    { title: 'As of', cell: version => date(version.time) },
+    { title: 'As of', cell: version => markTime(version.time) },
     { title: 'Size', cell: version => version.checksum ? bytes(version.bytes) : 'Deleted', isNumber: true },
     { title: 'Mark', cell: version => h('div.key', version.mark), isMinor: true },
     { title: 'Actions', cell: version => h('div.actions', version.checksum && action(view, 'Restore…', () => restoreVersion(view, state, version), 'risky')) },

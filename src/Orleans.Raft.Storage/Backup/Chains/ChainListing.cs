@@ -35,26 +35,53 @@ internal sealed class ChainListing
         CancellationToken cancellationToken
     ) => IncrementName.MayBeBase(name) ? await ReadAsync(sink, cancellationToken) : new(sink, []);
 
+    /// <summary>Whether a listed backup only stands for one whose increments are left without it.</summary>
+    public static bool IsLost(RaftBackup listed) =>
+        listed is { Problem: not null, IsScheduled: true } && listed.Id == Guid.Empty;
+
+    /// <summary>Whether a listed backup is complete, but the sink does not give its newest increment.</summary>
+    public static bool IsRefused(RaftBackup listed) => listed is { Problem: not null, Chain: not null };
+
     /// <summary>The full backups with their chains, the newest first.</summary>
     public async Task<IReadOnlyList<RaftBackup>> ListAsync(CancellationToken cancellationToken)
     {
         var backups = new List<RaftBackup>();
         foreach (var name in Bases)
         {
-            backups.AddRange(await DescribeAsync(name, cancellationToken) is { } found ? [found] : []);
+            var own = await _sink.DescribeAsync(name, cancellationToken);
+            try
+            {
+                backups.AddRange(await AddChainAsync(name, own, cancellationToken) is { } found ? [found] : []);
+            }
+            catch (Exception exception) when (ChainFiles.IsRefusal(exception))
+            {
+                // Only the name tells how far the chain reaches.
+                var (newest, problem) = (Increments[name].First(), MarkTexts.Unread(name, exception.Message));
+                var chain = new RaftBackupChain
+                {
+                    Increments = newest.Number,
+                    Newest = newest.Text,
+                    Until = newest.Begun,
+                };
+                backups.Add(
+                    own is { Problem: null }
+                        ? own with
+                        {
+                            Problem = problem,
+                            Chain = chain,
+                        }
+                        : new() { Name = name, Problem = problem }
+                );
+            }
         }
 
         return [.. backups.OrderByDescending(static backup => backup.Time)];
     }
 
     /// <summary>One full backup as <see cref="ListAsync"/> shows it; null if there is none.</summary>
+    /// <exception cref="IOException">The sink does not give the manifest of an increment.</exception>
     public async Task<RaftBackup?> DescribeAsync(string name, CancellationToken cancellationToken) =>
-        await _sink.DescribeAsync(name, cancellationToken) switch
-        {
-            null => await DescribeLostAsync(name, cancellationToken),
-            { Problem: null } full => WithChain(full, await NewestAsync(full, cancellationToken)),
-            var unusable => unusable,
-        };
+        await AddChainAsync(name, await _sink.DescribeAsync(name, cancellationToken), cancellationToken);
 
     /// <summary>A full backup with the <see cref="RaftBackup.Chain"/> that ends with an increment.</summary>
     public static RaftBackup WithChain(RaftBackup full, RaftBackup? newest) =>
@@ -98,6 +125,15 @@ internal sealed class ChainListing
             );
         }
     }
+
+    // Increments build only on a complete backup, so one that has some and seems incomplete has lost its manifest.
+    private async Task<RaftBackup?> AddChainAsync(string name, RaftBackup? own, CancellationToken cancellationToken) =>
+        own switch
+        {
+            { Problem: null } => WithChain(own, await NewestAsync(own, cancellationToken)),
+            null or { IsScheduled: true } => await DescribeLostAsync(name, cancellationToken) ?? own,
+            _ => own,
+        };
 
     // Increments behind a missing number can't be restored.
     private Task<RaftBackup?> NewestAsync(RaftBackup full, CancellationToken cancellationToken)

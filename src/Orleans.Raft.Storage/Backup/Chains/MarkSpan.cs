@@ -18,10 +18,10 @@ internal sealed record MarkSpan(DateTimeOffset From, DateTimeOffset Until, int M
     {
         var spans = new List<MarkSpan>();
         var chains = backups
+            .Select(one => Restorable(one, notes))
             .Where(one => one.Problem is null && !notes.IsUnusable(one.Name))
             .OrderByDescending(static one => one.Chain?.Increments)
             .DistinctBy(static one => one.Id)
-            .Select(one => Restorable(one, notes))
             .Select(static one => new MarkSpan(
                 one.Time,
                 one.Chain?.Until ?? one.Time,
@@ -47,20 +47,30 @@ internal sealed record MarkSpan(DateTimeOffset From, DateTimeOffset Until, int M
         return spans;
     }
 
-    /// <summary>A listed backup with only the increments before the first damaged one.</summary>
+    /// <summary>
+    /// A listed backup with only the increments before the first damaged one, or with the problem that the latest check
+    /// could not read it.
+    /// </summary>
     public static RaftBackup Restorable(RaftBackup full, BackupNotes notes)
     {
+        var kept = notes.Check?.Find(full.Name);
+        if (full.Problem is null && kept?.Refusal is { } refusal)
+        {
+            full = full with { Problem = MarkTexts.Unread(full.Name, refusal) };
+        }
+
         if (full.Chain is not { } chain || notes.FaultOf(full.Name) is not { } fault || fault.Number > chain.Increments)
         {
             return full;
         }
 
-        // A verification notes only the name of the damaged increment, whose time is after the mark before it.
+        // A verification notes only the name of the damaged increment, whose time is after the mark before it. The
+        // next check notes that mark.
         return full with
         {
             Chain =
                 fault.Number <= 1 ? null
-                : notes.Check?.Find(full.Name) is { } kept && kept.Fault == fault ? kept.Intact
+                : kept?.Fault == fault || kept?.Intact?.Increments == fault.Number - 1 ? kept!.Intact
                 : new()
                 {
                     Increments = fault.Number - 1,

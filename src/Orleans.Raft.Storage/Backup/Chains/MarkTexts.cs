@@ -13,6 +13,10 @@ internal static class MarkTexts
     public static string Link(string full, int number) =>
         string.Create(CultureInfo.InvariantCulture, $"increment {number} of '{full}'");
 
+    /// <summary>Says that a sink does not give a file of a chain.</summary>
+    public static string Unread(string full, string refusal) =>
+        $"A file of the backup '{full}' or of its increments cannot be read: {refusal}";
+
     /// <summary>Shows the mark that was chosen for a time.</summary>
     public static string Chosen(MarkChoice choice, DateTimeOffset at)
     {

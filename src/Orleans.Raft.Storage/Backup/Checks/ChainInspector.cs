@@ -5,7 +5,8 @@ namespace Orleans.Raft.Storage.Backup;
 /// <summary>
 /// Finds out how far a chain can be restored, without reading its records: each link has its manifest and its files in
 /// their lengths, follows its predecessor, and has a key that is at hand. Manifests never change, so one is read again
-/// only if the listing shows another file in its place.
+/// only if the listing shows another file in its place. A listing also shows files that cannot be read, so the largest
+/// part of the full backup is opened: lifecycle rules may leave small files out of the archive.
 /// </summary>
 /// <param name="sink">Where the chains are.</param>
 /// <param name="keys">The keys that a restore would have; null if they are not known.</param>
@@ -19,12 +20,14 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
     /// <param name="name">The full backup.</param>
     /// <param name="increments">Its increments, in any order.</param>
     /// <param name="known">What is known to have been there.</param>
+    /// <param name="failed">The number of a link that has failed a verification, and so is not intact.</param>
     /// <param name="cancellationToken">Ends the inspection.</param>
     /// <exception cref="IOException">The sink does not give a file, which may be intact.</exception>
     public async Task<KeptBackup?> InspectAsync(
         string name,
         IEnumerable<IncrementName> increments,
         KeptBackup? known,
+        int? failed,
         CancellationToken cancellationToken
     )
     {
@@ -51,24 +54,23 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
                 };
         }
 
-        var links = new List<(IncrementName Name, LinkState State)>();
-        foreach (var some in present.Chunk(LinksAtOnce))
+        if (full.Parts.MaxBy(static part => part.Bytes) is { } largest)
         {
-            links.AddRange(
-                await Task.WhenAll(
-                    some.Select(async one => (one, await ExamineAsync(files, one.Text, full.Parts, cancellationToken)))
-                )
-            );
+            await sink.HasAsync(name, largest.File, cancellationToken);
         }
+
+        var links = await ExamineAllAsync(present, one => ExamineAsync(files, one.Text, full.Parts, cancellationToken));
 
         // An increment is begun only when the one before it is complete.
         var completed = links
             .Select(static link => link.Name.Number - (link.State.WasCompleted ? 0 : 1))
             .Append(known?.Increments ?? 0)
             .Max();
+        var numbered = links.ToLookup(static link => link.Name.Number);
         var (last, fault) = first.Problem is null
-            ? Follow(full, links.ToLookup(static link => link.Name.Number), completed)
+            ? Follow(full, numbered, completed)
             : (full, new(name, 0, first.Problem));
+        last = failed <= last.Increment?.Number ? Follow(full, numbered, failed.Value - 1).Last : last;
         string[] needed =
         [
             .. links
@@ -85,6 +87,21 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
             Keys = needed.Length == 0 ? null : string.Join(',', needed),
             Fault = fault,
         };
+    }
+
+    /// <summary>Examines some increments, several at a time.</summary>
+    public static async Task<List<(IncrementName Name, LinkState State)>> ExamineAllAsync(
+        IEnumerable<IncrementName> increments,
+        Func<IncrementName, Task<LinkState>> examine
+    )
+    {
+        var links = new List<(IncrementName Name, LinkState State)>();
+        foreach (var some in increments.Chunk(LinksAtOnce))
+        {
+            links.AddRange(await Task.WhenAll(some.Select(async one => (one, await examine(one)))));
+        }
+
+        return links;
     }
 
     /// <summary>Frees the manifests of the links that are gone.</summary>

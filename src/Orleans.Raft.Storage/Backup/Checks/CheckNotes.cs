@@ -109,6 +109,10 @@ internal sealed record KeptBackup(string Name, DateTimeOffset Time, string Silo)
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public BackupFault? Fault { get; init; }
 
+    /// <summary>Why the place did not give one of its files. That is no fault, since the file may be intact.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Refusal { get; init; }
+
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public Retirement Retired { get; init; }
 

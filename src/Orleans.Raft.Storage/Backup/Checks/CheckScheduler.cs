@@ -123,20 +123,20 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : TurnS
                 .Union(before.Chain?.Last is { } last ? [last.Base] : [])
         )
         {
+            var listed = all.FirstOrDefault(one => one.Name == name);
             try
             {
-                results[name] = await CheckAsync(
-                    name,
-                    all.FirstOrDefault(one => one.Name == name),
-                    listing,
-                    before,
-                    cancellationToken
-                );
+                results[name] = await CheckAsync(name, listed, listing, before, cancellationToken);
             }
             catch (Exception exception) when (ChainFiles.IsRefusal(exception))
             {
                 // Older backups may have been archived on purpose.
                 failure ??= name == (before.Chain?.Last?.Base ?? before.LastGood?.Name) ? Shorten(exception) : null;
+                if (listed is { Problem: null })
+                {
+                    var known = before.CheckOrNone.Find(name) ?? KeptBackup.Of(listed);
+                    results[name] = known with { Refusal = Shorten(exception) };
+                }
             }
         }
 
@@ -187,10 +187,12 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : TurnS
 
         var increments = listing.Increments[name].Where(one => one.Number <= limit);
         var expected = known is null ? null : known with { Increments = Math.Min(known.Increments, limit) };
-        return await _inspector.InspectAsync(name, increments, expected, cancellationToken) is { } found
+        var failed = (before with { Check = null }).FaultOf(name)?.Number;
+        return await _inspector.InspectAsync(name, increments, expected, failed, cancellationToken) is { } found
             ? found with
             {
                 Silo = Silo.Name,
+                Refusal = null,
                 Retired = known?.Retired ?? Retirement.None,
             }
             : WhenGone(known);

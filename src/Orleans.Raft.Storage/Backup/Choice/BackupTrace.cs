@@ -33,9 +33,15 @@ internal sealed record BackupTrace(Guid? Cluster, DateTimeOffset LastWrite)
         };
 
     /// <summary>The traces of all chains and records in a sink.</summary>
+    /// <param name="sink">Where they are.</param>
+    /// <param name="time">The time that is asked for.</param>
+    /// <param name="isThorough">Whether the lengths of all files that each cluster's newest mark builds on are
+    /// compared, which takes a request for each increment.</param>
+    /// <param name="cancellationToken">Ends the search.</param>
     public static async Task<List<BackupTrace>> ReadAllAsync(
         IRaftBackupSink sink,
         DateTimeOffset time,
+        bool isThorough,
         CancellationToken cancellationToken
     )
     {
@@ -43,13 +49,28 @@ internal sealed record BackupTrace(Guid? Cluster, DateTimeOffset LastWrite)
         var traces = await ClusterRecord.ReadAllAsync(sink, listing.Records, time, cancellationToken);
         foreach (var some in listing.Bases.Chunk(ChainsAtOnce))
         {
-            var found = await Task.WhenAll(
-                some.Select(name => ChainSearch.RunAsync(sink, name, listing.Increments[name], time, cancellationToken))
-            );
+            var found = await Task.WhenAll(some.Select(name => SearchAsync(name, readsAll: false)));
             traces.AddRange(found.OfType<BackupTrace>());
         }
 
+        var chains = traces
+            .Where(one => isThorough && one.Mark is not null)
+            .OrderByDescending(static one => one.Mark!.Time);
+        foreach (var own in chains.ToLookup(static one => one.Cluster))
+        {
+            // If a chain turns out shorter, another one may have the newest mark.
+            var reached = DateTimeOffset.MinValue;
+            foreach (var trace in own.TakeWhile(one => one.Mark!.Time > reached))
+            {
+                var found = traces[traces.IndexOf(trace)] = await SearchAsync(trace.Name!, readsAll: true) ?? trace;
+                reached = found.Mark?.Time > reached ? found.Mark.Time : reached;
+            }
+        }
+
         return traces;
+
+        Task<BackupTrace?> SearchAsync(string name, bool readsAll) =>
+            ChainSearch.RunAsync(sink, name, listing.Increments[name], time, readsAll, cancellationToken);
     }
 }
 

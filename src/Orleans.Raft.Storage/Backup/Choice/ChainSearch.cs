@@ -1,27 +1,35 @@
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// Makes the <see cref="BackupTrace"/> of one chain. It lists the chain's files, and reads only the manifests near the
-/// time.
+/// Makes the <see cref="BackupTrace"/> of one chain. It lists the chain's files, and usually reads only the manifests
+/// near the time.
 /// <para>
 /// An increment counts as completed if it has a manifest, if it has parts but is not marked as incomplete, or if one
 /// with a higher number was begun. So the last attempt, which the loss of the cluster may have interrupted, is no lost
 /// mark.
 /// </para>
 /// </summary>
-internal sealed class ChainSearch(ChainFiles files, string name, IncrementName[] increments, DateTimeOffset time)
+internal sealed class ChainSearch(
+    ChainFiles files,
+    string name,
+    IncrementName[] increments,
+    DateTimeOffset time,
+    bool readsAll
+)
 {
     /// <summary>The chain's trace; null if the name is not that of a backup, or all its files are gone.</summary>
     /// <param name="sink">Where it is.</param>
     /// <param name="name">The full backup.</param>
     /// <param name="increments">Its increments, the newest first.</param>
     /// <param name="time">The time that is asked for.</param>
+    /// <param name="readsAll">Whether it reads all manifests up to the time, to find a file that is cut off.</param>
     /// <param name="cancellationToken">Ends the search.</param>
     public static async Task<BackupTrace?> RunAsync(
         IRaftBackupSink sink,
         string name,
         IEnumerable<IncrementName> increments,
         DateTimeOffset time,
+        bool readsAll,
         CancellationToken cancellationToken
     )
     {
@@ -32,9 +40,13 @@ internal sealed class ChainSearch(ChainFiles files, string name, IncrementName[]
                 : null;
         return files is null
             ? null
-            : await new ChainSearch(files, name, [.. increments.Where(one => files.MayHave(one.Text))], time).RunAsync(
-                cancellationToken
-            );
+            : await new ChainSearch(
+                files,
+                name,
+                [.. increments.Where(one => files.MayHave(one.Text))],
+                time,
+                readsAll
+            ).RunAsync(cancellationToken);
     }
 
     private async Task<BackupTrace?> RunAsync(CancellationToken cancellationToken)
@@ -56,6 +68,7 @@ internal sealed class ChainSearch(ChainFiles files, string name, IncrementName[]
     private async Task<BackupTrace> FollowAsync(BackupTrace trace, RaftBackup full, CancellationToken cancellationToken)
     {
         var (gap, mark, lost) = (FindGap(full), full, default(LostMark));
+        gap = readsAll ? Math.Min(gap, await FindDamageAsync(full, cancellationToken)) : gap;
         foreach (var increment in increments.Where(one => one.Begun <= time))
         {
             if (increment.Number >= gap && lost is not null)
@@ -78,7 +91,7 @@ internal sealed class ChainSearch(ChainFiles files, string name, IncrementName[]
             lost ??= new(
                 link.Manifest?.Time ?? increment.Begun,
                 link.Problem
-                    ?? $"The increment '{increment.Text}' builds on {MarkTexts.Link(name, gap)}, which is missing or incomplete."
+                    ?? $"The increment '{increment.Text}' builds on {MarkTexts.Link(name, gap)}, which is missing or damaged."
             );
         }
 
@@ -108,6 +121,21 @@ internal sealed class ChainSearch(ChainFiles files, string name, IncrementName[]
             .ToHashSet();
         var needed = increments is [var newest, ..] ? Math.Max(newest.Number - 1, 0) : 0;
         return Enumerable.Range(1, needed).FirstOrDefault(number => !whole.Contains(number), int.MaxValue);
+    }
+
+    // The first number up to the time that has a damaged increment, and no intact one.
+    private async Task<int> FindDamageAsync(RaftBackup full, CancellationToken cancellationToken)
+    {
+        var links = await ChainInspector.ExamineAllAsync(increments.Where(one => one.Begun <= time), one =>
+            files.ExamineAsync(one.Text, full.Parts, known: null, cancellationToken)
+        );
+        return links
+            .Where(link => link.State.WasCompleted && !(link.State.Manifest?.Time > time))
+            .GroupBy(static link => link.Name.Number)
+            .Where(static same => same.All(static link => link.State.Problem is not null))
+            .Select(static same => same.Key)
+            .Append(int.MaxValue)
+            .Min();
     }
 
     // No mark of the chain can be restored. The newest increment up to the time tells how much that loses, and whose it

@@ -159,14 +159,20 @@ internal sealed record MarkChoice(RaftBackup? Mark)
             ? left.MaxBy(static one => one.Mark?.Time)
             : throw new RaftException(MarkTexts.Ambiguity(left));
 
+        // A record that cannot be read tells neither its service nor its origin.
         static bool Replaces(Lineage later, Lineage earlier) =>
-            earlier.IsReplacedBy(later) && later.ServiceId == earlier.ServiceId;
+            earlier.IsReplacedBy(later) && (earlier.ServiceId is null || later.ServiceId == earlier.ServiceId);
 
         // Only its record is left, and the backup that it was restored from is gone too.
         bool IsOutlived(Lineage one) =>
-            one is { HasBackups: false, Begun.Mark: { } mark }
-            && !traces.Any(trace => trace.Name == IncrementName.BaseOf(mark))
+            one is { HasBackups: false } and ({ Begun.Mark: not null } or { ServiceId: null })
+            && !traces.Any(trace => MayHaveBegunWith(one, trace))
             && Array.Exists(ofService, other => other.LastWrite > one.LastWrite);
+
+        static bool MayHaveBegunWith(Lineage one, BackupTrace chain) =>
+            one.Begun?.Mark is { } mark
+                ? chain.Name == IncrementName.BaseOf(mark)
+                : chain.Mark is { } last && (IncrementName.TimeOf(chain.Name!) ?? last.Time) <= one.LastWrite;
     }
 
     private static Lineage[] Prefer(Lineage[] some, Predicate<Lineage> isBetter) =>

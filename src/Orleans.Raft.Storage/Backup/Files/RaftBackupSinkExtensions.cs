@@ -50,7 +50,7 @@ public static class RaftBackupSinkExtensions
         ArgumentNullException.ThrowIfNull(sink);
         ArgumentNullException.ThrowIfNull(query);
         var choice = await MarkChoice.FindAsync(query, own: null, time =>
-            BackupTrace.ReadAllAsync(sink, time, cancellationToken)
+            BackupTrace.ReadAllAsync(sink, time, query.AcceptOlder, cancellationToken)
         );
         return choice.Mark;
     }

@@ -1,30 +1,27 @@
-using System.IO.Hashing;
-
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// Counts the states and reminders at each increment's mark, for listings. An increment does not tell a new record from
-/// a changed one, and groups keep no count. So the silo that writes the increments keeps a hash of each key that
-/// exists, and applies each link of the chain to those. It reads earlier links in the background, and an increment that
-/// would have to wait for that has no count.
+/// a changed one, and groups keep no count. So the silo that writes the increments keeps a table of the keys that
+/// exist, and applies each link of the chain to it. It reads earlier links in the background, and an increment that
+/// would have to wait long for that has no count.
 /// </summary>
-internal sealed class ChainTally(BackupSilo silo, CancellationToken stopping)
+internal sealed class ChainTally(BackupSilo silo, CancellationToken stopping) : IAsyncDisposable
 {
-    // Bound the memory to about 40 MB, and what is read again after each full backup.
-    private const int MaxKeys = 1_000_000;
-    private const long MaxFullBytes = 1L << 30;
+    private const string States = "states";
+    private const string Reminders = "reminders";
 
     private static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(1);
 
-    // Only the one task in _counting uses these: the keys of each kind as of a link, and the chain that is too large.
-    private readonly HashSet<ulong> _states = [];
-    private readonly HashSet<ulong> _reminders = [];
+    // While the task in _counting runs, only it uses these: the keys and their numbers as of a link.
+    private SeenKeys? _keys;
+    private long _states;
+    private long _reminders;
     private Guid? _link;
-    private string? _tooLarge;
 
     private Task<RaftBackup>? _counting;
 
-    /// <summary>An increment whose parts are stored, with its counts if they can be had in time.</summary>
+    /// <summary>An increment whose parts are stored, with its counts unless earlier links are being read.</summary>
     public async Task<RaftBackup> CountAsync(RaftBackup increment, CancellationToken cancellationToken)
     {
         if (_counting is { IsCompleted: false })
@@ -32,37 +29,38 @@ internal sealed class ChainTally(BackupSilo silo, CancellationToken stopping)
             return increment;
         }
 
+        var isNext = _link == increment.Increment!.PreviousId;
         var counting = _counting = TryCountAsync(increment);
-        return await counting.CompletesWithinAsync(WaitLimit, silo.Time, cancellationToken)
-            ? await counting
+        return isNext || await counting.CompletesWithinAsync(WaitLimit, silo.Time, cancellationToken)
+            ? await counting.WaitAsync(cancellationToken)
             : increment;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await (_counting ?? Task.CompletedTask);
+        Forget();
     }
 
     private async Task<RaftBackup> TryCountAsync(RaftBackup increment)
     {
-        var place = increment.Increment!;
         try
         {
-            if (_tooLarge != place.Base && await TryReachAsync(increment))
+            await ReachAsync(increment);
+            return increment with
             {
-                return increment with
-                {
-                    Increment = place with { States = _states.Count, Reminders = _reminders.Count },
-                };
-            }
-
-            _tooLarge = place.Base;
+                Increment = increment.Increment! with { States = _states, Reminders = _reminders },
+            };
         }
         catch (Exception exception)
         {
             BackupEvents.LogNotCounted(silo.Logger, exception, increment.Name);
+            Forget();
+            return increment;
         }
-
-        Forget();
-        return increment;
     }
 
-    private async Task<bool> TryReachAsync(RaftBackup increment)
+    private async Task ReachAsync(RaftBackup increment)
     {
         var (sink, links) = (silo.RequireSink(), new Stack<RaftBackup>([increment]));
         for (
@@ -74,56 +72,38 @@ internal sealed class ChainTally(BackupSilo silo, CancellationToken stopping)
             links.Push(await sink.GetCompleteAsync(place.Previous, stopping));
         }
 
-        if (links.Peek() is { Increment: null } full)
+        if (links.Peek().Increment is null)
         {
             Forget();
-            if (
-                full.Bytes > MaxFullBytes
-                || full.Parts.Where(part => KeysOf(part) is not null).Sum(static part => part.Records) > MaxKeys
-            )
-            {
-                return false;
-            }
         }
 
+        _keys ??= new(silo.Local.DataDirectory);
         var reader = new PartReader(sink, "Counting", 0, progress: null);
         foreach (var link in links)
         {
-            foreach (var part in link.Parts.Where(part => part.Records > 0 && KeysOf(part) is not null))
+            foreach (
+                var (family, part) in link
+                    .Parts.Index()
+                    .Where(static one => one.Item is { Records: > 0, Kind: States or Reminders })
+            )
             {
-                var (keys, seed) = (KeysOf(part)!, link.Parts.TakeWhile(other => other != part).Count());
+                var change = 0L;
                 await foreach (var record in reader.ReadRecordsAsync(link, part, silo.Keys, stopping))
                 {
-                    var key = XxHash64.HashToUInt64(RecordKey.Create(record.GrainId, record.StateName), seed);
-                    _ = record.IsDeleted ? keys.Remove(key) : keys.Add(key);
-                    if (_states.Count + _reminders.Count > MaxKeys)
-                    {
-                        return false;
-                    }
+                    change += _keys.Set(record, family);
                 }
+
+                _states += part.Kind == States ? change : 0;
+                _reminders += part.Kind == Reminders ? change : 0;
             }
 
             _link = link.Id;
         }
-
-        return true;
     }
-
-    private HashSet<ulong>? KeysOf(RaftBackupPart part) =>
-        part.Kind switch
-        {
-            "states" => _states,
-            "reminders" => _reminders,
-            _ => null,
-        };
 
     private void Forget()
     {
-        _link = null;
-        foreach (var keys in new[] { _states, _reminders })
-        {
-            keys.Clear();
-            keys.TrimExcess();
-        }
+        _keys?.Dispose();
+        (_keys, _states, _reminders, _link) = (null, 0, 0, null);
     }
 }

@@ -70,7 +70,8 @@ internal static class IncrementSchedule
     /// </summary>
     public static bool IsPromised(RaftBackup full, BackupNotes notes, DateTimeOffset now, TimeSpan? keep) =>
         full.Name == notes.Chain?.Last?.Base
-        || (full is { Problem: null, IsScheduled: true } && now - (full.Chain?.Until ?? full.Time) <= keep);
+        || (full is { Problem: null, IsScheduled: true } && now - (full.Chain?.Until ?? full.Time) <= keep)
+        || (ChainListing.IsLost(full) && now - full.Time <= keep);
 
     /// <summary>Why increments are overdue, as sentences; null if they are not.</summary>
     public static string? WhyOverdue(ChainNotes chain, DateTimeOffset now, TimeSpan uptime, TimeSpan interval)

@@ -1,4 +1,9 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Configuration;
+using Orleans.Hosting;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Runtime;
+using Orleans.Storage;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Backup.Sinks;
@@ -40,6 +45,50 @@ public abstract class ObjectStoreContract(SharedServer shared)
     public Task InitializeAsync() => Task.CompletedTask;
 
     public Task DisposeAsync() => _proxy?.DisposeAsync().AsTask() ?? Task.CompletedTask;
+
+    [SkippableFact]
+    public async Task Two_clusters_in_one_place_name_each_other_are_not_guessed_between_and_find_damage()
+    {
+        var sink = await OpenAsync();
+        await using LocalSilos one = new(1),
+            other = new(1);
+        var backups = await Task.WhenAll(BackUpAsync(one), BackUpAsync(other));
+        string[] ids = [.. backups.Select(static backup => Lineage.Show(backup.Cluster))];
+        await Task.WhenAll(
+            UntilReportedAsync(one, $"The cluster {ids[1]} of"),
+            UntilReportedAsync(other, $"The cluster {ids[0]} of")
+        );
+
+        var doubt = await Assert.ThrowsAsync<RaftException>(() => sink.FindBackupAsync(new()));
+        Assert.All(ids, id => Assert.Contains(id, doubt.Message, StringComparison.Ordinal));
+        Assert.Equal(backups[0].Name, (await sink.FindBackupAsync(new() { Cluster = ids[0] }))!.Name);
+
+        await sink.DeleteAsync(backups[0].Name, backups[0].Parts[0].File, default);
+        await UntilReportedAsync(one, $"{backups[0].Parts[0].File} is missing");
+
+        async Task<RaftBackup> BackUpAsync(LocalSilos silos)
+        {
+            await silos.StartAsync([0], (orleans, _) =>
+                orleans
+                    .AddRaft(static raft => (raft.InitialSilos, raft.InMemory) = ([LocalSilos.NameOf(0)], true))
+                    .AddRaftGrainStorage("shop", static (RaftGrainStorageOptions storage) => storage.Groups = 1)
+                    .ConfigureRaftBackups(static options => options.VerifyInterval = TimeSpan.FromSeconds(2))
+                    .Services.AddSingleton(sink)
+            );
+            var storage = silos[0].GetRequiredKeyedService<IGrainStorage>("shop");
+            await storage.WriteStateAsync("state", GrainId.Create("cart", "a"), new GrainState<string>("tea"));
+            return await silos[0].GetRequiredService<IRaftBackups>().CreateAsync();
+        }
+
+        static Task UntilReportedAsync(LocalSilos silos, string text)
+        {
+            var service = silos[0].GetRequiredService<BackupService>();
+            return Until.TrueAsync(
+                () => service.Problems.Any(problem => problem.Description.Contains(text, StringComparison.Ordinal)),
+                () => $"'{text}' is not reported: {service.Silo.Ledger.Known.Encode()}"
+            );
+        }
+    }
 
     [SkippableFact]
     public async Task A_listing_takes_all_pages_and_gets_only_the_names_of_its_own_backups()
