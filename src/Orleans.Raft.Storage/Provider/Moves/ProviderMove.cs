@@ -124,10 +124,14 @@ internal sealed class ProviderMove
     }
 
     /// <summary>The states that the application lists for the other storage.</summary>
-    public IAsyncEnumerable<RaftStateId> ListAsync(CancellationToken cancellationToken) =>
-        Declared
+    public IAsyncEnumerable<RaftStateId> ListAsync(CancellationToken cancellationToken)
+    {
+        var texts = new GrainIdTexts(_services.GetService<IClusterManifestProvider>());
+        return Declared
             .List(new RaftMoveContext(_services, Silo.ServiceId, Classes.All), cancellationToken)
-            .Where(static id => id.StateName != OtherStorage.MarkerName);
+            .Where(static id => id.StateName != OtherStorage.MarkerName)
+            .Select(id => new RaftStateId(texts.Restore(id.GrainId), id.StateName));
+    }
 
     /// <summary>Requires that a provider which has never moved is empty, since its states would be hidden and then lost.</summary>
     public async Task RequireEmptyAsync(CancellationToken cancellationToken)

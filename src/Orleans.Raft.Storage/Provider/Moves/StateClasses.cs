@@ -20,14 +20,15 @@ internal sealed class StateClasses(string provider, RaftMove move, IServiceProvi
 
     private readonly ConcurrentDictionary<(GrainType, string), (StateClass Class, string Provider)?> _found = new();
 
-    /// <summary>The provider's states, except those of generic grain classes.</summary>
+    /// <summary>The declared states, and those that grain classes show for any provider, except generic classes.</summary>
     public IReadOnlyList<RaftMovedState> All =>
         field ??= [
-            .. move.States,
+            .. from state in move.States
+            let grain = new GrainKeys(services).ClassOf($"{state.GrainType}")
+            select new RaftMovedState(state.GrainType, state.StateName, state.StateClass, grain),
             .. from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
             where !grain.IsAbstract && !grain.ContainsGenericParameters
             from state in StatesOf(grain)
-            where state.Provider == provider || state.Name == Subscriptions
             let type = services.GetRequiredService<GrainTypeResolver>().GetGrainType(grain)
             select new RaftMovedState(type, state.Name, state.Type, grain),
         ];

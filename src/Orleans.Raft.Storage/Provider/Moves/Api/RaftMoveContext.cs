@@ -13,8 +13,9 @@ public sealed class RaftMoveContext
     public string ServiceId { get; }
 
     /// <summary>
-    /// The kinds of state that grains keep in this provider, for storages whose keys lack the grain type. Those of generic
-    /// grain classes are here only if they were declared with <see cref="RaftMove.WithState"/>.
+    /// The kinds of state that the silo's grains have, for storages whose keys lack the grain type. Those of other providers
+    /// are included, because providers may share a table, and the move skips them. Those of generic grain classes are here
+    /// only if they were declared with <see cref="RaftMove.WithState"/>.
     /// </summary>
     public IReadOnlyList<RaftMovedState> States { get; }
 }

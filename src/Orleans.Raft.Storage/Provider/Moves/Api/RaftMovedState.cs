@@ -15,6 +15,6 @@ public sealed class RaftMovedState
     /// <summary>The class in which the state is stored. Transactions and event sourcing wrap the application's.</summary>
     public Type StateClass { get; }
 
-    /// <summary>The grain's class; null for a state that was declared with <see cref="RaftMove.WithState"/>.</summary>
+    /// <summary>The grain's class; null if this silo has none for the grain type.</summary>
     public Type? GrainClass { get; }
 }
