@@ -30,6 +30,7 @@ public sealed class MoveToolTests
             grains.GetGrain<IListenerGrain>(Guid.NewGuid())
         );
         await grains.GetGrain<ICounterGrain>("idle").Increment();
+        await grains.GetGrain<IMemoGrain>("idle").WriteAsync("before");
         await listener.Listen();
         await UseAsync(1);
 
@@ -37,12 +38,21 @@ public sealed class MoveToolTests
         await old.WriteStateAsync("w", GrainId.Create("wallet", "a"), wallet);
         await scene.ExpectAsync("move rehearse Default", 1, "Wallet.Credit");
         await old.ClearStateAsync("w", GrainId.Create("wallet", "a"), wallet);
-        await scene.ExpectAsync("move rehearse Default", 0, "3 states can be moved");
+        await scene.ExpectAsync("move rehearse Default", 0, "4 states can be moved");
         await scene.ExpectAsync("move start", 1, "Name one of the providers");
         await scene.ExpectAsync("move finish Default --yes", 1, "No move of 'Default' is under way");
 
         await ForAllAsync("start");
         await UseAsync(2);
+
+        // Raft would lose a member of each state. Redis has never stored the memo's, and does store the wallet's.
+        await grains.GetGrain<IMemoGrain>("new").WriteAsync("during");
+        var moved = scene.Silos[0].GetRequiredKeyedService<IGrainStorage>("Default");
+        wallet.State = new() { Credit = 99.5m };
+        var refusal = await Assert.ThrowsAsync<RaftException>(() =>
+            moved.WriteStateAsync("w", GrainId.Create("wallet", "a"), wallet)
+        );
+        Assert.Contains("Wallet.Credit", refusal.Message, StringComparison.Ordinal);
         await scene.ExpectAsync("backup create --to " + scene.DirectoryOf(1), 1, "are moving");
         await ForAllAsync("back");
         var stored = new GrainState<CounterState>();
@@ -53,7 +63,7 @@ public sealed class MoveToolTests
         await ForAllAsync("start");
         await UseAsync(4);
         await CatchUpAsync(scene);
-        await scene.ExpectAsync("move compare Default", 0, "agree on 3 states");
+        await scene.ExpectAsync("move compare Default", 0, "agree on 5 states");
         await scene.ExpectAsync("move compare deleting", 0, "agree on 1 state");
         await scene.ExpectAsync("move compare PubSubStore", 0, "agree on 1 state");
         await scene.ExpectAsync("move finish Default", 1, "neither listed nor used stay behind", input: "no");
@@ -107,4 +117,33 @@ public sealed class MoveToolTests
                 });
             }
         });
+}
+
+public interface IMemoGrain : IGrainWithStringKey
+{
+    Task WriteAsync(string text);
+}
+
+[GenerateSerializer]
+public sealed class Memo
+{
+    [NonSerialized]
+    private bool _isChanged;
+
+    [Id(0)]
+    public string? Text { get; set; }
+
+    public bool Touch() => _isChanged = !_isChanged;
+}
+
+/// <summary>Its type has a slash, like the separator in the keys of Redis.</summary>
+[GrainType("office/memo")]
+public sealed class MemoGrain([PersistentState("memo")] IPersistentState<Memo> memo) : Grain, IMemoGrain
+{
+    public Task WriteAsync(string text)
+    {
+        memo.State.Text = text;
+        memo.State.Touch();
+        return memo.WriteStateAsync();
+    }
 }

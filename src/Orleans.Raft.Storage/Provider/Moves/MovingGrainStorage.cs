@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Storage;
 
@@ -7,7 +8,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// The grain storage of a provider that declares a move. It passes each call to the storage that serves, lets it wait
 /// during a switch, and translates the ETags that grains have kept from before (docs/internals/safety.md#move-authority).
 /// </summary>
-internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove move) : IGrainStorage
+internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, ProviderMove move) : IGrainStorage
 {
     // Longer than a switch may take, and shorter than Orleans' response timeout.
     private static readonly TimeSpan PauseLimit = TimeSpan.FromSeconds(20);
@@ -172,23 +173,37 @@ internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove mov
     // A member that had its default in all stored states has passed the rehearsal, and the way back would lose it.
     private void RequireWhole<T>(Call<T> call)
     {
-        if (
-            call.Snapshot is { } bytes
-            && move.Note is { Phase: RaftMovePhase.Moving, IsOutward: false }
-            && StateComparison.FindChanged(
-                call.State.State,
-                move.Serializers.Of(bytes.Mark).Serializer.Deserialize<T>(bytes.Payload),
-                move.Options.TransientMembers
-            )
-                is { Count: > 0 } changed
-        )
+        if (call.Snapshot is not { } bytes || move.Note is not { Phase: RaftMovePhase.Moving, IsOutward: false })
         {
-            throw new RaftException(
+            return;
+        }
+
+        var writer = move.Serializers.Of(bytes.Mark);
+        var lost = FindLost(call.State.State, bytes.Payload);
+        if (lost.Count > 0 && move.Other.Serializer is { } other)
+        {
+            // Only what the other storage would have kept counts, as in the rehearsal and the copy.
+            var kept = other.Deserialize<T>(other.Serialize(call.State.State));
+            lost = FindLost(kept, writer.Serialize(kept));
+        }
+
+        if (lost.Count > 0)
+        {
+            var refusal = new RaftException(
                 $"State {call.Id} was not written, because '{move.Provider}' would lose or change "
-                    + $"{string.Join(", ", changed.Keys)}. Give each member an [Id(…)], or add it to "
+                    + $"{string.Join(", ", lost.Keys)}. Give each member an [Id(…)], or add it to "
                     + "RaftGrainStorageOptions.TransientMembers. Until then, you can go back with the move."
             );
+            LogRefused(move.Logger, refusal.Message);
+            throw refusal;
         }
+
+        SortedDictionary<string, string> FindLost(T? state, BinaryData payload) =>
+            StateComparison.FindChanged(
+                state,
+                writer.Serializer.Deserialize<T>(payload),
+                move.Options.TransientMembers
+            );
     }
 
     private async Task<bool> TryRaftAsync<T>(Call<T> call, CancellationToken cancellationToken)
@@ -202,6 +217,12 @@ internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove mov
         catch (Exception exception) when (exception is InconsistentStateException || MoveGate.IsRefusal(exception))
         {
             var found = await move.Transfer.EnsureAsync(call.Id, StateClass.Of<T>(), cancellationToken);
+            if (!found.Gate.IsServing)
+            {
+                // The ETag cannot be translated yet, and would conflict with a copy that is stored before the next attempt.
+                return false;
+            }
+
             if (
                 found.Record is { Operation: var operation } record
                 && MoveETags.IsCopy(operation)
@@ -368,6 +389,10 @@ internal sealed class MovingGrainStorage(RaftGrainStorage raft, ProviderMove mov
                     etag
                 );
     }
+
+    // An event-sourced grain retries a failed write, and tells no caller.
+    [LoggerMessage(6, LogLevel.Warning, "The move has rejected a write. {Reason}")]
+    private static partial void LogRefused(ILogger logger, string reason);
 
     private sealed record Call<T>(Operation Operation, RaftStateId Id, IGrainState<T> State)
     {

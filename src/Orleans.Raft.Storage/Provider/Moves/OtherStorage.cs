@@ -54,6 +54,23 @@ internal sealed class OtherStorage(string name, IGrainStorage storage, string pr
 
     public IGrainStorage Storage => storage;
 
+    /// <summary>
+    /// The serializer of the storage, which Orleans' providers hold in a field or in their options. Null if it does not
+    /// show exactly one. The silo's services cannot tell, because a provider's options may name any other serializer.
+    /// </summary>
+    public IGrainStorageSerializer? Serializer =>
+        storage
+            .GetType()
+            .GetFields(StateComparison.Own)
+            .Select(one => one.GetValue(storage))
+            .Select(static value => (value as IStorageProviderSerializerOptions)?.GrainStorageSerializer ?? value)
+            .OfType<IGrainStorageSerializer>()
+            .Distinct()
+            .ToList()
+            is [var only]
+            ? only
+            : null;
+
     /// <summary>Whether <see cref="HoldAsync"/> would grant the lease at once.</summary>
     public bool IsHeld => _known is { Marker.IsMoved: false } known && time.GetElapsedTime(known.Began) < Lease;
 
