@@ -124,8 +124,8 @@ internal sealed class MoveRoutes : IAdminRoutes
                     CultureInfo.InvariantCulture,
                     $"{Words.Count(report.States, "state")} can be moved, with {report.Bytes} bytes; the largest has "
                         + $"{report.LargestBytes}. {report.Absent} are cleared or do not exist, and {report.Skipped} belong to "
-                        + $"other providers. The copy should take {Math.Ceiling(report.ExpectedTime.TotalSeconds)} s, or four "
-                        + $"times as long under load."
+                        + $"other providers. The copy should take {Math.Ceiling(report.ExpectedTime.TotalSeconds)} s on a "
+                        + $"busy cluster, and much less on an idle one."
                 )
         );
 

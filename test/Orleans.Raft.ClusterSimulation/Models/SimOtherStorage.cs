@@ -14,6 +14,9 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
     /// <summary>The share of calls that fail, before or after their effect.</summary>
     public int FailurePercent { get; set; }
 
+    /// <summary>How many of the next writes fail without an effect.</summary>
+    public int FailingWrites { get; set; }
+
     /// <summary>The share of writes that arrive seconds late.</summary>
     public int LatePercent { get; set; }
 
@@ -48,6 +51,12 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
 
     private async Task ChangeAsync<T>((GrainId, string) key, IGrainState<T> state, object? value)
     {
+        if (FailingWrites > 0)
+        {
+            FailingWrites--;
+            throw new SinkException();
+        }
+
         var expected = state.ETag;
         var (isDone, etag) = await CallAsync<(bool, string?)>(isWrite: true, () =>
         {

@@ -191,6 +191,19 @@ internal static class StateMoveScenarios
         await Health.AwaitAsync(cluster);
         await moving.CatchUpAsync();
 
+        // A new state waits for a minute after each failure, and only the second one counts.
+        moving.Other.FailingWrites = 2;
+        await new OnlyWriter(cluster, "new secret").WriteAsync();
+        while (moving.Other.FailingWrites > 0)
+        {
+            var health = await cluster.CallAsync(static silo => silo.Local.GetHealthWithClusterAsync(default));
+            Assert.DoesNotContain("stuck", health.Advise(), StringComparison.Ordinal);
+            await world.WaitAsync(Seconds(5));
+        }
+
+        await AwaitFindingAsync("writing its changes to 'other' keeps failing");
+        await moving.CatchUpAsync();
+
         async Task AwaitFindingAsync(string text)
         {
             foreach (var silo in cluster.Active.ToList())
@@ -205,6 +218,92 @@ internal static class StateMoveScenarios
                 });
             }
         }
+    }
+
+    /// <summary>A state counts against the listing only if the old storage has had it until the copy ended.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesJudgeListingsOfClearedStates(World world)
+    {
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: true)
+        {
+            Unlisted = "unlisted",
+            HoldsListing = true,
+        };
+        await Health.AwaitAsync(moving.Cluster);
+        var (listed, unlisted) = (new OnlyWriter(moving.Cluster, "listed"), new OnlyWriter(moving.Cluster, "unlisted"));
+        await Task.WhenAll(listed.WriteAsync(), unlisted.WriteAsync());
+        var move = await moving.AnyAsync();
+        await move.StartAsync();
+        await listed.ClearAsync();
+        await world.UntilAsync("the clear is not mirrored", Seconds(10), async () =>
+            (await move.GetStatusAsync()).Pending == 0 ? null : "it is pending"
+        );
+        moving.HoldsListing = false;
+        await moving.CatchUpAsync();
+        Assert.Equal(0, (await move.GetStatusAsync()).Unlisted);
+
+        await unlisted.ClearAsync();
+        await moving.CatchUpAsync();
+        await RefusedAsync("1 states that the listing lacks", move.FinishAsync());
+    }
+
+    /// <summary>A write meets a closed gate, and its state is copied before the next attempt reaches the group.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesOpenWithoutConflict(World world)
+    {
+        var attempts = new Attempts();
+        var mix = new Mix { ConfigureMore = silo => silo.Services.AddSingleton<IWriteInterceptor>(attempts) };
+        using var moving = new MovingCluster(world, mix, otherDeletesOnClear: false) { Unlisted = "active" };
+        await Health.AwaitAsync(moving.Cluster);
+        var grain = new OnlyWriter(moving.Cluster, "active");
+        await grain.WriteAsync();
+        await (await moving.AnyAsync()).StartAsync();
+        await moving.CatchUpAsync();
+
+        await SetGatesAsync(MoveStage.Closed);
+        var twin = grain.Reactivated();
+        attempts.Before.Enqueue(static () => Task.CompletedTask);
+        attempts.Before.Enqueue(async () =>
+        {
+            await SetGatesAsync(MoveStage.Copying);
+            await twin.ReadAsync();
+        });
+        await grain.WriteAsync();
+        Assert.Empty(attempts.Before);
+        await grain.ReadAsync();
+
+        Task SetGatesAsync(MoveStage stage) =>
+            moving.Cluster.CallAsync(async silo =>
+            {
+                var move = MoveHost.Find(silo.Services, SiloServices.Storage)!.Move;
+                var note = await move.ReadNoteAsync(default);
+                await move.Groups.SetAsync(new(stage, (ulong)note.Turn, (ulong)note.FirstTurn), default);
+            });
+    }
+
+    /// <summary>The copy yields to callers within the expected time, and a repeated pass does not yield for copied states.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesRestOnlyForNewCopies(World world)
+    {
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false);
+        await Health.AwaitAsync(moving.Cluster);
+        await Task.WhenAll(Enumerable.Range(0, 640).Select(number => WriteAsync(Name, $"idle{number}")));
+
+        // Each pass fails for this state, and is repeated.
+        await WriteAsync("unknown", "stray");
+        var move = await moving.AnyAsync();
+        var expected = (await move.RehearseAsync()).ExpectedTime;
+        await Task.WhenAll(move.StartAsync(), new OnlyWriter(moving.Cluster, "busy").CallUntilAsync(PassesAsync(3)));
+        await PassesAsync(4);
+        var (first, busy, idle) = (moving.Passes[1], moving.Passes[2], moving.Passes[3]);
+        Assert.InRange(first, 4 * idle, expected);
+        Assert.InRange(busy, TimeSpan.Zero, 2 * idle);
+
+        Task WriteAsync(string name, string key) =>
+            moving.Other.WriteStateAsync(name, GrainId.Create(name, key), new GrainState<Note>(new()));
+
+        Task PassesAsync(int count) =>
+            world.UntilAsync("the copy is not repeated", Seconds(60), () => moving.Passes.Count < count ? "" : null);
     }
 
     /// <summary>Writes reach the old storage long after they were sent: one of a grain, and one of the mirror.</summary>
@@ -279,6 +378,7 @@ internal static class StateMoveScenarios
         var silo = machines[1].Silo!;
         await WriteAsync(new Note());
         await RefusedAsync("Credit. Give each member", WriteAsync(new Wallet { Credit = 1 }));
+        Assert.Contains("ProviderMove.LogRefused", world.Reached.Keys);
         await moving.CatchUpAsync();
 
         moving.Other.DeleteAll();
@@ -529,6 +629,21 @@ internal static class StateMoveScenarios
 
         await Task.WhenAny(call, world.WaitAsync(Seconds(15)));
         world.Count($"state move: {(isStart ? "start" : "back")} {(call.IsCompleted ? await call : "is slow")}");
+    }
+
+    private sealed class Attempts : IWriteInterceptor
+    {
+        /// <summary>What the next writes wait for on their way to a group, one step each.</summary>
+        public Queue<Func<Task>> Before { get; } = [];
+
+        public async ValueTask<ReadOnlyMemory<byte>> ProposeAsync(
+            InterceptedWrite write,
+            CancellationToken cancellationToken
+        )
+        {
+            await (Before.TryDequeue(out var step) ? step() : Task.CompletedTask);
+            return await write.Group.ProposeAsync(write.Command, cancellationToken);
+        }
     }
 
     private sealed class SiloSerializer : IGrainStorageSerializer

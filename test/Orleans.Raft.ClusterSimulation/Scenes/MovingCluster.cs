@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Orleans.Configuration;
 using Orleans.Storage;
 
@@ -23,6 +24,12 @@ internal sealed class MovingCluster : IDisposable
 
     /// <summary>A key that the listing leaves out.</summary>
     public string? Unlisted { get; set; }
+
+    /// <summary>Whether a listing waits before it looks at the other storage.</summary>
+    public bool HoldsListing { get; set; }
+
+    /// <summary>How long each pass has taken to get to the end of the listing.</summary>
+    public List<TimeSpan> Passes { get; } = [];
 
     public static IRaftMoveManagement ManagementOf(SimSilo silo) =>
         Remote.To(silo, static own => own.Services.GetRequiredKeyedService<IRaftMoveManagement>(SiloServices.Storage));
@@ -67,6 +74,22 @@ internal sealed class MovingCluster : IDisposable
         });
     }
 
-    private IAsyncEnumerable<RaftStateId> List(RaftMoveContext context, CancellationToken cancellationToken) =>
-        Other.List(context, cancellationToken).Where(id => $"{id.GrainId.Key}" != Unlisted);
+    private async IAsyncEnumerable<RaftStateId> List(
+        RaftMoveContext context,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        while (HoldsListing)
+        {
+            await Cluster.World.WaitAsync(Millis(100));
+        }
+
+        var began = Cluster.World.Now;
+        await foreach (var id in Other.List(context, cancellationToken).Where(id => $"{id.GrainId.Key}" != Unlisted))
+        {
+            yield return id;
+        }
+
+        Passes.Add(Cluster.World.Now - began);
+    }
 }

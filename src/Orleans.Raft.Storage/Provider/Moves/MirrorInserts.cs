@@ -23,7 +23,7 @@ internal sealed class MirrorInserts(ProviderMove move)
     public int Awaited => _doubts.Count;
 
     /// <summary>The number with which the mirror may write a pending state; null if it may not in this round.</summary>
-    /// <exception cref="RaftException">The state waits for an insert that has failed on this silo.</exception>
+    /// <exception cref="RaftException">The state waits for an insert that has failed again on this silo.</exception>
     public async Task<ulong?> AdmitAsync(
         RaftStateId id,
         StateClass type,
@@ -45,7 +45,6 @@ internal sealed class MirrorInserts(ProviderMove move)
             if (hasRow || move.Time.GetElapsedTime(doubt.Since) >= ArrivalLimit)
             {
                 await TryCountAsync(read.Found, known.Inserts, cancellationToken);
-                _doubts.TryRemove(id, out _);
             }
 
             return hasRow || doubt.Cause is null ? null : throw new RaftException(doubt.Cause);
@@ -66,9 +65,12 @@ internal sealed class MirrorInserts(ProviderMove move)
         return known.Inserts + 1;
     }
 
-    /// <summary>Keeps the cause of an insert's failure, which is reported for as long as the state waits.</summary>
+    /// <summary>
+    /// Notes an insert's failure. If the state has waited for an earlier insert until the last round, the cause is reported
+    /// for as long as it waits again. A single failure does not show that the move is stuck.
+    /// </summary>
     public void OnFailed(RaftStateId id, ulong number, string cause) =>
-        _doubts[id] = new(number, move.Time.GetTimestamp(), _round, cause);
+        _doubts[id] = new(number, move.Time.GetTimestamp(), _round, _doubts.ContainsKey(id) ? cause : null);
 
     /// <summary>Forgets the states that the mirror's last round has not found waiting.</summary>
     public void EndRound()

@@ -10,11 +10,11 @@ namespace Orleans.Raft.Storage.Provider;
 /// </summary>
 internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 {
+    /// <summary>While grains use the provider, each worker of the copy rests so many times as long as it has worked.</summary>
+    public const int RestFactor = 3;
+
     /// <summary>A switch that takes longer is given up, so that the calls which wait for it are served.</summary>
     private static readonly TimeSpan SwitchLimit = TimeSpan.FromSeconds(12);
-
-    // While grains use the provider, each worker of the copy rests so many times as long as it has worked.
-    private const int RestFactor = 3;
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
     private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(2));
@@ -175,7 +175,10 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
         var began = move.Time.GetTimestamp();
         var visit = await move.Transfer.CopyListedAsync(id, type, cancellationToken);
         var worked = TimeSpan.FromTicks(Math.Min(move.Time.GetElapsedTime(began).Ticks, TimeSpan.TicksPerSecond));
-        await Task.Delay(move.HasCallers ? RestFactor * worked : TimeSpan.Zero, move.Time, cancellationToken);
+
+        // Each pass begins at the start of the listing, and must soon reach the state at which the last one has ended.
+        var rests = move.HasCallers && !visit.HadRecord;
+        await Task.Delay(rests ? RestFactor * worked : TimeSpan.Zero, move.Time, cancellationToken);
         return visit;
     }
 

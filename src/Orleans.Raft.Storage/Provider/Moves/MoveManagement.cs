@@ -13,8 +13,8 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         "The write of a new state to the other storage has an unknown outcome. The state stays pending until that write "
         + "has arrived, or for a minute.";
 
-    // What the estimate assumes for a command of a group.
-    private static readonly TimeSpan WriteTime = TimeSpan.FromMilliseconds(5);
+    // What the estimate assumes for the read and the command with which a busy group takes a copy.
+    private static readonly TimeSpan WriteTime = TimeSpan.FromMilliseconds(30);
     private static readonly TimeSpan CatchUpLimit = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan StepLimit = TimeSpan.FromMinutes(30);
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
@@ -69,7 +69,10 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         }
 
         var writing = WriteTime * pass.Report.States / MovePass.DefaultParallelism;
-        return pass.Report with { ExpectedTime = move.Time.GetElapsedTime(began) + writing };
+        return pass.Report with
+        {
+            ExpectedTime = (1 + MoveDriver.RestFactor) * (move.Time.GetElapsedTime(began) + writing),
+        };
     }
 
     /// <inheritdoc/>

@@ -11,6 +11,9 @@ internal readonly record struct StateVisit(int States, int Bytes = 0, int Absent
 
     public static StateVisit Pending => new(0, PendingStates: 1);
 
+    /// <summary>Whether the copy has found the state in Raft already.</summary>
+    public bool HadRecord { get; init; }
+
     public static StateVisit Present(int bytes) => new(1, bytes);
 }
 

@@ -40,13 +40,11 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             return await CopyAsync(id, type, found, MoveMessageKind.CopyListed, cancellationToken);
         }
 
-        if (found.IsUnlisted)
+        await CountAsListedAsync(found, cancellationToken);
+        return (record.Exists ? StateVisit.Present(record.Payload.Length) : StateVisit.Absent) with
         {
-            var command = new GrainCommand(GrainCommandKind.Clear, found.Location, default, Expectation.Absent);
-            await SendAsync(MoveMessageKind.CopyListed, found, command.Encode(), cancellationToken);
-        }
-
-        return record.Exists ? StateVisit.Present(record.Payload.Length) : StateVisit.Absent;
+            HadRecord = true,
+        };
     }
 
     /// <summary>Reads a state of the other storage, and checks that Raft could store all of it.</summary>
@@ -85,6 +83,12 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         if (found is not { IsPending: true, Record: { } record })
         {
             return StateVisit.Uncounted;
+        }
+
+        // The listing may miss a state that is cleared before the copy has ended, and is correct nevertheless.
+        if (!record.Exists && move.Note.Copied is null)
+        {
+            await CountAsListedAsync(found, cancellationToken);
         }
 
         var state = await DeserializeAsync(type, found, cancellationToken) ?? type.CreateEmpty(activators);
@@ -197,6 +201,15 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         return answer.Verdict is GrainVerdict.Moved ? StateVisit.Pending
             : source.Exists ? StateVisit.Present(command.Payload.Length)
             : StateVisit.Absent;
+    }
+
+    private async Task CountAsListedAsync(MovedRecord found, CancellationToken cancellationToken)
+    {
+        if (found.IsUnlisted)
+        {
+            var command = new GrainCommand(GrainCommandKind.Clear, found.Location, default, Expectation.Absent);
+            await SendAsync(MoveMessageKind.CopyListed, found, command.Encode(), cancellationToken);
+        }
     }
 
     private Task<MoveAnswer> SendAsync(MoveMessageKind kind, MovedRecord found, byte[] body, CancellationToken token) =>
