@@ -4,7 +4,8 @@
 //     dotnet run --project samples/MoveShop -- postgresql "Host=127.0.0.1;Username=postgres"
 //     dotnet run --project samples/MoveShop -- blob UseDevelopmentStorage=true
 //
-// PostgreSQL needs Orleans' tables. A data directory and the first port may follow.
+// PostgreSQL needs Orleans' tables. A data directory and the first port may follow. If the program is killed during
+// the move, run it again, and it continues.
 
 using System.Globalization;
 using Azure.Storage.Blobs;
@@ -27,31 +28,34 @@ var port = int.Parse(args.ElementAtOrDefault(3) ?? "11811", CultureInfo.Invarian
 await using var silos = new ThreeSilos(args.ElementAtOrDefault(2) ?? "move-data", port, orleans =>
 {
     // The old provider gets a new name, and Raft takes the name that the grains use.
-    var list = AddOldStorage(orleans);
-    orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions options) => options.MoveFrom("old", list));
+    var list = AddOldStorage(orleans, "old");
+    orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions options) =>
+        options.MoveFrom("old", list).WithState<Rating>("product", "rating")
+    );
+
+    // This provider shares the database, and stays there.
+    AddOldStorage(orleans, "warehouse");
 });
 await silos.StartAsync();
 var grains = silos[0].GetRequiredService<IGrainFactory>();
-
-// Most of these grains are not called again, so only the listing finds their states.
-for (var number = 1; number <= 30; number++)
-{
-    await grains.GetGrain<ICartGrain>(number % 2 == 0 ? $"team/customer-{number}" : $"c{number}").AddAsync("tea");
-    await grains.GetGrain<IProductGrain>(number).SellAsync();
-    await grains.GetGrain<IOrderGrain>(Guid.NewGuid()).PlaceAsync($"customer-{number}");
-}
-
 var (alice, bob) = (grains.GetGrain<ICartGrain>("alice"), grains.GetGrain<ICartGrain>("bob"));
-await Task.WhenAll(alice.CheckOutAsync(), bob.AddAsync("milk"));
-var items = await alice.AddAsync("tea");
 
 // An operator would run 'orleans-raft move rehearse', 'start', 'status', 'compare' and 'back'.
 var move = silos[0].GetRequiredKeyedService<IRaftMoveManagement>("shop");
-Show("can be moved", await move.RehearseAsync());
+if ((await move.GetStatusAsync()).Phase is RaftMovePhase.InOther)
+{
+    await FillAsync();
+    Show("can be moved", await move.RehearseAsync());
+}
+
+var items = await alice.AddAsync("tea");
+Console.WriteLine($"Alice begins with {items - 1} items.");
 using var closing = new CancellationTokenSource();
 var shopping = ShopAsync();
 await move.StartAsync();
 await bob.CheckOutAsync();
+Console.WriteLine("The move has started.");
+await Task.Delay(TimeSpan.FromSeconds(3));
 while (await move.GetStatusAsync() is { IsSettled: false } status)
 {
     Console.WriteLine(
@@ -61,6 +65,7 @@ while (await move.GetStatusAsync() is { IsSettled: false } status)
 }
 
 Show("are equal in both storages", await move.CompareAsync());
+await grains.GetGrain<IProductGrain>(10).RateAsync();
 Console.WriteLine($"The listing has missed {(await move.GetStatusAsync()).Unlisted} states that were used.");
 
 // FinishAsync would keep the states in Raft for good.
@@ -71,34 +76,55 @@ Console.WriteLine($"No call has failed, and the old storage lacks {items - await
 Console.WriteLine($"Bob's cart, which was emptied in Raft, has {await CountAsync(bob)} items there.");
 return 0;
 
-Func<RaftMoveContext, CancellationToken, IAsyncEnumerable<RaftStateId>> AddOldStorage(ISiloBuilder orleans)
+Func<RaftMoveContext, CancellationToken, IAsyncEnumerable<RaftStateId>> AddOldStorage(ISiloBuilder orleans, string name)
 {
     switch (kind)
     {
         case "redis":
-            orleans.AddRedisGrainStorage("old", options =>
+            orleans.AddRedisGrainStorage(name, options =>
                 options.ConfigurationOptions = ConfigurationOptions.Parse(connection)
             );
             return (context, token) => RedisListing.ListAsync(connection, context, token);
         case "postgresql":
-            orleans.AddAdoNetGrainStorage("old", options =>
+            orleans.AddAdoNetGrainStorage(name, options =>
                 (options.Invariant, options.ConnectionString) = ("Npgsql", connection)
             );
             return (context, token) => PostgreSqlListing.ListAsync(connection, context, token);
         default:
             var blobs = new BlobServiceClient(connection);
-            orleans.AddAzureBlobGrainStorage("old", options =>
+            orleans.AddAzureBlobGrainStorage(name, options =>
                 (options.BlobServiceClient, options.ContainerName) = (blobs, "shop")
             );
             return (context, token) => BlobListing.ListAsync(blobs.GetBlobContainerClient("shop"), context, token);
     }
 }
 
+// Most of these grains are not called again, so only the listing finds their states.
+async Task FillAsync()
+{
+    for (var number = 1; number <= 30; number++)
+    {
+        await grains.GetGrain<ICartGrain>(number % 2 == 0 ? $"team/customer-{number}" : $"c{number}").AddAsync("tea");
+        await grains.GetGrain<IProductGrain>(number).SellAsync();
+        await grains.GetGrain<IOrderGrain>(Guid.NewGuid()).PlaceAsync($"customer-{number}");
+        await grains.GetGrain<IShelfGrain>(1000 + number).RefillAsync();
+    }
+
+    await grains.GetGrain<IProductGrain>(10).RateAsync();
+    await alice.CheckOutAsync();
+    await Task.WhenAll(alice.AddAsync("milk"), bob.AddAsync("milk"));
+}
+
 async Task ShopAsync()
 {
-    for (; !closing.IsCancellationRequested; items++)
+    while (!closing.IsCancellationRequested)
     {
         await alice.AddAsync("tea");
+        if (++items % 25 == 0)
+        {
+            Console.WriteLine($"Alice has {items} items.");
+        }
+
         await Task.Delay(TimeSpan.FromMilliseconds(20));
     }
 }

@@ -20,6 +20,16 @@ public interface IProductGrain : IGrainWithIntegerKey
 {
     /// <summary>Counts a sale.</summary>
     Task SellAsync();
+
+    /// <summary>Adds a star.</summary>
+    Task RateAsync();
+}
+
+/// <summary>A shelf, whose states are in a provider that does not move.</summary>
+public interface IShelfGrain : IGrainWithIntegerKey
+{
+    /// <summary>Adds a box.</summary>
+    Task RefillAsync();
 }
 
 /// <summary>An order.</summary>
@@ -44,6 +54,20 @@ internal sealed class Product
 }
 
 [GenerateSerializer]
+internal sealed class Rating
+{
+    [Id(0)]
+    public int Stars { get; set; }
+}
+
+[GenerateSerializer]
+internal sealed class Shelf
+{
+    [Id(0)]
+    public int Boxes { get; set; }
+}
+
+[GenerateSerializer]
 internal sealed class Order
 {
     [Id(0)]
@@ -63,11 +87,35 @@ internal sealed class CartGrain([PersistentState("cart", "shop")] IPersistentSta
 }
 
 [StorageProvider(ProviderName = "shop")]
-internal sealed class ProductGrain : Grain<Product>, IProductGrain
+internal sealed class ProductGrain(IPersistentStateFactory states, IGrainContext context)
+    : Grain<Product>,
+        IProductGrain
 {
+    // The class does not show this state, so the move declares it.
+    private readonly IPersistentState<Rating> _rating = states.Create<Rating>(
+        context,
+        new PersistentStateAttribute("rating", "shop")
+    );
+
     public Task SellAsync()
     {
         State.Sales++;
+        return WriteStateAsync();
+    }
+
+    public Task RateAsync()
+    {
+        _rating.State.Stars++;
+        return _rating.WriteStateAsync();
+    }
+}
+
+[StorageProvider(ProviderName = "warehouse")]
+internal sealed class ShelfGrain : Grain<Shelf>, IShelfGrain
+{
+    public Task RefillAsync()
+    {
+        State.Boxes++;
         return WriteStateAsync();
     }
 }

@@ -1,9 +1,13 @@
+using System.Globalization;
 using Orleans.Raft.Cluster.Tests.Provider.Backing;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Samples;
 
-/// <summary>The sample's listings find every state in the real servers, with keys of each kind.</summary>
+/// <summary>
+/// The sample's listings find every state in the real servers, with keys of each kind, and beside those of another provider.
+/// All silos are killed during the move, and no acknowledged write is lost.
+/// </summary>
 [Trait("Suite", "Nightly")]
 public sealed class MoveShopTests
 {
@@ -26,18 +30,27 @@ public sealed class MoveShopTests
     private static async Task MoveAsync(string kind, string connection)
     {
         using var data = new TemporaryDirectory();
-        var output = await SampleRun.ToEndAsync(
-            "MoveShop",
-            $"{kind} \"{connection}\" \"{data.Path}\" {SampleRun.FreePorts()}"
-        );
+        var arguments = $"{kind} \"{connection}\" \"{data.Path}\" {SampleRun.FreePorts()}";
+        await using var killed = SampleRun.Start("MoveShop", arguments);
+        await killed.WaitForLineAsync("The move has started");
+
+        // The old storage lags, so only Raft has the last writes.
+        await killed.WaitForLineAsync("Alice has");
+        await killed.KillAsync();
+        var output = killed.Output + await SampleRun.ToEndAsync("MoveShop", arguments);
+        var acknowledged = LastCount(killed.Output, "Alice has ");
+        Assert.InRange(LastCount(output, "Alice begins with "), acknowledged, acknowledged + 25);
         string[] lines =
         [
-            "92 states can be moved, 0 are under way, and 0 have failed.",
+            "93 states can be moved, 0 are under way, and 0 have failed.",
             "The listing has missed 0 states that were used.",
             "No call has failed, and the old storage lacks 0 of Alice's items.",
             "Bob's cart, which was emptied in Raft, has 0 items there.",
         ];
         Assert.True(lines.SequenceEqual(output.Split('\n').Intersect(lines)), output);
-        Assert.Matches(@"9[01] states are equal in both storages, \d are under way, and 0 have failed", output);
+        Assert.Matches(@"9[12] states are equal in both storages, \d are under way, and 0 have failed", output);
     }
+
+    private static int LastCount(string output, string before) =>
+        int.Parse(output.Split(before)[^1].Split(' ')[0], CultureInfo.InvariantCulture);
 }

@@ -24,6 +24,7 @@ internal static class SampleRun
     /// <summary>A range of ports that three silos can use.</summary>
     public static int FreePorts() => LoopbackPorts.TakeAt([0, 1, 2, 100, 101, 102, 200, 201, 202]);
 
-    private static Child Start(string sample, string arguments, string folder = "") =>
+    /// <summary>Starts a sample.</summary>
+    public static Child Start(string sample, string arguments, string folder = "") =>
         new(Programs.Command(Programs.Sample(sample), arguments, folder: folder)) { Limit = TimeSpan.FromMinutes(3) };
 }

@@ -1,4 +1,8 @@
+using System.Buffers;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Orleans.Journaling;
+using Orleans.Raft.Journaling;
+using Orleans.Raft.Storage.Streams;
 using Xunit;
 using static Orleans.Raft.ClusterSimulation.Pairs;
 
@@ -98,6 +102,77 @@ internal static class DropScenarios
         Assert.DoesNotContain(silos[2].Local.Opened.Shared.Store.Groups, static group => group.Name == Name);
     }
 
+    [Scenario(Seeds = 1)]
+    public static async Task Dropped_reminders_streams_and_journals_begin_empty_and_no_old_token_or_ETag_matches(
+        World world
+    )
+    {
+        var (isRegistered, grain, queue) = (
+            true,
+            GrainId.Create(Name, "a"),
+            new RaftGroupId($"{FamilySettings.Streams}-{Name}", 0)
+        );
+        using var silos = new Scene(world, 3, orleans => _ = isRegistered ? AddFeatures(orleans) : orleans);
+        await silos.StartAsync(0, 1, 2);
+        var old = await UseAsync();
+        var names = silos.Cluster.Catalog!.Families.Select(static family => family.Name).ToList();
+
+        isRegistered = false;
+        await RestartAsync(silos, 0, 1, 2);
+        foreach (var name in names.Where(static name => name != CatalogGroups.MetaId.Name))
+        {
+            await DropAsync(silos, name);
+        }
+
+        isRegistered = true;
+        await RestartAsync(silos, 0, 1, 2);
+        Assert.True((await UseAsync()).Token > old.Token, "a token was given out again");
+        Assert.False(await silos.Service<IReminderTable>(0).RemoveRow(grain, Name, old.ETag));
+
+        // Finds each feature empty, and stores one item in it.
+        async Task<(string ETag, long Token)> UseAsync()
+        {
+            await silos.BecomeWholeAsync(queue.Name);
+            var (silo, reminders) = (silos[0], silos.Service<IReminderTable>(0));
+            Assert.Empty((await reminders.ReadRows(0, 0)).Reminders);
+            var etag = await reminders.UpsertRow(
+                new()
+                {
+                    GrainId = grain,
+                    ReminderName = Name,
+                    StartAt = DateTime.UnixEpoch,
+                    Period = Seconds(60),
+                }
+            );
+            await silo.Process.CallAsync(async () =>
+            {
+                var journals = silo.Services.GetRequiredKeyedService<RaftJournalStorage>(
+                    RaftJournalingHostingExtensions.DefaultName
+                );
+                Assert.Equal(0, await journals.ListAsync().CountAsync());
+                await journals.CreateStorage(new JournalId(Name)).AppendAsync(new ReadOnlySequence<byte>([1]), default);
+                Assert.Equal(1, await journals.ListAsync().CountAsync());
+                await silo
+                    .Services.GetRequiredKeyedService<StreamQueues>(Name)
+                    .PublishAsync(StreamId.Create(Name, "a"), [], default);
+            });
+            var rows = silos.Cluster.LeaderOf(queue)!.Local.Opened.Groups.ReplicaOf(queue)!.Rows;
+            var head = new LocalQueue(QueueKeys.Of(0, 1), () => rows).ReadHead();
+            Assert.Equal(1, head.Entries);
+            return (etag!, head.First);
+        }
+    }
+
+    private static ISiloBuilder AddFeatures(ISiloBuilder orleans) =>
+        orleans
+            .UseRaftReminderService(static reminders => reminders.Groups = 1)
+            .AddRaftJournalStorage(static journals => journals.Groups = 1)
+            .AddRaftStreams(
+                Name,
+                static streams => streams.Groups = 1,
+                static stream => stream.ConfigureStreamPubSub(Orleans.Streams.StreamPubSubType.ImplicitOnly)
+            );
+
     private static async Task<Scene> StartAsync(World world, HashSet<string> users)
     {
         var silos = new Scene(world, 4, orleans =>
@@ -120,14 +195,14 @@ internal static class DropScenarios
         }
     }
 
-    private static async Task<DropPlan> DropAsync(Scene silos)
+    private static async Task<DropPlan> DropAsync(Scene silos, string name = Name)
     {
         var (process, drops) = (silos[0].Process, silos[0].Local.Opened.Drops);
         var plan = await silos.UntilAsync(
-            () => process.CallAsync(() => drops.PlanAsync(Name, default)),
+            () => process.CallAsync(() => drops.PlanAsync(name, default)),
             static _ => true
         );
-        return await process.CallAsync(() => drops.DropAsync(Name, plan.Confirmation, default));
+        return await process.CallAsync(() => drops.DropAsync(name, plan.Confirmation, default));
     }
 
     private static async Task RefusedAsync(Scene silos, string reason)

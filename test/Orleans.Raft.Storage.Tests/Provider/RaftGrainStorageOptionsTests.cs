@@ -88,6 +88,7 @@ public sealed class RaftGrainStorageOptionsTests
             ("Indexes", options => options.Indexes.Add(carts.On("by-length", static text => text.Length))),
             ("Indexes", options => options.Indexes.Add(carts.ExpireAfter(TimeSpan.FromDays(1)))),
             ("BackingStorageName", Backing("old")),
+            ("ChangeFeedProvider", static options => options.ChangeFeedProvider = "events"),
         ];
         Action<RaftGrainStorageOptions> inward = static options => options.MoveFrom("old", List);
         Action<RaftGrainStorageOptions> outward = static options => options.MoveTo("old", List);
@@ -110,7 +111,9 @@ public sealed class RaftGrainStorageOptionsTests
             AsyncEnumerable.Empty<RaftStateId>();
 
         static void AddOld(IServiceCollection services) =>
-            services.AddGrainStorage("old", (_, _) => new StagedStorage(ServiceLifecycleStage.ApplicationServices));
+            services
+                .AddKeyedSingleton<IEventQueues>("events", static (_, _) => throw new NotSupportedException())
+                .AddGrainStorage("old", (_, _) => new StagedStorage(ServiceLifecycleStage.ApplicationServices));
     }
 
     [Fact]

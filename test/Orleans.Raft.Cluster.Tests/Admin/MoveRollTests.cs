@@ -1,0 +1,88 @@
+using Microsoft.Extensions.DependencyInjection;
+using MoveShop;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft.Cluster.Tests.Provider.Backing;
+using Orleans.Runtime;
+using Orleans.Runtime.Placement;
+using Orleans.Storage;
+using StackExchange.Redis;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Admin;
+
+/// <summary>The deployment in docs/migration.md that brings Raft to silos which have had none, and its rollback.</summary>
+[Trait("Suite", "Nightly")]
+public sealed class MoveRollTests
+{
+    [SkippableFact]
+    public async Task Grains_work_on_each_silo_while_a_move_is_rolled_out_and_back()
+    {
+        using var data = new TemporaryDirectory();
+        await using var redis = await DatabaseServer.StartAsync("redis");
+        var (hasRaft, shared, writes) = (false, GrainId.Create("basket", "shared"), 0);
+        await using var silos = new SiloSet(3, Configure, canRestartFirst: true);
+        await silos.StartAsync(0, 1, 2);
+        await RollAsync(toRaft: true);
+        await silos.BecomeWholeAsync("shop");
+        var move = silos[0].GetRequiredKeyedService<IRaftMoveManagement>("shop");
+        await move.StartAsync();
+        await UseAsync();
+        await move.BackAsync();
+        await RollAsync(toRaft: false);
+
+        async Task RollAsync(bool toRaft)
+        {
+            hasRaft = toRaft;
+            for (var silo = 0; silo < 3; silo++)
+            {
+                await silos.StopAsync(silo);
+                await silos.StartAsync(silo);
+                await UseAsync();
+            }
+        }
+
+        // Each silo activates a new grain, and continues the state that the silo before it has written.
+        async Task UseAsync()
+        {
+            foreach (var silo in silos.Running.Select(number => silos[number]))
+            {
+                var address = silo.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+                RequestContext.Set(IPlacementDirector.PlacementHintKey, address);
+                var basket = silo.GetRequiredService<IGrainFactory>().GetGrain<IBasketGrain>($"{Guid.NewGuid()}");
+                await basket.AddAsync("tea");
+                Assert.Equal(1, await basket.CountAsync());
+
+                var (storage, state) = (
+                    silo.GetRequiredKeyedService<IGrainStorage>("shop"),
+                    new GrainState<Basket>(new())
+                );
+                await storage.ReadStateAsync("contents", shared, state);
+                Assert.Equal(writes++, state.State!.Items.Count);
+                state.State.Items.Add("tea");
+                await storage.WriteStateAsync("contents", shared, state);
+            }
+        }
+
+        void Configure(ISiloBuilder orleans, int silo)
+        {
+            orleans.AddRedisGrainStorage(hasRaft ? "old" : "shop", options =>
+                options.ConfigurationOptions = ConfigurationOptions.Parse(redis.Connection)
+            );
+            if (hasRaft)
+            {
+                orleans
+                    .AddRaft(raft =>
+                        (raft.InitialSilos, raft.DataDirectory) = (SiloSet.Names(3), Path.Combine(data.Path, $"{silo}"))
+                    )
+                    .AddRaftGrainStorage("shop", (RaftGrainStorageOptions options) =>
+                    {
+                        options.Groups = 2;
+                        options.MoveFrom("old", (context, token) =>
+                            RedisListing.ListAsync(redis.Connection, context, token)
+                        );
+                    });
+            }
+        }
+    }
+}
