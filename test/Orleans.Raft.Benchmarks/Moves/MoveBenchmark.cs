@@ -61,45 +61,58 @@ internal sealed class MoveBenchmark : IBenchmark
 
         // The runtime optimizes Raft's code on another provider, so that the copy does not pay for that.
         await CallAsync(silos, "warm", (callers, states), Pause.ForAsync(warmUp));
-        var phases = MeasureAsync(move, span);
-        await CallAsync(silos, Moved, (callers, states), phases);
-        return $"{Report.Machine()} {states:N0} states, {callers} callers.\n\n{await phases}";
+        return $"{Report.Machine()} {states:N0} states, {callers} callers.\n\n"
+            + await MoveAsync(move, span, phases => CallAsync(silos, Moved, (callers, states), phases));
     }
 
     private static GrainId IdOf(int number) => GrainId.Create(Moved, $"state-{number}");
 
-    private async Task<string> MeasureAsync(IRaftMoveManagement move, TimeSpan span)
+    private async Task<string> MoveAsync(IRaftMoveManagement move, TimeSpan span, Func<Task, Task> callDuring)
     {
-        (string Phase, Func<Task> Run)[] phases =
-        [
+        var (rates, rows, expected) = (new Dictionary<string, double>(), new List<string>(), TimeSpan.Zero);
+        await UnderLoadAsync(
             ("Redis serves", () => Pause.ForAsync(span)),
+            ("The rehearsal", async () => expected = (await move.RehearseAsync()).ExpectedTime),
             ("The switch", () => move.StartAsync()),
             ("The copy", CopyAsync),
             ("Redis follows", () => Pause.ForAsync(span)),
-            ("Finishing", () => move.FinishAsync()),
-            ("Raft alone", () => Pause.ForAsync(span)),
-        ];
-        var (rates, rows) = (new List<double>(), new List<string>());
-        foreach (var (phase, run) in phases)
-        {
-            var (before, watch) = (Interlocked.Read(ref _writes), Stopwatch.StartNew());
-            Interlocked.Exchange(ref _longestTicks, 0);
-            await run();
-            rates.Add((Interlocked.Read(ref _writes) - before) / watch.Elapsed.TotalSeconds);
-            var longest = TimeSpan.FromTicks(Interlocked.Read(ref _longestTicks)).TotalMilliseconds;
-            rows.Add(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"| {phase} | {watch.Elapsed.TotalSeconds:N1} | {rates[^1]:N0} | {longest:N0} |"
-                )
-            );
-        }
-
+            ("Going back", () => move.BackAsync())
+        );
+        await move.StartAsync();
+        await MeasureAsync([("A second copy, without callers", CopyAsync)]);
+        await UnderLoadAsync(("Finishing", () => move.FinishAsync()), ("Raft alone", () => Pause.ForAsync(span)));
         return string.Create(
             CultureInfo.InvariantCulture,
             $"| Phase | Seconds | Writes per second | Longest call, ms |\n| --- | ---: | ---: | ---: |\n"
-                + $"{string.Join('\n', rows)}\n\nDuring the copy, callers have {rates[2] / rates[^1]:N2} of their later rate."
+                + $"{string.Join('\n', rows)}\n\nThe rehearsal expected {expected.TotalSeconds:N0} s. During the copy, "
+                + $"callers have {rates["The copy"] / rates["Raft alone"]:N2} of their later rate."
         );
+
+        async Task UnderLoadAsync(params (string Name, Func<Task> Run)[] phases)
+        {
+            var running = MeasureAsync(phases);
+            await callDuring(running);
+            await running;
+        }
+
+        async Task MeasureAsync((string Name, Func<Task> Run)[] phases)
+        {
+            foreach (var (phase, run) in phases)
+            {
+                var (before, watch) = (Interlocked.Read(ref _writes), Stopwatch.StartNew());
+                Interlocked.Exchange(ref _longestTicks, 0);
+                await run();
+                rates[phase] = (Interlocked.Read(ref _writes) - before) / watch.Elapsed.TotalSeconds;
+                var longest = TimeSpan.FromTicks(Interlocked.Read(ref _longestTicks)).TotalMilliseconds;
+                rows.Add(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"| {phase} | {watch.Elapsed.TotalSeconds:N1} | {rates[phase]:N0} | {longest:N0} |"
+                    )
+                );
+                Console.Error.WriteLine(rows[^1]);
+            }
+        }
 
         async Task CopyAsync()
         {
