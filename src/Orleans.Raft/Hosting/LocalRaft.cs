@@ -147,6 +147,10 @@ internal sealed partial class LocalRaft : IAsyncDisposable
         return health with { Cluster = cluster, Problems = Diagnosis.Of(situation) };
     }
 
+    /// <inheritdoc cref="SiloTroubles.OnFailed"/>
+    public void OnFailed(string name, TimeSpan waited, string error) =>
+        _parts?.Opened.Troubles.OnFailed(name, waited, error);
+
     /// <summary>The endpoint answers from now on. The replicas run beside it, and have no channels yet.</summary>
     public void StartOn(IReplicaScheduler endpoint)
     {

@@ -220,6 +220,26 @@ internal static class StateMoveScenarios
         }
     }
 
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesReportTheOtherStorageThatServesAndFails(World world)
+    {
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false);
+        var (cluster, grain) = (moving.Cluster, new OnlyWriter(moving.Cluster, "secret"));
+        await Health.AwaitAsync(cluster);
+        await grain.WriteAsync();
+        moving.Other.FailurePercent = 100;
+        for (var end = world.Now + Seconds(6); world.Now < end; await world.WaitAsync(Millis(100)))
+        {
+            await Assert.ThrowsAnyAsync<Exception>(grain.ReadAsync);
+        }
+
+        var advice = (await cluster.CallAsync(static silo => silo.Local.GetHealthWithClusterAsync(default))).Advise();
+        Assert.Contains("its states are in 'other', and a call there has thrown", advice, StringComparison.Ordinal);
+        Assert.DoesNotContain("secret", advice, StringComparison.Ordinal);
+        moving.Other.FailurePercent = 0;
+        await Health.AwaitAsync(cluster);
+    }
+
     /// <summary>A state counts against the listing only if the old storage has had it until the copy ended.</summary>
     [Scenario(Seeds = 1)]
     public static async Task StateMovesJudgeListingsOfClearedStates(World world)

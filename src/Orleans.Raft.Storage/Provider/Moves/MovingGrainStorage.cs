@@ -88,6 +88,11 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
             move.Refresh();
             if (!await deadline.TryPauseAsync(Pauses.After(pauses), cancellationToken))
             {
+                move.Silo.Local.OnFailed(
+                    move.Provider,
+                    PauseLimit,
+                    $"neither it nor '{move.Other.Name}' serves its states."
+                );
                 throw new RaftUnavailableException(
                     $"State {call.Id}: neither '{move.Other.Name}' nor '{move.Provider}' has served it within "
                         + $"{PauseLimit}. Nothing was done. "
@@ -127,9 +132,18 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
 
         // Counted before the phase is read, so that a silo which has confirmed a switch begins no further call.
         move.CountOpenCalls(1);
+        var began = move.Time.GetTimestamp();
         try
         {
             return move.Note.Phase is RaftMovePhase.InOther && await TryOtherAsync(call, cancellationToken);
+        }
+        catch (Exception exception) when (exception is not (InconsistentStateException or OperationCanceledException))
+        {
+            // Its message may have keys, or a connection string.
+            var error =
+                $"its states are in '{move.Other.Name}', and a call there has thrown {exception.GetType().Name}.";
+            move.Silo.Local.OnFailed(move.Provider, move.Time.GetElapsedTime(began), error);
+            throw;
         }
         finally
         {

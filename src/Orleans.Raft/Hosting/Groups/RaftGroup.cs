@@ -214,6 +214,5 @@ internal sealed class RaftGroupFactory(LocalRaft raft) : IFamilyCatalog
     public (TimeSpan Timeout, TimeProvider Time) BudgetOf(string name) => (raft.TimeoutOf(name), raft.Time);
 
     /// <inheritdoc/>
-    public void OnFailed(string name, TimeSpan waited, string error) =>
-        (raft.IsOpen ? raft.Opened : null)?.Troubles.OnFailed(name, waited, error);
+    public void OnFailed(string name, TimeSpan waited, string error) => raft.OnFailed(name, waited, error);
 }
