@@ -6,7 +6,8 @@ namespace Aspire.Hosting;
 /// <summary>Adds clusters of Orleans.Raft silos to an app host, and connects clients to them.</summary>
 /// <remarks>
 /// Each silo is a resource of its own, because its data belongs to its name, and Aspire's replicas have no stable names.
-/// Silos and clients get all they need as environment variables.
+/// Silos and clients get all they need as environment variables. The launch profile is not used, because its ports
+/// would be the same for all silos.
 /// </remarks>
 public static class RaftAspireExtensions
 {
@@ -31,7 +32,7 @@ public static class RaftAspireExtensions
     /// <param name="name">The cluster's name. It identifies the data, so it must not change.</param>
     /// <param name="silos">How many silos run, 1 to 9. Delete the data when you lower this.</param>
     /// <param name="healthPath">The path at which a silo's HTTP endpoint says that it is ready, such as <c>/ready</c>. With
-    /// null, the silos get no HTTP endpoint, and count as healthy as soon as they run.</param>
+    /// null, the silos count as healthy as soon as they run.</param>
     /// <param name="firstPort">Each silo takes four loopback ports from this one on: for silos, for clients, for its voter
     /// and for the console. A second cluster needs another range.</param>
     /// <exception cref="InvalidOperationException">The app host is being published, or another cluster has these
@@ -71,8 +72,17 @@ public static class RaftAspireExtensions
                 .WithEnvironment("Orleans__Endpoints__GatewayPort", ports.Of(number, Port.Gateway))
                 .WithEnvironment("Orleans__Raft__DataDirectory", directory)
                 .WithEnvironment("Orleans__Raft__Admin__Url", console)
+                .WithEnvironment("DOTNET_ENVIRONMENT", builder.Environment.EnvironmentName)
+                .WithEnvironment("ASPNETCORE_ENVIRONMENT", builder.Environment.EnvironmentName)
                 .WithUrl(console, "Raft console");
-            return healthPath is null ? silo : silo.WithHttpEndpoint().WithHttpHealthCheck(healthPath);
+
+            // Without an endpoint, all silos that are web applications would listen on ASP.NET Core's default port.
+            if (!silo.Resource.Annotations.OfType<EndpointAnnotation>().Any(static one => one.Name == "http"))
+            {
+                silo.WithHttpEndpoint();
+            }
+
+            return healthPath is null ? silo : silo.WithHttpHealthCheck(healthPath);
         });
         return new RaftSilos(name, voters, resources);
     }

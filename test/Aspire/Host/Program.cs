@@ -3,7 +3,12 @@ using System.Globalization;
 
 var port = int.Parse(args[0], CultureInfo.InvariantCulture);
 var builder = DistributedApplication.CreateBuilder(
-    new DistributedApplicationOptions { DisableDashboard = true, AllowUnsecuredTransport = true }
+    new DistributedApplicationOptions
+    {
+        Args = ["--environment", "Development"],
+        DisableDashboard = true,
+        AllowUnsecuredTransport = true,
+    }
 );
 var data = Path.Combine(builder.AppHostDirectory, "raft-data");
 if (Directory.Exists(data))
@@ -22,6 +27,11 @@ catch (InvalidOperationException exception)
     Console.WriteLine(exception.Message);
 }
 
+// This app host is never started.
+var plain = DistributedApplication.CreateBuilder().AddRaftSilos<Projects.WebSilo>("plain");
+var endpoints = plain.Silos.Count(static one => one.GetEndpoint("http").Exists);
+Console.WriteLine($"Without a health path, {endpoints} silos have an endpoint.");
+
 await using var app = builder.Build();
 using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(3));
 await app.StartAsync(limit.Token);
@@ -37,6 +47,8 @@ using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
 (await http.PostAsync(CounterOn(0), null, limit.Token)).EnsureSuccessStatusCode();
 Console.WriteLine($"The counter is {await http.GetStringAsync(CounterOn(1), limit.Token)}.");
 var silo = await app.ResourceNotifications.WaitForResourceHealthyAsync("shop-s3", limit.Token);
+var environment = silo.Snapshot.EnvironmentVariables.Single(static one => one.Name == "DOTNET_ENVIRONMENT");
+Console.WriteLine($"The silos run in {environment.Value}.");
 var console = silo.Snapshot.Urls.Single(static url => url.DisplayProperties.DisplayName == "Raft console").Url;
 Console.WriteLine($"The console answers {(await http.GetAsync(new Uri(console), limit.Token)).StatusCode}.");
 Console.WriteLine($"{Directory.GetDirectories(Path.Combine(data, "shop")).Length} silos have a directory.");
