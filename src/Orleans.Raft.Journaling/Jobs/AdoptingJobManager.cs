@@ -4,6 +4,7 @@ using Microsoft.Extensions.Options;
 using Orleans.DurableJobs;
 using Orleans.Hosting;
 using Orleans.Journaling;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Journaling;
 
@@ -34,6 +35,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
     private readonly RaftJournalStorage? _storage;
     private readonly IClusterMembershipService _membership;
     private readonly TimeProvider _time;
+    private readonly IJobObserver? _observer;
     private long _checkedAt;
 
     public AdoptingJobManager(IServiceProvider services)
@@ -46,6 +48,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         _storage = services.GetKeyedService<RaftJournalStorage>(storage);
         _membership = services.GetRequiredService<IClusterMembershipService>();
         _time = SiloTime.Of(services);
+        _observer = services.GetService<IJobObserver>();
     }
 
     /// <summary>Puts this class in front of Orleans' manager, once.</summary>
@@ -85,8 +88,14 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
     private bool IsAdopting => _time.GetElapsedTime(Volatile.Read(ref _checkedAt)) < CheckInterval + OpeningTime;
 
     /// <inheritdoc/>
-    public Task<DurableJob> ScheduleJobAsync(ScheduleJobRequest request, CancellationToken cancellationToken) =>
-        _inner.ScheduleJobAsync(request, cancellationToken);
+    public async Task<DurableJob> ScheduleJobAsync(ScheduleJobRequest request, CancellationToken cancellationToken)
+    {
+        var job = await _inner.ScheduleJobAsync(request, cancellationToken);
+        _observer?.OnScheduled(job.Id, (silo, token) =>
+            silo.GetRequiredService<AdoptingJobManager>().CancelAsync(job, token)
+        );
+        return job;
+    }
 
     /// <inheritdoc/>
     public async Task<bool> CancelAsync(DurableJob job, CancellationToken cancellationToken)

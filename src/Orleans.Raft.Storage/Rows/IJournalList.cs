@@ -10,8 +10,8 @@ internal interface IJournalList
     IAsyncEnumerable<JournalSummary> SummarizeAsync(string? prefix, string? first, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Deletes all journals, which no grain may have open. False, and nothing is deleted, if some hold durable jobs:
-    /// Orleans keeps those open, and would still run their jobs.
+    /// Deletes all journals, which no grain may have open, except those of durable jobs: Orleans keeps them open. False,
+    /// and nothing is deleted, if there are jobs of which no <see cref="IJobObserver"/> could hear.
     /// </summary>
     Task<bool> TryDeleteAllAsync(CancellationToken cancellationToken);
 }
