@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Journaling;
 using Orleans.Raft.Storage.Rows;
 
@@ -91,7 +92,7 @@ internal sealed class RaftJournalStorage(
         var ids = await HeadsAsync(null, null, null, cancellationToken)
             .Select(static one => one.Id)
             .ToListAsync(cancellationToken);
-        if (ids.Exists(JobShards.Contains))
+        if (ids.RemoveAll(JobShards.Contains) > 0 && services.GetService<AdoptingJobManager>() is null)
         {
             return false;
         }

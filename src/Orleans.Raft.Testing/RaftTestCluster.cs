@@ -110,11 +110,12 @@ public sealed class RaftTestCluster : IAsyncDisposable
 
     /// <summary>
     /// Deactivates the application's grains, and deletes the states, journals, reminders, events, dead letters and explicit
-    /// subscriptions. Undelivered events are discarded. Other storage providers and custom state machines keep their data.
+    /// subscriptions. It discards undelivered events and cancels durable jobs. Other storage providers and custom state
+    /// machines keep their data.
     /// </summary>
     /// <exception cref="InvalidOperationException">One of the <see cref="Faults"/> has hit nothing. The reset is
     /// complete.</exception>
-    /// <exception cref="NotSupportedException">Durable jobs were scheduled, which it cannot delete.</exception>
+    /// <exception cref="NotSupportedException">Durable jobs were scheduled without <c>UseRaftDurableJobs</c>.</exception>
     public async Task ResetAsync(CancellationToken cancellationToken = default)
     {
         Faults.DiscardsEvents = true;
@@ -234,7 +235,7 @@ public sealed class RaftTestCluster : IAsyncDisposable
     /// <param name="story">What the application's callers do. If it throws an <see cref="OrleansException"/> after a fault,
     /// they have given up, and the check still runs.</param>
     /// <param name="check">Throws if an invariant is broken. It runs when the events have drained, and again after the
-    /// grains that met a fault were deactivated. So it must change nothing.</param>
+    /// grains with a state were deactivated. So it must change nothing.</param>
     /// <param name="arrange">Runs before the story, without faults. Seed states and reset your fakes here. May be
     /// null.</param>
     /// <param name="maxFaults">How many faults one run may have, 1 to 3. Each further one multiplies the runs.</param>

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Streams;
 using Orleans.Timers;
+using Orleans.Transactions;
 
 namespace Orleans.Raft.Testing;
 
@@ -19,6 +20,7 @@ internal sealed class RealTime(ITimerRegistry ofGrains, ITimerRegistry ofSystem)
         TimeProviderNames.ActivationManagement,
         TimeProviderNames.GrainDirectory,
         StreamingTimeProviderNames.Streaming,
+        TransactionTimeProviderNames.Transactions,
     ];
 
     /// <summary>Sets that up for a silo or a client. A clock that the application has chosen for an area remains.</summary>

@@ -68,17 +68,18 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
             {
                 throw new NotSupportedException(
                     $"A reset cannot delete the durable jobs in the journal storage '{journals.Name}', because Orleans also "
-                        + "keeps them in memory. Start a new cluster instead."
+                        + "keeps them in memory. Add them with UseRaftDurableJobs, or start a new cluster instead."
                 );
             }
         }
 
         async Task<string?> QuietenAsync()
         {
+            await silos.Jobs.CancelAllAsync(Services, cancellationToken);
             await DeleteRemindersAsync(cancellationToken);
             await DrainAsync(cancellationToken);
             await silos.Subscriptions.EndAllAsync(Services, cancellationToken);
-            return await silos.DeactivateAsync(silos.IsOfApplication, cancellationToken)
+            return await silos.DeactivateAsync(silos.IsOfApplication, cancellationToken) is not []
                 ? "Something keeps calling grains. Stop it before the reset."
                 : null;
         }
@@ -88,7 +89,6 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
     // which the outboxes are empty, nothing is under way.
     private async Task<string?> FindUndeliveredAsync(CancellationToken cancellationToken)
     {
-        await (faults.Run?.ReleaseAllAsync() ?? Task.CompletedTask);
         if (faults.FindHeld() is { } held)
         {
             throw new InvalidOperationException($"Events cannot drain until the fault '{held}' is released.");

@@ -6,6 +6,7 @@ using Orleans.Configuration;
 using Orleans.Metadata;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.Streams;
 using Orleans.Raft.Wire;
 using Orleans.Runtime.Providers;
@@ -48,6 +49,7 @@ internal sealed class TestSilos
         {
             client?.Invoke(one);
             RealTime.Keep(one.Services);
+            one.Services.AddSingleton<IOutgoingGrainCallFilter>(new CallWatch(faults, this));
             foreach (var provider in Services.GetServices<StreamQueues>())
             {
                 one.AddRaftStreams(provider.Name);
@@ -60,6 +62,9 @@ internal sealed class TestSilos
 
     /// <summary>The explicit subscriptions that were made since the last reset.</summary>
     public SubscriptionLog Subscriptions { get; } = new();
+
+    /// <summary>The durable jobs that were scheduled since the last reset.</summary>
+    public JobLog Jobs { get; } = new();
 
     /// <summary>The services of a silo that runs.</summary>
     public IServiceProvider Services => Running[0].ServiceProvider;
@@ -80,6 +85,17 @@ internal sealed class TestSilos
         && assembly != typeof(GroupRouter).Assembly
         && ProductOf(assembly) != ProductOf(typeof(GrainId).Assembly);
 
+    /// <summary>Whether a grain of the application declares a state. One that does not may be a fake that lives in memory.</summary>
+    public bool HasState(GrainId grain) =>
+        IsOfApplication(grain)
+        && ClassOf(grain) is { } type
+        && (IndexedState.StatesOf(type).Any() || IsEventSourced(type) || HasJournal(type));
+
+    /// <summary>Whether Orleans writes a grain's changes in batches, whose number differs from run to run.</summary>
+    public bool WritesInBatches(GrainId grain) =>
+        ClassOf(grain) is { } type
+        && (IsEventSourced(type) || IndexedState.StatesOf(type).Any(static state => state.IsTransactional));
+
     public Type? ClassOf(GrainId grain) =>
         Services.GetRequiredService<GrainClassMap>().TryGetGrainClass(grain.Type, out var found) ? found : null;
 
@@ -94,8 +110,8 @@ internal sealed class TestSilos
     public Task DeactivateAsync(GrainId grain, CancellationToken cancellationToken) =>
         DeactivateAsync(id => id == grain, cancellationToken);
 
-    /// <summary>Ends the activations of some grains, and returns whether there were any.</summary>
-    public async Task<bool> DeactivateAsync(Func<GrainId, bool> isChosen, CancellationToken cancellationToken)
+    /// <summary>Ends the activations of some grains, and returns those that had one.</summary>
+    public async Task<GrainId[]> DeactivateAsync(Func<GrainId, bool> isChosen, CancellationToken cancellationToken)
     {
         IGrainContext[] chosen = [.. Running.SelectMany(ActivationsOf).Where(one => isChosen(one.GrainId))];
         foreach (var activation in chosen)
@@ -107,7 +123,7 @@ internal sealed class TestSilos
         var grains = string.Join(", ", chosen.Take(5).Select(static one => one.GrainId));
         var ended = Task.WhenAll(chosen.Select(static one => one.Deactivated));
         await _waits.ForAsync(ended, $"The grains {grains} have not all deactivated", cancellationToken);
-        return chosen.Length > 0;
+        return [.. chosen.Select(static one => one.GrainId)];
     }
 
     /// <summary>The silo on which a grain is active; null if there is none.</summary>
@@ -173,6 +189,17 @@ internal sealed class TestSilos
             )
         );
 
+    // By name, because this package depends neither on Orleans' event sourcing nor on its journaling.
+    private static bool IsEventSourced(Type grain) =>
+        grain.GetInterface("Orleans.EventSourcing.ILogConsistencyProtocolParticipant") is not null;
+
+    private static bool HasJournal(Type grain) =>
+        grain
+            .GetConstructors()
+            .SelectMany(static constructor => constructor.GetParameters(), static (_, one) => one.ParameterType)
+            .Append(grain.BaseType)
+            .Any(static type => type?.Namespace == "Orleans.Journaling");
+
     private static string? ProductOf(Assembly assembly) =>
         assembly.GetCustomAttribute<AssemblyProductAttribute>()?.Product;
 
@@ -200,6 +227,12 @@ internal sealed class TestSilos
         services.AddSingleton<IWriteInterceptor>(new WriteFaults(faults, this));
         services.AddSingleton<IOutgoingGrainCallFilter>(new DeliveryFaults(faults, this));
         services.AddSingleton<IIncomingGrainCallFilter>(Subscriptions);
+        services.AddSingleton<IJobObserver>(Jobs);
+
+        // Last on the way out, so that a held delivery does not count as a call. First on the way in, to see every call.
+        var watch = new CallWatch(faults, this);
+        services.AddSingleton<IOutgoingGrainCallFilter>(watch);
+        services.Insert(0, ServiceDescriptor.Singleton<IIncomingGrainCallFilter>(watch));
         foreach (var agents in services.Where(static one => one.ServiceType == typeof(AgentSettings)).ToArray())
         {
             ((AgentSettings)agents.KeyedImplementationInstance!).CheckpointInterval = StreamPace;

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Journaling.Tests;
 public sealed class ResetTests
 {
     [Fact]
-    public async Task A_reset_deletes_the_journals_of_grains_and_refuses_once_a_job_was_scheduled()
+    public async Task A_reset_deletes_the_journals_of_grains_and_cancels_their_jobs()
     {
         await using var test = await RaftTestCluster.StartAsync(1, static silo =>
             silo.AddRaftJournalStorage(static journals => journals.Groups = 2)
@@ -26,16 +26,39 @@ public sealed class ResetTests
         await test.DeactivateAsync(ledger);
         Assert.Equal("2;2;2", await ledger.DescribeAsync());
 
-        var request = new ScheduleJobRequest
+        var jobs = test.Services.GetRequiredService<ILocalDurableJobManager>();
+        var pending = await jobs.ScheduleJobAsync(JobOf(ledger, "3", TimeSpan.FromDays(1)), CancellationToken.None);
+        await test.ResetAsync();
+        Assert.False(await jobs.CancelAsync(pending, CancellationToken.None));
+
+        // Jobs still run, and one that has run does not disturb the next reset.
+        foreach (var name in new[] { "4", "5" })
         {
-            Target = ledger.GetGrainId(),
-            JobName = "3",
-            DueTime = TimeProvider.System.GetUtcNow().AddDays(1),
-        };
+            await jobs.ScheduleJobAsync(JobOf(ledger, name, TimeSpan.Zero), CancellationToken.None);
+            await Until.AsyncTrue(ledger.DescribeAsync, found => found == $"{name};{name};{name}");
+            await test.ResetAsync();
+        }
+    }
+
+    [Fact]
+    public async Task A_reset_refuses_jobs_that_it_cannot_cancel()
+    {
+        await using var test = await RaftTestCluster.StartAsync(1, static silo =>
+            silo.AddRaftJournalStorage(static journals => journals.Groups = 1).UseJournaledDurableJobs()
+        );
+        var request = JobOf(test.Client.GetGrain<ILedgerGrain>("a"), "1", TimeSpan.FromDays(1));
         await test
             .Services.GetRequiredService<ILocalDurableJobManager>()
             .ScheduleJobAsync(request, CancellationToken.None);
         var refusal = await Assert.ThrowsAsync<NotSupportedException>(() => test.ResetAsync());
-        Assert.Contains("durable jobs", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("UseRaftDurableJobs", refusal.Message, StringComparison.Ordinal);
     }
+
+    private static ScheduleJobRequest JobOf(ILedgerGrain ledger, string name, TimeSpan delay) =>
+        new()
+        {
+            Target = ledger.GetGrainId(),
+            JobName = name,
+            DueTime = TimeProvider.System.GetUtcNow() + delay,
+        };
 }

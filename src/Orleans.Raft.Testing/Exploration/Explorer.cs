@@ -1,3 +1,5 @@
+using Orleans.Transactions;
+
 namespace Orleans.Raft.Testing;
 
 /// <summary>The user's code of an exploration.</summary>
@@ -13,6 +15,9 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
 {
     // Concurrent calls may have their writes in another order, or share one.
     private const int Attempts = 3;
+
+    private static readonly TimeSpan ShortRest = TimeSpan.FromMilliseconds(40);
+    private static readonly TimeSpan LongRest = TimeSpan.FromSeconds(1);
 
     public async Task<IReadOnlyList<string>> ExploreAsync(int maxFaults, CancellationToken cancellationToken)
     {
@@ -32,12 +37,13 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
             .ToHashSet();
         var varying = first.Where(one => !stable.Contains(one.Grain)).Select(static one => one.Grain.Type).ToHashSet();
         var (passed, unreached) = (new List<string> { $"{FaultPlan.None}" }, new List<FaultPlan>());
-        var open = new Queue<FaultPlan>(Extend(FaultPlan.None, first));
-        while (open.TryDequeue(out var plan))
+        var open = new Queue<(FaultPlan Plan, bool IsOptional)>(Extend(FaultPlan.None, first));
+        while (open.TryDequeue(out var next))
         {
+            var plan = next.Plan;
             if (await TryRunAsync(plan, cancellationToken) is not { } run)
             {
-                unreached.Add(plan);
+                unreached.AddRange(next.IsOptional ? [] : [plan]);
                 continue;
             }
 
@@ -55,11 +61,12 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
             );
 
         // A grain that only a fault brings into the story may have a random key too.
-        IEnumerable<FaultPlan> Extend(FaultPlan plan, SeenOperation[] seen) =>
+        IEnumerable<(FaultPlan, bool)> Extend(FaultPlan plan, SeenOperation[] seen) =>
             from next in seen.Skip(Array.FindLastIndex(seen, static one => one.IsFaulted) + 1)
             let isStable = stable.Contains(next.Grain) && !varying.Contains(next.Grain.Type)
+            let isOptional = seen.Any(one => (one.IsFaulted || one == next) && silos.WritesInBatches(one.Grain))
             from fault in PlannedFault.AllAt(isStable ? next.ByKey : next.ByType)
-            select new FaultPlan([.. plan.Faults, fault]);
+            select (new FaultPlan([.. plan.Faults, fault]), isOptional);
     }
 
     public async Task ReplayAsync(FaultPlan plan, CancellationToken cancellationToken)
@@ -96,9 +103,25 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
     private async Task<StoryRun> RunAsync(FaultPlan plan, CancellationToken cancellationToken)
     {
         await test.ResetAsync(cancellationToken);
-        await story.Arrange().WaitAsync(cancellationToken);
-        await test.DrainAsync(cancellationToken);
-        var (run, stage, givenUp) = (new StoryRun(plan, silos.IsOfApplication, waits), "The story has failed", "");
+        using var recovery = plan.Faults.Count > 0 ? new ShortRecovery(silos) : null;
+        var work = new RunWork();
+        test.Faults.Work = work;
+        try
+        {
+            await story.Arrange().WaitAsync(cancellationToken);
+            await (work.Begun > 0 ? SettleAsync(work, cancellationToken) : test.DrainAsync(cancellationToken));
+            return await TellAndCheckAsync(plan, work, cancellationToken);
+        }
+        finally
+        {
+            test.Faults.Work = null;
+        }
+    }
+
+    private async Task<StoryRun> TellAndCheckAsync(FaultPlan plan, RunWork work, CancellationToken cancellationToken)
+    {
+        var run = new StoryRun(plan, silos.IsOfApplication, work, waits);
+        var (stage, givenUp) = ("The story has failed", "");
         try
         {
             test.Faults.Run = run;
@@ -111,23 +134,31 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
                 givenUp = $"The story had ended with {exception.GetType().Name}.\n";
             }
 
-            await test.DrainAsync(cancellationToken);
-            test.Faults.Run = null;
+            await SettleAsync(work, cancellationToken);
+            while (run.IsHolding)
+            {
+                await run.ReleaseAllAsync();
+                await SettleAsync(work, cancellationToken);
+            }
 
-            // A fault may have hit during the last look at the queues.
-            await run.ReleaseAllAsync();
-            await test.DrainAsync(cancellationToken);
+            test.Faults.Run = null;
             stage = "The check has failed";
-            await story.Check().WaitAsync(cancellationToken);
+            await CheckAsync(work, cancellationToken);
 
             // A grain may hold in memory what it has never stored.
-            var faulted = run.Seen.Where(static one => one.IsFaulted).Select(static one => one.Grain).ToHashSet();
-            if (await silos.DeactivateAsync(faulted.Contains, cancellationToken))
+            var involved = run
+                .Seen.Where(static one => one.IsFaulted || one.ByKey.IsWrite)
+                .Select(static one => one.Grain)
+                .ToHashSet();
+            var ended = await silos.DeactivateAsync(
+                id => involved.Contains(id) || silos.HasState(id),
+                cancellationToken
+            );
+            if (ended is not [])
             {
-                stage =
-                    $"The check had passed, and has failed after the deactivation of {string.Join(" and ", faulted)}";
+                stage = $"The check had passed, and has failed after the deactivation of {string.Join(" and ", ended)}";
                 await test.DrainAsync(cancellationToken);
-                await story.Check().WaitAsync(cancellationToken);
+                await CheckAsync(work, cancellationToken);
             }
 
             return run;
@@ -146,6 +177,44 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
         {
             test.Faults.Run = null;
             await run.ReleaseAllAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    // Work in the background may publish events, and their handlers may begin more of it.
+    private async Task SettleAsync(RunWork work, CancellationToken cancellationToken)
+    {
+        var deadline = Deadline.After(RunWork.LongestWait, Waits.Time);
+        int begun;
+        do
+        {
+            await work.WaitForRestAsync(ShortRest, cancellationToken);
+            begun = work.Begun;
+            await test.DrainAsync(cancellationToken);
+        } while (work.Begun != begun && !deadline.HasPassed);
+    }
+
+    // A failure does not count if the check was too early: a write was still to come, or the check's transaction was
+    // aborted with one that a fault had left in doubt.
+    private async Task CheckAsync(RunWork work, CancellationToken cancellationToken)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            var writes = work.Writes;
+            try
+            {
+                await story.Check().WaitAsync(cancellationToken);
+                return;
+            }
+            catch (Exception exception) when (attempt < Attempts && !cancellationToken.IsCancellationRequested)
+            {
+                await work.WaitForRestAsync(LongRest, cancellationToken);
+                if (work.Writes == writes && exception is not OrleansTransactionException)
+                {
+                    throw;
+                }
+
+                await SettleAsync(work, cancellationToken);
+            }
         }
     }
 }

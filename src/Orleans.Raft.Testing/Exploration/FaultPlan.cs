@@ -17,7 +17,7 @@ internal sealed record StoryPoint(string Grain, bool IsWrite, int Number)
 /// <summary>A fault at a point of a story.</summary>
 /// <param name="Point">The operation.</param>
 /// <param name="Kind">Its fault.</param>
-/// <param name="Deactivates">Whether the grain deactivates after the call that met the fault.</param>
+/// <param name="Deactivates">As in <see cref="Injection"/>.</param>
 internal sealed record PlannedFault(StoryPoint Point, FaultKind Kind, bool Deactivates)
 {
     /// <summary>

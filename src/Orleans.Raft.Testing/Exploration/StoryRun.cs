@@ -6,11 +6,11 @@ internal sealed record SeenOperation(GrainId Grain, StoryPoint ByKey, StoryPoint
 /// <summary>One run of a story: counts its operations, and gives those that the plan names their faults.</summary>
 /// <remarks>
 /// A late write arrives just before the next write of its state, which is after the grain has had every chance to read
-/// the old one. A held delivery waits for a second. Both end earlier when the story waits for its events.
+/// the old one, or else when everything has drained. A held delivery waits until the grains have been idle for a second.
 /// </remarks>
-internal sealed class StoryRun(FaultPlan plan, Func<GrainId, bool> isOfApplication, Waits waits)
+internal sealed class StoryRun(FaultPlan plan, Func<GrainId, bool> isOfApplication, RunWork work, Waits waits)
 {
-    private static readonly TimeSpan LongestHold = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan HoldAtRest = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
     private readonly Dictionary<(string Grain, bool IsWrite), int> _counts = [];
@@ -31,6 +31,18 @@ internal sealed class StoryRun(FaultPlan plan, Func<GrainId, bool> isOfApplicati
 
     /// <summary>Whether every fault of the plan has hit its operation.</summary>
     public bool IsComplete => Seen.Count(static one => one.IsFaulted) == plan.Faults.Count;
+
+    /// <summary>Whether the plan keeps a write or a delivery back now.</summary>
+    public bool IsHolding
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _injected.Exists(static one => one.Fault.IsHolding);
+            }
+        }
+    }
 
     /// <inheritdoc cref="RaftFaults.DecideAsync"/>
     public async Task<Injection?> DecideAsync(Operation operation)
@@ -66,9 +78,9 @@ internal sealed class StoryRun(FaultPlan plan, Func<GrainId, bool> isOfApplicati
     /// <summary>Lets everything continue that the plan keeps back.</summary>
     public Task ReleaseAllAsync() => ReleaseAsync(static _ => true);
 
-    private static async Task ReleaseLaterAsync(RaftFault fault)
+    private async Task ReleaseLaterAsync(RaftFault fault)
     {
-        await Task.Delay(LongestHold, Waits.Time);
+        await work.WaitForRestAsync(HoldAtRest, CancellationToken.None);
         await fault.ReleaseAsync();
     }
 

@@ -4,8 +4,9 @@ namespace Orleans.Raft.Testing;
 
 /// <summary>Carries out the faults of deliveries, between a Raft stream's pulling agent and the network.</summary>
 /// <remarks>
-/// It is the last filter, so the agent's retries and checkpoints are those of production. A subscriber rejects events that
-/// its activation has handled before. So events repeat only if that activation has ended, which this filter brings about.
+/// It follows the other filters, so the agent's retries and checkpoints are those of production. A subscriber rejects
+/// events that its activation has handled before. So events repeat only if that activation has ended, which this filter
+/// brings about.
 /// </remarks>
 internal sealed class DeliveryFaults(RaftFaults faults, TestSilos silos) : IOutgoingGrainCallFilter
 {

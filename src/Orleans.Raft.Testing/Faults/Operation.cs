@@ -24,5 +24,5 @@ internal sealed record Operation(GrainId Grain, string? StateName, StreamId? Str
 
 /// <summary>What happens to an operation.</summary>
 /// <param name="Fault">The fault.</param>
-/// <param name="Deactivates">Whether the grain also deactivates when its current call has ended.</param>
+/// <param name="Deactivates">Whether this grain and all grains with a state deactivate when their current calls have ended.</param>
 internal sealed record Injection(RaftFault Fault, bool Deactivates = false);

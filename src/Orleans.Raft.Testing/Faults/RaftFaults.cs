@@ -17,6 +17,9 @@ public sealed class RaftFaults
     /// <summary>The run of an exploration that is under way; null if there is none.</summary>
     internal StoryRun? Run { get; set; }
 
+    /// <summary>What the grains do in that run, from its arrangement to its last check; null if there is none.</summary>
+    internal RunWork? Work { get; set; }
+
     /// <summary>While true, deliveries succeed without reaching their subscribers.</summary>
     internal bool DiscardsEvents { get; set; }
 

@@ -25,6 +25,24 @@ internal sealed class WriteFaults(RaftFaults faults, TestSilos silos) : IWriteIn
         CancellationToken cancellationToken
     )
     {
+        var work = faults.Work;
+        work?.Begin(isWrite: true);
+        try
+        {
+            return await ProposeWithFaultAsync(write, work, cancellationToken);
+        }
+        finally
+        {
+            work?.End();
+        }
+    }
+
+    private async ValueTask<ReadOnlyMemory<byte>> ProposeWithFaultAsync(
+        InterceptedWrite write,
+        RunWork? work,
+        CancellationToken cancellationToken
+    )
+    {
         if (_isKilled)
         {
             throw new RaftUnavailableException($"{write.Group.Id}: the test has killed this silo. It was not done.");
@@ -38,7 +56,9 @@ internal sealed class WriteFaults(RaftFaults faults, TestSilos silos) : IWriteIn
 
         if (deactivates)
         {
-            silos.DeactivateAsync(write.Grain, CancellationToken.None).Ignore();
+            bool IsDue(GrainId grain) =>
+                (grain == write.Grain || silos.HasState(grain)) && work?.TryDeferDeactivation(grain) is not true;
+            silos.DeactivateAsync(IsDue, CancellationToken.None).Ignore();
         }
 
         var cause = $"{write.Group.Id}: the test has injected the fault '{fault}'.";
