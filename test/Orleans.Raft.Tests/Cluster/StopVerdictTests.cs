@@ -72,6 +72,9 @@ public sealed class StopVerdictTests
 
         // A release that fails on all silos can be rolled back.
         Assert.Empty(WhyNotStop("db-0", "calls fail", "calls fail", "calls fail"));
+
+        // Only further restarts bring a provider back that the first silo registers again.
+        Assert.Empty(WhyNotStop("db-0", "unregistered", "unregistered", "calls fail"));
     }
 
     [Theory]

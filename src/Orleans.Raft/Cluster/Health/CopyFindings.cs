@@ -129,7 +129,7 @@ internal sealed record CopyFindings(
             Silos = FindCauses(lacking.Union(stopped), answers),
             Problems =
             [
-                .. ReportedProblems.Of(reports, IdsOf(stopped), unwritable),
+                .. ReportedProblems.Of(reports, IdsOf([.. stopped, .. unregistered]), unwritable),
                 .. silent,
                 .. UnregisteredGroups.Diagnose(placements, ReportOf),
             ],
