@@ -77,7 +77,7 @@ groups:
 
       - alert: RaftProblem
         # Callers fail, and a recovery would be the wrong remedy.
-        expr: max by (job, kind) (orleans_raft_problems{kind=~"command-throws|restart-first|restore|unanswered"}) > 0
+        expr: max by (job, kind) (orleans_raft_problems{kind=~"command-throws|restart-first|restore|unanswered|voters-unreachable"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -88,7 +88,7 @@ groups:
 
       - alert: RaftProblem
         # The other kinds of problem that have no alert of their own.
-        expr: max by (job, kind) (orleans_raft_problems{kind=~"authority-missing|calls-fail|certificate-files|expiry-paused|expiry-undeclared|index-failing|link-cut|move-stuck|open-files|pool-starved|process-stalls|rejected|unregistered|voters-unreachable|worker-silent"}) > 0
+        expr: max by (job, kind) (orleans_raft_problems{kind=~"authority-missing|calls-fail|certificate-files|expiry-paused|expiry-undeclared|index-failing|link-cut|move-stuck|open-files|pool-starved|process-stalls|rejected|unregistered|worker-silent"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:
