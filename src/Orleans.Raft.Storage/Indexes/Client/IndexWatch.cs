@@ -29,7 +29,7 @@ internal sealed partial class IndexWatch(
     private static readonly TimeSpan FailingTime = TimeSpan.FromSeconds(5);
 
     // Failures that are further apart don't continue each other.
-    private static readonly TimeSpan LongestGap = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan LongestGap = TimeSpan.FromMinutes(1);
 
     private readonly BackgroundWork _work = new(raft.Time);
     private readonly ConcurrentDictionary<ulong, Streak> _failing = new();
