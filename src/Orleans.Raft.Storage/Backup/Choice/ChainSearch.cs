@@ -130,7 +130,7 @@ internal sealed class ChainSearch(
             files.ExamineAsync(one.Text, full.Parts, known: null, cancellationToken)
         );
         return links
-            .Where(link => link.State.WasCompleted && !(link.State.Manifest?.Time > time))
+            .Where(link => link.State is { WasCompleted: true, IsUnread: false } && !(link.State.Manifest?.Time > time))
             .GroupBy(static link => link.Name.Number)
             .Where(static same => same.All(static link => link.State.Problem is not null))
             .Select(static same => same.Key)
