@@ -224,7 +224,7 @@ internal static class MarkScenarios
         await Task.WhenAll(Enumerable.Range(1, 10).Select(key => silos.ClearAsync(0, key)));
         await UntilCountAsync(25);
 
-        // With the keys at hand, an increment waits for its count however slow the store is.
+        // With the keys at hand, an increment waits longer for its count.
         place.Sink.Delay = (_, file) => world.WaitAsync(Seconds(file == Part ? 2 : 0));
         await silos.ClearAsync(0, 11);
         await UntilCountAsync(24);

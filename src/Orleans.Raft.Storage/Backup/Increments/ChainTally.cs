@@ -11,7 +11,11 @@ internal sealed class ChainTally(BackupSilo silo, CancellationToken stopping) : 
     private const string States = "states";
     private const string Reminders = "reminders";
 
+    private const int RecordsBetweenLooks = 1024;
+
+    // How long an increment waits for a count that reads earlier links too, and for one that reads only itself.
     private static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan OwnWaitLimit = TimeSpan.FromSeconds(5);
 
     // While the task in _counting runs, only it uses these: the keys and their numbers as of a link.
     private SeenKeys? _keys;
@@ -19,21 +23,32 @@ internal sealed class ChainTally(BackupSilo silo, CancellationToken stopping) : 
     private long _reminders;
     private Guid? _link;
 
+    // A count that has failed begins again with the full backup, so each pause is four times as long as the last.
+    private (string? Base, long Pause, long Until) _retry;
+
     private Task<RaftBackup>? _counting;
 
     /// <summary>An increment whose parts are stored, with its counts unless earlier links are being read.</summary>
     public async Task<RaftBackup> CountAsync(RaftBackup increment, CancellationToken cancellationToken)
     {
-        if (_counting is { IsCompleted: false })
+        var place = increment.Increment!;
+        if (_counting is { IsCompleted: false } || (_retry.Base == place.Base && place.Number < _retry.Until))
         {
             return increment;
         }
 
-        var isNext = _link == increment.Increment!.PreviousId;
+        var limit = _link == place.PreviousId ? OwnWaitLimit : WaitLimit;
         var counting = _counting = TryCountAsync(increment);
-        return isNext || await counting.CompletesWithinAsync(WaitLimit, silo.Time, cancellationToken)
-            ? await counting.WaitAsync(cancellationToken)
-            : increment;
+        return await counting.CompletesWithinAsync(limit, silo.Time, cancellationToken) ? await counting : increment;
+    }
+
+    /// <summary>Frees the table, unless it is in use.</summary>
+    public void Release()
+    {
+        if (_counting is not { IsCompleted: false })
+        {
+            Forget();
+        }
     }
 
     public async ValueTask DisposeAsync()
@@ -56,6 +71,9 @@ internal sealed class ChainTally(BackupSilo silo, CancellationToken stopping) : 
         {
             BackupEvents.LogNotCounted(silo.Logger, exception, increment.Name);
             Forget();
+            var place = increment.Increment!;
+            var pause = _retry.Base == place.Base ? 4 * _retry.Pause : 1;
+            _retry = (place.Base, pause, place.Number + pause);
             return increment;
         }
     }
@@ -87,10 +105,17 @@ internal sealed class ChainTally(BackupSilo silo, CancellationToken stopping) : 
                     .Where(static one => one.Item is { Records: > 0, Kind: States or Reminders })
             )
             {
-                var change = 0L;
+                var (change, read) = (0L, 0L);
                 await foreach (var record in reader.ReadRecordsAsync(link, part, silo.Keys, stopping))
                 {
                     change += _keys.Set(record, family);
+                    if (
+                        ++read % RecordsBetweenLooks == 0
+                        && silo.Opened.Shared.Store.GetStatus().Shortage is { } shortage
+                    )
+                    {
+                        throw new IOException($"The table of keys gives way to the log, because {shortage}.");
+                    }
                 }
 
                 _states += part.Kind == States ? change : 0;

@@ -19,8 +19,16 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
             Chain = notes.ChainOrNone with { Turn = own },
         };
 
-    protected override bool IsDue(BackupNotes notes, DateTimeOffset now) =>
-        IncrementSchedule.IsDue(notes.ChainOrNone, Silo.Name, now, interval);
+    protected override bool IsDue(BackupNotes notes, DateTimeOffset now)
+    {
+        // The silo that wrote the last increment goes first, so this one may not count again for long.
+        if (notes.Chain?.Last is { Number: > 0 } last && last.Silo != Silo.Name)
+        {
+            tally.Release();
+        }
+
+        return IncrementSchedule.IsDue(notes.ChainOrNone, Silo.Name, now, interval);
+    }
 
     protected override BackupTurn After(BackupTurn? last, DateTimeOffset now)
     {
