@@ -89,9 +89,11 @@ public sealed class OperatingTests : IAsyncLifetime
         var silo = await StartAsync(2, orleans =>
             orleans.AddRaftJournalStorage("other", other => other.Groups = 1).AddRaftAdmin(admin => admin.Url = url)
         );
-        await Task.WhenAll(
-            Enumerable.Range(0, 1200).Select(n => silo.Open($"j/{n:d4}").AppendAsync(Bytes("abc"), None).AsTask())
-        );
+        foreach (var some in Enumerable.Range(0, 1200).Chunk(600))
+        {
+            await Task.WhenAll(some.Select(n => silo.Open($"j/{n:d4}").AppendAsync(Bytes("abc"), None).AsTask()));
+        }
+
         var other = silo.Services.GetRequiredKeyedService<IJournalStorageProvider>("other");
         await other.CreateStorage(new JournalId("\u001b[2Jelse")).CreateIfNotExistsAsync();
 

@@ -97,7 +97,13 @@ public sealed class OperatorTests
         await using var scene = new AdminScene(silos: 1, founders: 1);
         await scene.StartAsync(0);
         string[] keys = [.. Enumerable.Range(0, 1100).Select(i => $"user-{i:0000}"), Odd, "user-", "user,"];
-        await Task.WhenAll(keys.Select(key => scene.Grains.GetGrain<IBasketGrain>(key).AddAsync("tea")));
+
+        // A silo may reject calls while more than 1,024 wait.
+        foreach (var some in keys.Chunk(600))
+        {
+            await Task.WhenAll(some.Select(key => scene.Grains.GetGrain<IBasketGrain>(key).AddAsync("tea")));
+        }
+
         await scene.Grains.GetGrain<ITillGrain>(42).SetAsync(long.MaxValue);
         await scene.ExpectAsync("group split $meta/0", 1, "only groups of grain states");
         await scene.ExpectAsync("group split shop/0", 0, "serves half of its slots");
