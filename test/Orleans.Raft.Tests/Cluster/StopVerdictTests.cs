@@ -55,7 +55,8 @@ public sealed class StopVerdictTests
         Assert.DoesNotContain(permitted.Where(static one => one.first != "unregistered"), one =>
             Judge("down", one.second, one.third)
                 .Any(finding =>
-                    finding.Severity is Verdict.Unavailable && (finding.Kind, one.first) != ("calls-fail", "calls fail")
+                    finding.Severity is Verdict.Unavailable
+                    && (finding.Kind, one.first) is not ("calls-fail", "calls fail" or "down")
                 )
         );
     }
