@@ -266,10 +266,11 @@ internal static class VerdictScenarios
         using var silos = await StartAsync(world, 3);
         var apart = silos[2].Machine;
         silos.Cluster.Network.Cuts.Add((from, to) => (from == apart) != (to == apart));
-        await silos.UntilAsync(() =>
-            silos[2].Local.Opened.Survey.Judge() is { IsCatalogStopped: true, ReachesCatalog: false }
+        await silos.UntilAsync(() => silos[2].Local.Opened.Survey.Judge().IsCatalogStopped);
+        Assert.Equal(
+            [true, true, false],
+            silos.Running.Select(silo => Outages.ReachesCatalog(silos[silo].Local.Opened.Survey.Judge()))
         );
-        Assert.True(silos[0].Local.Opened.Survey.Judge().ReachesCatalog);
     }
 
     // Few faults of the mixes last long enough for the verdicts to be judged, so here all do.

@@ -43,9 +43,6 @@ internal sealed record CopyFindings(
     /// <summary>Whether the control group is among <see cref="WithoutMajority"/>.</summary>
     public bool IsCatalogStopped => WithoutMajority.Contains(CatalogGroups.MetaId);
 
-    /// <summary>Whether most replicas of the control group have reported. A silo without a catalog knows of none.</summary>
-    public bool ReachesCatalog => CatalogCopies.Count(static copy => copy.IsRunning) > CatalogCopies.Length / 2;
-
     /// <summary>Whether some group has no replica on any silo that has answered.</summary>
     public bool HasVanishedGroups { get; init; }
 

@@ -17,6 +17,10 @@ internal static class Outages
     public static bool IsShutOut(CopyFindings findings, VoterSurvey? voters, int rejections) =>
         rejections > 0 && (voters is { HasMajority: false } || findings.IsCatalogStopped);
 
+    /// <summary>Whether most replicas of the catalog have reported. A silo without a catalog knows of none.</summary>
+    public static bool ReachesCatalog(CopyFindings findings) =>
+        findings.CatalogCopies.Count(static copy => copy.IsRunning) > findings.CatalogCopies.Length / 2;
+
     /// <summary>The remedy for groups without a majority whose replicas a restart may bring back; otherwise null.</summary>
     public static Remedy? OfStuck(CopyFindings findings) =>
         findings.Stuck.IsEmpty ? null : Remedies.RestartFirst(string.Join(", ", findings.Stuck));

@@ -126,7 +126,7 @@ internal static class RaftFigures
             "of",
             () =>
                 [
-                    new("catalog", silo().Survey.Judge().ReachesCatalog ? 1 : 0),
+                    new("catalog", Outages.ReachesCatalog(silo().Survey.Judge()) ? 1 : 0),
                     new("membership", vote?.Report() is { IsWorking: true } ? 1 : 0),
                 ]
         );
