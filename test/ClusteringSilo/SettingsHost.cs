@@ -28,6 +28,9 @@ internal static class SettingsHost
                 (console.SingleLine, console.TimestampFormat) = (true, "HH:mm:ss.fff ")
             );
         builder.UseOrleans(static silo => silo.Configure<ClusterMembershipOptions>(SiloHost.DetectFailuresQuickly));
+
+        // Nothing restarts these silos, and four that start on a busy machine miss a few probes of each other.
+        builder.Services.PostConfigure<ClusterMembershipOptions>(static options => options.NumMissedProbesLimit = 10);
         builder.Services.AddHealthChecks().AddRaft().AddRaftClustering().AddRaftMaintenance();
         using var host = builder.Build();
         await host.StartAsync();
