@@ -14,7 +14,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         + "has arrived, or for a minute.";
 
     // What the estimate assumes for the read and the command with which a busy group takes a copy.
-    private static readonly TimeSpan WriteTime = TimeSpan.FromMilliseconds(30);
+    private static readonly TimeSpan WriteTime = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan CatchUpLimit = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan StepLimit = TimeSpan.FromMinutes(30);
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);

@@ -25,7 +25,7 @@ public sealed record RaftMoveReport
     public long LargestBytes { get; init; }
 
     /// <summary>
-    /// After a rehearsal, an estimate of the copy's duration on a busy cluster: that of the rehearsal plus 30 ms for each
+    /// After a rehearsal, an estimate of the copy's duration on a busy cluster: that of the rehearsal plus 50 ms for each
     /// 32 states, times four, because the copy yields to grains. It is several times faster on an idle cluster.
     /// </summary>
     public TimeSpan ExpectedTime { get; init; }
