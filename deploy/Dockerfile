@@ -26,6 +26,8 @@ USER $APP_UID
 VOLUME /data
 WORKDIR /app
 ENV PATH="/opt/orleans-raft:$PATH" ASPNETCORE_URLS="http://*:8080" ASPNETCORE_HTTP_PORTS=""
+# CHANGE: remove this line if most reads come from the disk (docs/production.md, "The thread pool").
+ENV DOTNET_HillClimbing_Disable=1
 # The application and its probes, the console and the metrics, calls between silos, and the membership table.
 EXPOSE 8080 8081 11111 11311
 # CHANGE: your silo's assembly. In this form of ENTRYPOINT, the silo gets the stop signal and hands its groups over.
