@@ -17,7 +17,7 @@ internal sealed class MoveBenchmark : IBenchmark
     private const string Moved = "moved";
     private const string Old = "redis";
 
-    // The share of the states that callers use. The others are copied in the background.
+    // The share of the states that callers use by default. The others are copied in the background.
     private const int ActiveEvery = 20;
 
     private long _writes;
@@ -26,11 +26,13 @@ internal sealed class MoveBenchmark : IBenchmark
     public string Name => "move";
 
     public string Description =>
-        "Writes before, during and after a move from Redis [--states 200000] [--callers 64] [--warm-up 30]";
+        "Writes before, during and after a move from Redis [--states 200000] [--active 10000] [--callers 64] "
+        + "[--warm-up 30]";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
         var (states, callers) = ((int)arguments.Number("--states", 200_000), (int)arguments.Number("--callers", 64));
+        var load = (callers, (int)arguments.Number("--active", states / ActiveEvery));
         var (span, warmUp) = (
             TimeSpan.FromSeconds(arguments.Seconds ?? 15),
             TimeSpan.FromSeconds(arguments.Number("--warm-up", 30))
@@ -60,9 +62,9 @@ internal sealed class MoveBenchmark : IBenchmark
         );
 
         // The runtime optimizes Raft's code on another provider, so that the copy does not pay for that.
-        await CallAsync(silos, "warm", (callers, states), Pause.ForAsync(warmUp));
+        await CallAsync(silos, "warm", load, Pause.ForAsync(warmUp));
         return $"{Report.Machine()} {states:N0} states, {callers} callers.\n\n"
-            + await MoveAsync(move, span, phases => CallAsync(silos, Moved, (callers, states), phases));
+            + await MoveAsync(move, span, phases => CallAsync(silos, Moved, load, phases));
     }
 
     private static GrainId IdOf(int number) => GrainId.Create(Moved, $"state-{number}");
@@ -118,21 +120,26 @@ internal sealed class MoveBenchmark : IBenchmark
         {
             while (await move.GetStatusAsync() is { IsSettled: false } status)
             {
-                Console.Error.WriteLine($"{status.Copied} copied. {string.Join(' ', status.Problems)}");
-                await Pause.ForAsync(TimeSpan.FromSeconds(2));
+                Console.Error.WriteLine(
+                    $"{status.Copied} copied, {status.Pending} pending, {Interlocked.Read(ref _writes)} writes. "
+                        + string.Join(' ', status.Problems)
+                );
+
+                // The status counts rows. Every two seconds, that takes a twentieth of the processors.
+                await Pause.ForAsync(TimeSpan.FromSeconds(10));
             }
         }
     }
 
     // Any failed call ends the benchmark.
-    private Task CallAsync(IServiceProvider[] silos, string provider, (int Callers, int States) size, Task end) =>
+    private Task CallAsync(IServiceProvider[] silos, string provider, (int Callers, int Active) size, Task end) =>
         Task.WhenAll(
             Enumerable
                 .Range(0, size.Callers)
                 .Select(async caller =>
                 {
                     var storage = silos[caller % silos.Length].GetRequiredKeyedService<IGrainStorage>(provider);
-                    var own = new GrainState<MovedState>?[Math.Max(1, size.States / ActiveEvery / size.Callers)];
+                    var own = new GrainState<MovedState>?[Math.Max(1, size.Active / size.Callers)];
                     for (var turn = 0; !end.IsCompleted; turn = (turn + 1) % own.Length)
                     {
                         var (id, began) = (IdOf((turn * size.Callers) + caller), Stopwatch.GetTimestamp());

@@ -23,6 +23,9 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
     /// <summary>How late the next write arrives; null for the usual.</summary>
     public TimeSpan? NextDelay { get; set; }
 
+    /// <summary>How late the other writes arrive; null for the usual.</summary>
+    public TimeSpan? WriteDelay { get; set; }
+
     public IAsyncEnumerable<RaftStateId> List(RaftMoveContext context, CancellationToken cancellationToken) =>
         _rows.Keys.Select(static key => new RaftStateId(key.Grain, key.Name)).ToList().ToAsyncEnumerable();
 
@@ -88,7 +91,7 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
                 isWrite && random.Percent(LatePercent)
                     ? random.Between(Millis(500), Seconds(8))
                     : random.Between(Millis(0.2), Millis(4));
-            (delay, NextDelay) = isWrite ? (NextDelay ?? delay, null) : (delay, NextDelay);
+            (delay, NextDelay) = isWrite ? (NextDelay ?? WriteDelay ?? delay, null) : (delay, NextDelay);
             var call = world.Outside.CallAsync(async () =>
             {
                 await world.WaitAsync(delay);

@@ -326,6 +326,40 @@ internal static class StateMoveScenarios
             world.UntilAsync("the copy is not repeated", Seconds(60), () => moving.Passes.Count < count ? "" : null);
     }
 
+    /// <summary>During the copy, a slow mirror rests for long. It catches up before the way back pauses calls.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task StateMovesHurryForTheWayBack(World world)
+    {
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false) { HoldsListing = true };
+        await Health.AwaitAsync(moving.Cluster);
+        var grains = Enumerable.Range(0, 44).Select(number => new OnlyWriter(moving.Cluster, $"g{number}")).ToArray();
+        var (move, end) = (await moving.AnyAsync(), new TaskCompletionSource());
+        await WriteAsync();
+        await move.StartAsync();
+        var callers = Task.WhenAll(grains[..4].Select(grain => grain.CallUntilAsync(end.Task)));
+        await WriteAsync();
+        moving.Other.WriteDelay = Seconds(3);
+        await WriteAsync();
+        await world.WaitAsync(Seconds(2));
+        moving.Other.WriteDelay = null;
+        await world.WaitAsync(Seconds(5));
+        await WriteAsync();
+        await world.WaitAsync(Seconds(4));
+        Assert.InRange((await move.GetStatusAsync()).Pending, 10, grains.Length);
+
+        var back = move.BackAsync();
+        await world.UntilAsync("the mirror does not catch up before calls wait", Seconds(3), async () =>
+            await move.GetStatusAsync() is { Phase: RaftMovePhase.Moving, Pending: < 10 } ? null : "it rests"
+        );
+        await back;
+        moving.HoldsListing = false;
+        end.SetResult();
+        await callers;
+        await Task.WhenAll(grains.Select(static grain => grain.ReadAsync()));
+
+        Task WriteAsync() => Task.WhenAll(grains[4..].Select(static grain => grain.WriteAsync()));
+    }
+
     /// <summary>Writes reach the old storage long after they were sent: one of a grain, and one of the mirror.</summary>
     [Scenario(Seeds = 1)]
     public static async Task StateMovesOutlastLateWrites(World world)

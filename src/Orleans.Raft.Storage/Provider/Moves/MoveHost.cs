@@ -87,6 +87,11 @@ internal sealed class MoveHost
             await Move.ReadNoteAsync(limit.Token);
         }
 
+        if (question.Hurries)
+        {
+            _mirror.Hurry();
+        }
+
         if (question.AwaitsQuiet)
         {
             await Move.Silo.WaitAsync(() => !Move.HasOpenCalls, QuietLimit, CancellationToken.None);

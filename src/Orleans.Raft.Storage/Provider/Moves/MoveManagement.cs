@@ -6,9 +6,6 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>The operator's commands. They check and change the note, and then wait for the <see cref="MoveDriver"/>.</summary>
 internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaftMoveManagement
 {
-    // So many changes are mirrored well within the limit of a switch.
-    private const int FewPending = 2_000;
-
     private const string AwaitedInserts =
         "The write of a new state to the other storage has an unknown outcome. The state stays pending until that write "
         + "has arrived, or for a minute.";
@@ -16,6 +13,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     // What the estimate assumes for the read and the command with which a busy group takes a copy.
     private static readonly TimeSpan WriteTime = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan CatchUpLimit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan HurryInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan StepLimit = TimeSpan.FromMinutes(30);
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
 
@@ -210,6 +208,16 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     private static RaftException Superseded() =>
         new("Another command has changed the move meanwhile. Check its status.");
 
+    // How long the pending states may take to become a tenth fewer. Beyond the largest count, no gain can be seen.
+    private static TimeSpan PatienceFor(int pending) =>
+        pending switch
+        {
+            < 10 => TimeSpan.Zero,
+            < 2_000 => TimeSpan.FromSeconds(4),
+            < RaftMoveStatus.MaxCount => CatchUpLimit,
+            _ => StepLimit,
+        };
+
     private static bool AwaitsInserts((string Silo, MoveActivity? Activity, string Failure)[] silos) =>
         silos.Any(static one => one.Activity?.AwaitedInserts > 0);
 
@@ -292,16 +300,8 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
                 );
             }
 
-            await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
+            await CatchUpAsync(note, cancellationToken);
             await AwaitInsertsAsync(cancellationToken);
-            var deadline = Deadline.After(CatchUpLimit, move.Time);
-            while (
-                await move.Groups.CountAsync(MoveRows.Pending, FewPending, cancellationToken) == FewPending
-                && await deadline.TryPauseAsync(10 * Interval, cancellationToken)
-            )
-            {
-                // Under a steady load it may never be less, and the mirror is faster once calls wait.
-            }
         }
 
         // The copy may have ended meanwhile, which changes the note within its turn.
@@ -323,19 +323,47 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         }
     }
 
+    // Waits for as long as the mirror gains. Under a load it never catches up, but it is faster once calls wait.
+    private async Task CatchUpAsync(MoveNote note, CancellationToken cancellationToken)
+    {
+        for (var (least, deadline) = (int.MaxValue, default(Deadline)); ; )
+        {
+            await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
+            await HurryAsync(cancellationToken);
+            var pending = await CountAsync(MoveRows.Pending, cancellationToken);
+            if (pending < least - (least / 10))
+            {
+                (least, deadline) = (pending, Deadline.After(PatienceFor(pending), move.Time));
+            }
+
+            if (deadline.HasPassed || move.Note.Turn != note.Turn)
+            {
+                return;
+            }
+        }
+    }
+
+    private Task HurryAsync(CancellationToken cancellationToken)
+    {
+        peers.Hurry();
+        return Task.Delay(HurryInterval, move.Time, cancellationToken);
+    }
+
     // Such states stay pending for longer than a switch may take.
     private async Task AwaitInsertsAsync(CancellationToken cancellationToken)
     {
         var deadline = Deadline.After(MirrorInserts.ArrivalLimit + CatchUpLimit, move.Time);
         while (AwaitsInserts(await peers.AskAsync()))
         {
-            if (!await deadline.TryPauseAsync(10 * Interval, cancellationToken))
+            if (deadline.HasPassed)
             {
                 throw new RaftUnavailableException(
                     $"The switch cannot begin, because writes of new states to '{move.Other.Name}' keep failing. "
                         + "'orleans-raft move status' shows why. Nothing was changed."
                 );
             }
+
+            await HurryAsync(cancellationToken);
         }
     }
 

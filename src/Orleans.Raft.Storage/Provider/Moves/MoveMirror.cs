@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -16,13 +17,16 @@ internal sealed partial class MoveMirror(ProviderMove move)
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(500);
-
-    // Mirroring a state costs as much as writing it. But the way back has to catch up with the rest, while calls wait.
-    private static readonly TimeSpan LongestRest = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan RestAfterFailure = TimeSpan.FromSeconds(5);
+
+    // Mirroring a state costs more than writing it. So while there are callers, the mirror rests for a multiple of its
+    // round, and for longer while the copy takes its share too. The limits keep the other storage from falling far behind.
+    private static readonly (int Factor, TimeSpan Longest) Yielding = (3, TimeSpan.FromSeconds(3));
+    private static readonly (int Factor, TimeSpan Longest) YieldingDuringCopy = (8, TimeSpan.FromSeconds(30));
 
     private volatile IReadOnlyList<RaftMoveProblem> _problems = [];
     private volatile bool _isStuck;
+    private volatile bool _isWanted;
     private long _failingSince;
 
     /// <summary>What has failed in the last round.</summary>
@@ -30,6 +34,9 @@ internal sealed partial class MoveMirror(ProviderMove move)
 
     /// <summary>Whether something has failed in each round for a while.</summary>
     public bool IsStuck => _isStuck;
+
+    /// <summary>Ends or omits one rest, unless it follows a failure.</summary>
+    public void Hurry() => _isWanted = true;
 
     public Task RunAsync(CancellationToken stopping) =>
         RoundLoop.RunAsync(
@@ -50,6 +57,7 @@ internal sealed partial class MoveMirror(ProviderMove move)
             return;
         }
 
+        _isWanted = false;
         var (isReturning, began) = (note.Phase is RaftMovePhase.Returning, move.Time.GetTimestamp());
         var pass = new MovePass(move)
         {
@@ -76,14 +84,17 @@ internal sealed partial class MoveMirror(ProviderMove move)
             .After(
                 isReturning ? TimeSpan.Zero
                     : _problems.Count > 0 ? RestAfterFailure
-                    : RestAfter(move.Time.GetElapsedTime(began)),
+                    : RestAfter(move.Time.GetElapsedTime(began), note),
                 move.Time
             )
-            .UntilAsync(() => move.Note.Phase != note.Phase, Interval, cancellationToken);
+            .UntilAsync(() => move.Note != note || (_isWanted && _problems.Count == 0), Interval, cancellationToken);
     }
 
-    private TimeSpan RestAfter(TimeSpan round) =>
-        move.HasCallers ? TimeSpan.FromTicks(Math.Clamp(3 * round.Ticks, Rest.Ticks, LongestRest.Ticks)) : Rest;
+    private TimeSpan RestAfter(TimeSpan round, MoveNote note)
+    {
+        var (factor, longest) = note is { IsOutward: false, Copied: null } ? YieldingDuringCopy : Yielding;
+        return move.HasCallers ? TimeSpan.FromTicks(Math.Clamp(factor * round.Ticks, Rest.Ticks, longest.Ticks)) : Rest;
+    }
 
     private async Task<StateVisit> MirrorAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
     {

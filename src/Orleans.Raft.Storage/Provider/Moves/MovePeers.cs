@@ -7,7 +7,13 @@ namespace Orleans.Raft.Storage.Provider;
 /// <param name="Provider">The Raft provider.</param>
 /// <param name="Follows">Whether the silo first reads the note.</param>
 /// <param name="AwaitsQuiet">Whether it then waits until it has no call of the other storage under way.</param>
-internal sealed record MoveQuestion(string Provider, bool Follows = false, bool AwaitsQuiet = false);
+/// <param name="Hurries">Whether its mirror omits a rest.</param>
+internal sealed record MoveQuestion(
+    string Provider,
+    bool Follows = false,
+    bool AwaitsQuiet = false,
+    bool Hurries = false
+);
 
 /// <summary>What a silo declares and does for a move.</summary>
 internal sealed record MoveActivity(
@@ -36,6 +42,9 @@ internal sealed class MovePeers(ProviderMove move)
 
     /// <summary>Returns when each silo knows the note and has no call of the other storage under way, or after a limit.</summary>
     public Task AwaitQuietAsync() => AskAsync(new(move.Provider, Follows: true, AwaitsQuiet: true));
+
+    /// <summary>Lets each silo's mirror begin its next round without a rest.</summary>
+    public void Hurry() => AskAsync(new(move.Provider, Hurries: true)).Ignore();
 
     private Task<(string Silo, MoveActivity? Activity, string Failure)[]> AskAsync(MoveQuestion question)
     {
