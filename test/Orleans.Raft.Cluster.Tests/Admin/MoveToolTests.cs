@@ -54,7 +54,7 @@ public sealed class MoveToolTests
         );
         Assert.Contains("Wallet.Credit", refusal.Message, StringComparison.Ordinal);
         await scene.ExpectAsync("backup create --to " + scene.DirectoryOf(1), 1, "are moving");
-        await ForAllAsync("back");
+        await WriteDuringAsync(ForAllAsync("back"), grains.GetGrain<IMemoGrain>("new"), old);
         var stored = new GrainState<CounterState>();
         await old.ReadStateAsync("counter", counter.GetGrainId(), stored);
         Assert.Equal(2, stored.State!.Count);
@@ -83,6 +83,20 @@ public sealed class MoveToolTests
 
         Task ForAllAsync(string verb) =>
             Task.WhenAll(Providers.Select(one => scene.ExpectAsync($"move {verb} {one} --yes")));
+    }
+
+    // Some of these writes are pending when the calls are paused.
+    private static async Task WriteDuringAsync(Task back, IMemoGrain memo, IGrainStorage old)
+    {
+        var (writes, last) = (0, new GrainState<Memo>());
+        while (!back.IsCompleted)
+        {
+            await memo.WriteAsync($"{++writes}");
+        }
+
+        await back;
+        await old.ReadStateAsync("memo", memo.GetGrainId(), last);
+        Assert.Equal($"{writes}", last.State!.Text);
     }
 
     private static async Task CatchUpAsync(AdminScene scene)

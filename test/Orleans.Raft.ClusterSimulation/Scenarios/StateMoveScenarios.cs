@@ -45,17 +45,18 @@ internal static class StateMoveScenarios
         workload.Start();
         await (isOutward ? Task.CompletedTask : StartBesideZombieAsync(moving, workload));
 
-        var faults = new FaultSchedule(cluster, load).RunAsync();
+        var (faults, commands) = (new FaultSchedule(cluster, load).RunAsync(), new List<Task>());
         for (var turn = 0; !faults.IsCompleted; turn++)
         {
             (moving.Other.FailurePercent, moving.Other.LatePercent) = (random.OneOf(0, 0, 10), random.OneOf(0, 0, 10));
             await world.WaitAsync(random.Between(Millis(100), Seconds(4)));
-            await SwitchAsync(moving, load, isStart: turn % 2 == 1);
+            commands.Add(await SwitchAsync(moving, load, isStart: turn % 2 == 1));
         }
 
         await faults;
         (moving.Other.FailurePercent, moving.Other.LatePercent) = (0, 0);
         await Health.AwaitAsync(cluster);
+        await Task.WhenAll(commands);
         await InsistAsync(moving, static move => move.StartAsync());
         await world.WaitAsync(Seconds(3));
         var finishes = isOutward || random.Percent(50);
@@ -326,7 +327,7 @@ internal static class StateMoveScenarios
             world.UntilAsync("the copy is not repeated", Seconds(60), () => moving.Passes.Count < count ? "" : null);
     }
 
-    /// <summary>During the copy, a slow mirror rests for long. It catches up before the way back pauses calls.</summary>
+    /// <summary>During the copy, a slow mirror rests long. It catches up before the way back pauses calls.</summary>
     [Scenario(Seeds = 1)]
     public static async Task StateMovesHurryForTheWayBack(World world)
     {
@@ -663,13 +664,18 @@ internal static class StateMoveScenarios
         await callers;
     }
 
-    // A silo may stall or die in the middle of it.
-    private static async Task SwitchAsync(MovingCluster moving, Load load, bool isStart)
+    // A silo may stall or die in the middle of it. Returns the command, which may still be under way.
+    private static async Task<Task> SwitchAsync(MovingCluster moving, Load load, bool isStart)
     {
         var (world, move) = (moving.Cluster.World, await moving.AnyAsync());
         var call = Outcomes.OfAsync(isStart ? move.StartAsync() : move.BackAsync());
+        for (var end = world.Now + Seconds(15); !isStart && !call.IsCompleted && !IsReturning() && world.Now < end; )
+        {
+            await world.WaitAsync(Millis(5));
+        }
+
         load.Rush();
-        await world.WaitAsync(world.Random.Between(Millis(1), Seconds(1)));
+        await world.WaitAsync(world.Random.Between(Millis(1), world.Random.OneOf(Millis(100), Seconds(1))));
         if (
             world.Random.Percent(40)
             && moving.Cluster.LeaderOf(CatalogGroups.MetaId) is { Process.IsPaused: false } silo
@@ -683,6 +689,12 @@ internal static class StateMoveScenarios
 
         await Task.WhenAny(call, world.WaitAsync(Seconds(15)));
         world.Count($"state move: {(isStart ? "start" : "back")} {(call.IsCompleted ? await call : "is slow")}");
+        return call;
+
+        bool IsReturning() =>
+            moving.Cluster.Active.Any(static silo =>
+                MoveHost.Find(silo.Services, SiloServices.Storage)?.Move.Note.Phase is RaftMovePhase.Returning
+            );
     }
 
     private sealed class Attempts : IWriteInterceptor

@@ -208,14 +208,13 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     private static RaftException Superseded() =>
         new("Another command has changed the move meanwhile. Check its status.");
 
-    // How long the pending states may take to become a tenth fewer. Beyond the largest count, no gain can be seen.
+    // How long the pending states may take to become a tenth fewer.
     private static TimeSpan PatienceFor(int pending) =>
         pending switch
         {
             < 10 => TimeSpan.Zero,
             < 2_000 => TimeSpan.FromSeconds(4),
-            < RaftMoveStatus.MaxCount => CatchUpLimit,
-            _ => StepLimit,
+            _ => CatchUpLimit,
         };
 
     private static bool AwaitsInserts((string Silo, MoveActivity? Activity, string Failure)[] silos) =>
@@ -289,17 +288,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     {
         if (goal is RaftMovePhase.InOther)
         {
-            // Calls are paused only if the switch is likely to succeed. A leader without the move would never end it.
-            if (
-                Array.Find(await peers.AskAsync(), static one => MovePeers.IsUndeclared(one.Failure)).Failure is
-                { } failure
-            )
-            {
-                throw Refused(
-                    $"The switch cannot begin, because {failure}. Deploy the same configuration to all silos."
-                );
-            }
-
+            // Calls are paused only if the switch is likely to succeed.
             await CatchUpAsync(note, cancellationToken);
             await AwaitInsertsAsync(cancellationToken);
         }
@@ -326,27 +315,33 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     // Waits for as long as the mirror gains. Under a load it never catches up, but it is faster once calls wait.
     private async Task CatchUpAsync(MoveNote note, CancellationToken cancellationToken)
     {
-        for (var (least, deadline) = (int.MaxValue, default(Deadline)); ; )
+        var (least, deadline, longest) = (int.MaxValue, default(Deadline), Deadline.After(StepLimit, move.Time));
+        do
         {
             await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
-            await HurryAsync(cancellationToken);
+            var works = await HurryAsync(cancellationToken);
             var pending = await CountAsync(MoveRows.Pending, cancellationToken);
-            if (pending < least - (least / 10))
+
+            // Beyond the largest count, a gain cannot be seen.
+            if (pending < least - (least / 10) || (pending == RaftMoveStatus.MaxCount && works && !longest.HasPassed))
             {
                 (least, deadline) = (pending, Deadline.After(PatienceFor(pending), move.Time));
             }
-
-            if (deadline.HasPassed || move.Note.Turn != note.Turn)
-            {
-                return;
-            }
-        }
+        } while (!deadline.HasPassed && move.Note.Turn == note.Turn);
     }
 
-    private Task HurryAsync(CancellationToken cancellationToken)
+    // Gives the mirrors a moment without rest. Returns false if a silo reports a failure.
+    private async Task<bool> HurryAsync(CancellationToken cancellationToken)
     {
-        peers.Hurry();
-        return Task.Delay(HurryInterval, move.Time, cancellationToken);
+        // A leader without the move would never end the switch.
+        var silos = await peers.HurryAsync();
+        if (Array.Find(silos, static one => MovePeers.IsUndeclared(one.Failure)).Failure is { } failure)
+        {
+            throw Refused($"The switch cannot begin, because {failure}. Deploy the same configuration to all silos.");
+        }
+
+        await Task.Delay(HurryInterval, move.Time, cancellationToken);
+        return !silos.Any(static one => one.Activity is { Problems: [_, ..] });
     }
 
     // Such states stay pending for longer than a switch may take.

@@ -20,7 +20,7 @@ internal sealed partial class MoveMirror(ProviderMove move)
     private static readonly TimeSpan RestAfterFailure = TimeSpan.FromSeconds(5);
 
     // Mirroring a state costs more than writing it. So while there are callers, the mirror rests for a multiple of its
-    // round, and for longer while the copy takes its share too. The limits keep the other storage from falling far behind.
+    // round, and for longer while the copy takes its share too. The limits bound the lag of the other storage.
     private static readonly (int Factor, TimeSpan Longest) Yielding = (3, TimeSpan.FromSeconds(3));
     private static readonly (int Factor, TimeSpan Longest) YieldingDuringCopy = (8, TimeSpan.FromSeconds(30));
 

@@ -43,8 +43,9 @@ internal sealed class MovePeers(ProviderMove move)
     /// <summary>Returns when each silo knows the note and has no call of the other storage under way, or after a limit.</summary>
     public Task AwaitQuietAsync() => AskAsync(new(move.Provider, Follows: true, AwaitsQuiet: true));
 
-    /// <summary>Lets each silo's mirror begin its next round without a rest.</summary>
-    public void Hurry() => AskAsync(new(move.Provider, Hurries: true)).Ignore();
+    /// <summary>Like <see cref="AskAsync()"/>, and each silo's mirror begins its next round without a rest.</summary>
+    public Task<(string Silo, MoveActivity? Activity, string Failure)[]> HurryAsync() =>
+        AskAsync(new(move.Provider, Hurries: true));
 
     private Task<(string Silo, MoveActivity? Activity, string Failure)[]> AskAsync(MoveQuestion question)
     {

@@ -41,7 +41,8 @@ public interface IRaftMoveManagement
 
     /// <summary>
     /// Undoes the move. On the way in, the old storage catches up, and then calls wait until it has every acknowledged
-    /// write. It serves again, and Raft's copies are deleted. On the way out, the other storage is no longer kept up to date.
+    /// write. It serves again, and Raft's copies are deleted. On the way out, the other storage is no longer kept up
+    /// to date.
     /// </summary>
     /// <exception cref="RaftException">The move is finished, or the old storage did not get all changes in time. Raft
     /// still serves.</exception>
