@@ -3,8 +3,8 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Tells background work whether the silo has callers to yield to. It counts the calls that the silo has made, and the
-/// entries that it has applied, which include the writes of other silos.
+/// Tells background work whether the silo has callers to yield to. It counts the calls that the silo has made, the
+/// reads that it has answered for other silos, and the entries that it has applied, which include their writes.
 /// </summary>
 /// <param name="groups">The silo's groups.</param>
 /// <param name="clock">Its clock.</param>
@@ -27,6 +27,8 @@ internal sealed class CallMeter(GroupRegistry groups, IReplicaClock clock)
 
     private static long Count(GroupRegistry groups) =>
         groups.All.Sum(static group =>
-            group.Client.Done.Writes + group.Client.Done.Reads + (group.Replica?.Applied ?? 0)
+            group.Client.Done.Writes
+            + group.Client.Done.Reads
+            + (group.Replica is { } own ? own.Applied + own.RemoteReads : 0)
         );
 }

@@ -27,6 +27,9 @@ internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, IS
     /// <summary>How many records of grain states were read from joint views.</summary>
     public int JointRecords { get; private set; }
 
+    /// <summary>How long reads beside the replicas' loops take; null for the disk's latency.</summary>
+    public TimeSpan? AsideTime { get; set; }
+
     public bool IsSlow => machine.Mix.HasColdRows;
 
     public double Debt => machine.Disk.Debt;
@@ -86,7 +89,7 @@ internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, IS
 
     public bool TryReadAside(Action read, bool isUrgent)
     {
-        _world.Running.After(machine.Disk.NextLatency(), read);
+        _world.Running.After(AsideTime ?? machine.Disk.NextLatency(), read);
         return true;
     }
 

@@ -9,6 +9,8 @@ internal static class QueryScenarios
     private static readonly RaftIndex<Item> Old = ItemIndex.All[0].Declaration;
     private static readonly RaftIndex<Item> New = ItemIndex.All[1].Declaration;
 
+    private static RaftGroupId OnlyGroup => new(SiloServices.Storage, 0);
+
     [Scenario(Seeds = 1)]
     public static async Task A_page_of_16_groups_takes_one_round_one_view_and_only_its_own_states(World world)
     {
@@ -86,6 +88,60 @@ internal static class QueryScenarios
         Assert.InRange(await earlier, 32, 48);
     }
 
+    /// <summary>Some reads have their proof before the replica leaves, and get to the disk afterwards.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task A_joint_read_does_not_answer_from_a_replica_that_has_left(World world)
+    {
+        var cluster = await StartAsync(world, silos: 4, groups: 1);
+        var (reader, spare) = FindFollowerAndSpare(cluster);
+        var (reads, replica) = (new Hosting.JointReads(reader.Local), reader.Local.Opened.Groups.ReplicaOf(OnlyGroup)!);
+        var (seen, answers) = (new HashSet<string>(), new List<Task<string?[]>>());
+        reader.Machine.Disk.States!.AsideTime = Seconds(1);
+        var move = spare.Process.CallAsync(() =>
+            spare.Local.Groups.Get(OnlyGroup).ReplaceReplicaAsync(reader.Name, spare.Name, null, default)
+        );
+        for (; !move.IsCompleted; await world.WaitAsync(Millis(50)))
+        {
+            answers.Add(reader.Process.CallAsync(() => reads.ReadAsync([OnlyGroup], Read, isShort: false, default)));
+        }
+
+        await move;
+        Assert.DoesNotContain("former", (await Task.WhenAll(answers)).Select(static one => one[0]));
+        Assert.Contains("former", seen);
+
+        string?[] Read(Replication.GenerationRows[] rows)
+        {
+            var answer = replica.WholeRows is null ? "former" : "current";
+            seen.Add(answer);
+            return [answer];
+        }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task Background_work_yields_to_the_reads_of_a_silo_without_replicas(World world)
+    {
+        var cluster = await StartAsync(world, silos: 4, groups: 1);
+        var (leader, spare) = (cluster.LeaderOf(OnlyGroup)!, FindFollowerAndSpare(cluster).Spare);
+        var meter = new Cluster.CallMeter(
+            leader.Local.Opened.Groups,
+            new Replication.SystemClock(leader.Process.Clock)
+        );
+        await world.WaitAsync(Seconds(1));
+        Assert.False(meter.WasBusy());
+
+        var storage = spare.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage);
+        await spare.Process.CallAsync(() =>
+            Task.WhenAll(
+                Enumerable
+                    .Range(0, 300)
+                    .Select(key =>
+                        storage.ReadStateAsync(ItemIndex.State, IdOf("item", key), new GrainState<Item>(Item.None))
+                    )
+            )
+        );
+        Assert.True(meter.WasBusy());
+    }
+
     /// <summary>
     /// The last silo with the old version leads no group, so its builder would wait for the leaders' silos.
     /// </summary>
@@ -135,6 +191,15 @@ internal static class QueryScenarios
         await Health.AwaitAsync(cluster);
         await cluster["s2"].Silo!.Process.CallAsync(() => ManagementOf(cluster["s2"]).WaitUntilReadyAsync());
         return cluster;
+    }
+
+    private static (SimSilo Follower, SimSilo Spare) FindFollowerAndSpare(SimCluster cluster)
+    {
+        var (placement, leader) = (cluster.Catalog!.PlacementOf(OnlyGroup)!, cluster.LeaderOf(OnlyGroup));
+        return (
+            cluster.Active.First(one => one != leader && placement.IsOn(one.Name)),
+            cluster.Active.First(one => !placement.IsOn(one.Name))
+        );
     }
 
     private static GrainId IdOf(string name, int key) => GrainId.Create(ItemIndex.State, $"{name}{key:d4}");

@@ -17,6 +17,9 @@ internal sealed partial class Replica
     /// <summary>The last entry that it has applied; read from any thread.</summary>
     public long Applied => Volatile.Read(ref _applied);
 
+    /// <inheritdoc cref="ReplicaContext.RemoteReads"/>
+    public long RemoteReads => _context.RemoteReads;
+
     /// <summary>The generation of its rows in the state store, roughly; read from any thread.</summary>
     public long Generation => _state.Generation;
 

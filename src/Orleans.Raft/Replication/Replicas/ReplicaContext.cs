@@ -76,6 +76,9 @@ internal sealed class ReplicaContext(
     /// </summary>
     public long NextReadContext { get; set; } = settings.FirstReadContext;
 
+    /// <summary>How many reads of other silos the replica has answered.</summary>
+    public long RemoteReads { get; set; }
+
     /// <summary>Readys taken so far.</summary>
     public long Readies { get; set; }
 

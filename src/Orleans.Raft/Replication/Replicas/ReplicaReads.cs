@@ -224,6 +224,7 @@ internal sealed class ReplicaReads(
             return;
         }
 
+        context.RemoteReads += kind is RefusalKind.None ? 1 : 0;
         var body = ClientCodec.Encode(new QueryAnswerBody(read.Request, (int)kind, leader, context.SoftTerm, answer));
         if (
             !context.TrySend(read.Silo, ReplicaId.None, ChannelItemKind.ReadAnswer, body, read.ReaderIncarnation)
