@@ -42,6 +42,7 @@ internal static class Scenarios
             9 or 10 => FeatureScenarios.BusyIndexes(world),
             11 => ExpiryScenarios.BusyExpiry(world),
             12 => IncrementScenarios.BusyIncrements(world),
+            13 => StateMoveScenarios.BusyStateMoves(world),
             _ => new Story(world, Mix.Choose(world.Random)).RunAsync(),
         };
 

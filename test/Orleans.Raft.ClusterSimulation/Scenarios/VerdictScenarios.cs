@@ -312,8 +312,13 @@ internal static class VerdictScenarios
         worker.HoldsReplicas = false;
         return story.RunAsync(async _ =>
         {
+            // A worker that has not joined yet says only that it waits.
+            await world.UntilAsync("the worker does not join", Seconds(30), () =>
+                story.Cluster.Catalog!.BindingOf(worker.Name) is null ? "it has no binding" : null
+            );
+            await world.WaitAsync(Seconds(3));
             story.Cluster.Network.WithoutBatches.Add(worker);
-            await world.WaitAsync(Seconds(40));
+            await world.WaitAsync(Seconds(50));
             story.Cluster.Network.WithoutBatches.Clear();
         });
     }
