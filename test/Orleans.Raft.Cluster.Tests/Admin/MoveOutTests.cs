@@ -15,6 +15,7 @@ public sealed class MoveOutTests
     private static readonly GrainId Wrong = GrainId.Create("basket", "lossy");
 
     [Fact]
+    [Trait("Suite", "Quick")]
     [Trait("Remedy", "move-stuck: move status")]
     public async Task An_operator_moves_active_grains_out_and_is_told_what_cannot_work_meanwhile()
     {
