@@ -28,7 +28,6 @@ public sealed class TlsClusterTests(ITestOutputHelper output) : IAsyncLifetime
     public async Task DisposeAsync() => await _silos.DisposeAsync();
 
     [Fact]
-    [Trait("Suite", "Quick")]
     public async Task Certificates_and_their_authority_are_replaced_under_load_and_no_write_fails()
     {
         await StartAsync();

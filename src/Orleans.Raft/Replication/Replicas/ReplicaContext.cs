@@ -76,7 +76,7 @@ internal sealed class ReplicaContext(
     /// </summary>
     public long NextReadContext { get; set; } = settings.FirstReadContext;
 
-    /// <summary>How many reads of other silos the replica has answered.</summary>
+    /// <summary>How many reads of other silos the replica has answered. Read from any thread.</summary>
     public long RemoteReads { get; set; }
 
     /// <summary>Readys taken so far.</summary>
