@@ -54,6 +54,30 @@ public sealed class SplitScheduleTests
     }
 
     [Fact]
+    public void The_cursor_never_passes_the_round_in_which_changes_are_still_noted()
+    {
+        var run = RecordSplit();
+        var sending = Enumerable
+            .Range(0, run[0].Log.Count)
+            .Select(source => Replay(run, source, target: 0)[0])
+            .Where(static source => source.Status.Progress.Stage is SplitStage.Sending)
+            .ToList();
+
+        Assert.NotEmpty(sending);
+        Assert.All(sending, static source =>
+        {
+            var open = Google.Protobuf.ByteString.CopyFrom(SplitPages.NoteOf(source.Status.Progress.Round, []));
+            var query = new SplitQuery
+            {
+                Kind = SplitQuery.Types.Kind.Rows,
+                From = open,
+                PageBytes = 1 << 20,
+            };
+            Assert.Equal(open, SplitCodec.ReadAnswer(source.Query(SplitCodec.Encode(query))).Page.Next);
+        });
+    }
+
+    [Fact]
     public void A_late_page_from_before_a_recovery_does_not_mix_two_histories()
     {
         var run = RecordSplit();
