@@ -8,6 +8,7 @@ using Orleans.Hosting;
 using Orleans.Runtime;
 using Orleans.Runtime.Hosting;
 using Orleans.Runtime.Placement;
+using Orleans.Storage;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Stop;
@@ -80,6 +81,9 @@ public sealed class StopTests : IDisposable
         await silos.StartAsync(2);
         await TextsAsync(silos, 2);
         await silos.StopTogetherAsync(0, 1, 2);
+
+        // A second activation of a grain, which Orleans may create while a silo joins, gets a conflict.
+        Assert.All(_ends.Values, static end => Assert.True(end is null or InconsistentStateException, end?.Message));
         await silos.StartAsync(0, 1, 2);
         Assert.All(await TextsAsync(silos, 1), text => Assert.EndsWith("said goodbye", text, StringComparison.Ordinal));
     }

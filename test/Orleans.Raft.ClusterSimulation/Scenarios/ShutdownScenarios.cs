@@ -34,6 +34,15 @@ internal static class ShutdownScenarios
         Assert.Contains("keep running (s1)", warning, StringComparison.Ordinal);
     }
 
+    [Scenario(Seeds = 2)]
+    public static Task Two_silos_whose_grains_end_at_the_same_moment_keep_serving_the_grains_of_the_third(
+        World world
+    ) => StopWithSlowGrainsAsync(world, [0, 1, 2]);
+
+    [Scenario(Seeds = 2)]
+    public static Task Stopping_silos_keep_serving_the_grains_of_one_that_has_no_replica_of_their_group(World world) =>
+        StopWithSlowGrainsAsync(world, [0, 1, 2, 3]);
+
     /// <summary>A silo is killed while a call waits for a periodic timer, and the garbage is collected.</summary>
     [Scenario(Seeds = 1)]
     public static async Task KilledDuringPeriodicWait(World world)
@@ -78,5 +87,36 @@ internal static class ShutdownScenarios
         newcomer.Start();
         await Health.AwaitAsync(cluster);
         cluster.Destroy();
+    }
+
+    // All silos stop. Their grains end at the same moment, except that the last silo's grains write a second later.
+    private static async Task StopWithSlowGrainsAsync(World world, int[] all)
+    {
+        using var silos = new Scene(world, all.Length, static orleans => orleans.AddPairs(1));
+        await silos.StartAsync(all);
+        var group = silos.Group(all[^1]);
+        await silos.UntilDoneAsync(() => Pairs.SetAsync(group, "first", "word"));
+        await world.WaitAsync(Seconds(2));
+
+        var end = world.Now + Seconds(3);
+        Task? lastWrite = null;
+        foreach (var silo in all)
+        {
+            var stage = ServiceLifecycleStage.BecomeActive - 1;
+            silos[silo].Subscribe("grains", stage, static _ => Task.CompletedTask, _ => DeactivateAsync(silo));
+        }
+
+        await silos.StopAsync(all);
+        Assert.Null(lastWrite!.Exception?.Message);
+
+        async Task DeactivateAsync(int silo)
+        {
+            await Task.Delay(end - world.Now, silos[silo].Process.Clock);
+            if (silo == all[^1])
+            {
+                await Task.Delay(Seconds(1), silos[silo].Process.Clock);
+                await Outcomes.OfAsync(lastWrite = Pairs.SetAsync(group, "last", "word"));
+            }
+        }
     }
 }

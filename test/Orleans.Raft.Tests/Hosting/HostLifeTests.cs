@@ -377,17 +377,21 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     }
 
     [Fact]
-    public async Task A_silo_that_has_just_fallen_silent_does_not_count_for_the_majority_that_another_one_needs_to_stop()
+    public async Task Silos_that_are_silent_or_stopping_do_not_count_for_the_majority_that_another_one_needs_to_stop()
     {
         _electionTicks = 20_000;
-        await FoundAsync("s1", ["s2", "s3"]);
+        await FoundAsync("s1", ["s2", "s3", "s4", "s5"]);
         await StartAsync();
         _host.Opened.OpenChannels();
         Assert.True(_host.TryFind(CatalogGroups.MetaId, out var meta));
-        IsStopping("s3");
+        IsStopping("s5");
+        Answers("s4", SiloPhase.Running);
+        Answers("s3", SiloPhase.Running);
         Assert.True(_host.Opened.Exit.IsNeeded(meta));
-        IsStopping("s2");
+        Answers("s2", SiloPhase.Running);
         Assert.False(_host.Opened.Exit.IsNeeded(meta));
+        IsStopping("s2");
+        Assert.True(_host.Opened.Exit.IsNeeded(meta));
         await _host.DisposeAsync();
     }
 
@@ -406,12 +410,13 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         await _host.DisposeAsync();
     }
 
-    // It has answered, and said so.
-    private void IsStopping(string silo)
+    private void IsStopping(string silo) => Answers(silo, SiloPhase.Stopping);
+
+    private void Answers(string silo, SiloPhase phase)
     {
         var channel = _host.Opened.Channels.To(silo)!;
         LifeOf(channel) = new StoreIdentity(Guid.NewGuid(), 1);
-        PhaseOf(channel) = SiloPhase.Stopping;
+        PhaseOf(channel) = phase;
     }
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_peerIncarnation")]

@@ -71,18 +71,15 @@ internal sealed partial class SiloExit(
     }
 
     /// <summary>
-    /// Whether another stopping silo's grains may still write to the group, and the group has no majority without this
-    /// silo. A silo that has just stopped answering is assumed both to have such grains and to vote no more.
+    /// Whether another stopping silo's grains may still write to the group, and the silos that keep running have no
+    /// majority in it. Stopping silos do not count, or two that finish together would each rely on the other. A silo
+    /// that has just stopped answering is assumed both to have such grains and to vote no more.
     /// </summary>
     public bool IsNeeded(GroupRuntime group) =>
         group.Replica is { Fault: null } replica
-        && group.Descriptor.Members.Any(member =>
-            !IsThis(member.Silo)
-            && channels.To(member.Silo) is { PeerPhase: SiloPhase.Stopping } channel
-            && !IsSilentForLong(channel)
-        )
+        && channels.Senders.Any(peer => peer.Value.PeerPhase is SiloPhase.Stopping && !IsSilentForLong(peer.Value))
         && !replica.MayDecide(peer =>
-            !IsThis(peer) && channels.To(peer) is { PeerIncarnation.IsDefault: false, PeerPhase: < SiloPhase.Drained }
+            !IsThis(peer) && channels.To(peer) is { PeerIncarnation.IsDefault: false, PeerPhase: SiloPhase.Running }
         );
 
     /// <summary>
