@@ -83,6 +83,13 @@ internal static class Health
         cluster.Injected.HasFlag(Fault.WrongRow)
         && cluster.Catalog!.Audits.GetValueOrDefault(group)?.Outcome is AuditOutcome.Disputed;
 
+    // The autopilot does not raise a pinned group to a new factor, and the status rightly keeps reporting that.
+    private static bool IsAnyPinnedShort(SimCluster cluster) =>
+        CatalogGroups.Placements(cluster.Catalog!).Any(one => one.IsPinned && one.Replicas.Length < FactorOf(cluster));
+
+    private static int FactorOf(SimCluster cluster) =>
+        Math.Min(cluster.Mix.Factor, cluster.Present.Count(static one => one.HoldsReplicas));
+
     private static string? WhyNotWhole(SimCluster cluster, Catalog catalog, GroupPlacement placement)
     {
         foreach (var placed in placement.Replicas)
@@ -103,7 +110,7 @@ internal static class Health
             }
         }
 
-        var factor = Math.Min(cluster.Mix.Factor, cluster.Present.Count(static one => one.HoldsReplicas));
+        var factor = FactorOf(cluster);
 
         // The autopilot adds a second replica only together with a third, unless the factor is two.
         factor = factor == 2 && (cluster.Mix.Factor > 2 || placement.Group == CatalogGroups.MetaId) ? 1 : factor;
@@ -129,6 +136,7 @@ internal static class Health
 
         var problems = health.Problems.Where(one =>
             !OfWorkloads.Contains(one.Kind)
+            && !(one.Kind == Remedies.FewCopies("").Kind && IsAnyPinnedShort(cluster))
             && !(
                 one.Kind == Remedies.Disputed("").Kind
                 && health.Cluster.Disputed.All(group => IsDisputed(cluster, group))

@@ -290,7 +290,8 @@ internal static class Remedies
         new(
             "few-copies",
             $"If {silo} has a persistent volume, run 'orleans-raft silo add {silo}' or call AddSiloAsync. If it is a "
-                + "holder and the autopilot is on, you can also wait: it gets its copies after SettleTime.",
+                + "holder and the autopilot is on, you can also wait: it gets its copies after SettleTime, "
+                + "except those of pinned groups.",
             silo
         );
 
