@@ -1,3 +1,5 @@
+using Orleans.Raft.Core;
+
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
@@ -29,6 +31,9 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
 
     private readonly World _world = cluster.World;
 
+    // The replicas that have had a vote at some time.
+    private readonly HashSet<(RaftGroupId, ReplicaId)> _voters = [];
+
     // Since when each fact has held without a break.
     private Dictionary<(Fact Fact, object One, object? Other), TimeSpan> _since = [];
     private Task _asking = Task.CompletedTask;
@@ -41,6 +46,7 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
         Reaches,
         Cut,
         Votes,
+        Lacks,
         Placed,
     }
 
@@ -94,6 +100,7 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
 
             foreach (var replica in silo.Replicas.Where(static one => one is { IsVoter: true, Fault: null }))
             {
+                _voters.Add((replica.Group, replica.Id));
                 yield return (Fact.Votes, silo, (replica.Group, replica.Id));
             }
         }
@@ -103,9 +110,25 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
             yield return (machine.IsRunning ? Fact.Full : Fact.Down, machine, null);
         }
 
-        foreach (var key in SettledGroups().Select(KeyOf).OfType<string>())
+        var present = running
+            .SelectMany(static silo => silo.Replicas.Where(static one => one.Fault is null))
+            .Select(static one => (one.Group, one.Id))
+            .ToHashSet();
+        foreach (var placement in SettledGroups())
         {
-            yield return (Fact.Placed, key, null);
+            if (KeyOf(placement) is { } key)
+            {
+                yield return (Fact.Placed, key, null);
+            }
+
+            // A voter has stopped, or is gone with its directory, while its silo runs.
+            foreach (var one in placement.Replicas.Where(one => running.Any(silo => silo.Name == one.Silo)))
+            {
+                if ((placement.Group, one.Replica) is var id && _voters.Contains(id) && !present.Contains(id))
+                {
+                    yield return (Fact.Lacks, id, null);
+                }
+            }
         }
     }
 
@@ -188,11 +211,15 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
             return;
         }
 
+        // A replica may have come back since the last look.
+        var holding = FindFacts().ToHashSet();
+        _since = _since.Where(one => holding.Contains(one.Key)).ToDictionary();
         var span = _world.Now - began + (2 * Interval);
         foreach (var placement in SteadyGroups(span).Where(one => one.IsOn(silo.Name)))
         {
             var left = placement
-                .Replicas.Select(one => cluster[one.Silo])
+                .Replicas.Where(one => !Lasts(Fact.Lacks, (placement.Group, one.Replica), span: span))
+                .Select(one => cluster[one.Silo])
                 .Count(one =>
                     one != silo.Machine && !Lasts(Fact.Down, one, span: span) && !Lasts(Fact.Full, one, span: span)
                 );
