@@ -17,6 +17,7 @@ public sealed class RepairTests
 {
     [Fact]
     [Trait("Remedy", "few-copies: silo add")]
+    [Trait("Remedy", "few-copies: autopilot plan")]
     [Trait("Remedy", "not-holder: silo add")]
     [Trait("Remedy", "not-holder: silo drain")]
     [Trait("Remedy", "draining: silo drain")]
@@ -42,7 +43,9 @@ public sealed class RepairTests
         await silos.StartAsync(1, 2);
         foreach (var silo in (string[])["s2", "s3"])
         {
-            await person.FollowAsync(await FindAsync(silos, person, "few-copies", $"silo add {silo}"), "silo add");
+            var few = await FindAsync(silos, person, "few-copies", $"silo add {silo}");
+            Assert.NotEmpty(await person.FollowAsync(few, "autopilot plan"));
+            await person.FollowAsync(few, "silo add");
         }
 
         await person.BecomeHealthyAsync();

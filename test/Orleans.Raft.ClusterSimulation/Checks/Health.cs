@@ -83,12 +83,17 @@ internal static class Health
         cluster.Injected.HasFlag(Fault.WrongRow)
         && cluster.Catalog!.Audits.GetValueOrDefault(group)?.Outcome is AuditOutcome.Disputed;
 
-    // The autopilot does not raise a pinned group to a new factor, and the status rightly keeps reporting that.
-    private static bool IsAnyPinnedShort(SimCluster cluster) =>
-        CatalogGroups.Placements(cluster.Catalog!).Any(one => one.IsPinned && one.Replicas.Length < FactorOf(cluster));
+    // The autopilot grows no pinned group, and none from one replica to two. The status rightly keeps reporting those.
+    private static bool IsAnyLeftShort(SimCluster cluster) =>
+        CatalogGroups
+            .Placements(cluster.Catalog!)
+            .Any(one =>
+                one.IsPinned
+                    ? one.Replicas.Length < Math.Min(Math.Max(cluster.Mix.Factor, 3), CountHolders(cluster))
+                    : (one.Replicas.Length, CountHolders(cluster)) == (1, 2)
+            );
 
-    private static int FactorOf(SimCluster cluster) =>
-        Math.Min(cluster.Mix.Factor, cluster.Present.Count(static one => one.HoldsReplicas));
+    private static int CountHolders(SimCluster cluster) => cluster.Present.Count(static one => one.HoldsReplicas);
 
     private static string? WhyNotWhole(SimCluster cluster, Catalog catalog, GroupPlacement placement)
     {
@@ -110,7 +115,7 @@ internal static class Health
             }
         }
 
-        var factor = FactorOf(cluster);
+        var factor = Math.Min(cluster.Mix.Factor, CountHolders(cluster));
 
         // The autopilot adds a second replica only together with a third, unless the factor is two.
         factor = factor == 2 && (cluster.Mix.Factor > 2 || placement.Group == CatalogGroups.MetaId) ? 1 : factor;
@@ -136,7 +141,7 @@ internal static class Health
 
         var problems = health.Problems.Where(one =>
             !OfWorkloads.Contains(one.Kind)
-            && !(one.Kind == Remedies.FewCopies("").Kind && IsAnyPinnedShort(cluster))
+            && !(one.Kind == Remedies.FewCopies("").Kind && IsAnyLeftShort(cluster))
             && !(
                 one.Kind == Remedies.Disputed("").Kind
                 && health.Cluster.Disputed.All(group => IsDisputed(cluster, group))

@@ -290,8 +290,8 @@ internal static class Remedies
         new(
             "few-copies",
             $"If {silo} has a persistent volume, run 'orleans-raft silo add {silo}' or call AddSiloAsync. If it is a "
-                + "holder and the autopilot is on, you can also wait: it gets its copies after SettleTime, "
-                + "except those of pinned groups.",
+                + "holder and the autopilot is on, it usually gets its copies after SettleTime. 'orleans-raft autopilot "
+                + "plan' shows what is in their way.",
             silo
         );
 
