@@ -111,10 +111,10 @@ internal static class ShutdownScenarios
 
         async Task DeactivateAsync(int silo)
         {
-            await Task.Delay(end - world.Now, silos[silo].Process.Clock);
+            await world.WaitAsync(end - world.Now);
             if (silo == all[^1])
             {
-                await Task.Delay(Seconds(1), silos[silo].Process.Clock);
+                await world.WaitAsync(Seconds(1));
                 await Outcomes.OfAsync(lastWrite = Pairs.SetAsync(group, "last", "word"));
             }
         }
