@@ -43,6 +43,10 @@ internal static class ShutdownScenarios
     public static Task Stopping_silos_keep_serving_the_grains_of_one_that_has_no_replica_of_their_group(World world) =>
         StopWithSlowGrainsAsync(world, [0, 1, 2, 3]);
 
+    [Scenario(Seeds = 2)]
+    public static Task Stopping_silos_whose_machine_stands_still_do_not_take_each_other_for_gone(World world) =>
+        StopWithSlowGrainsAsync(world, [0, 1, 2], silos => StandStillTwiceAsync(world, silos));
+
     /// <summary>A silo is killed while a call waits for a periodic timer, and the garbage is collected.</summary>
     [Scenario(Seeds = 1)]
     public static async Task KilledDuringPeriodicWait(World world)
@@ -90,7 +94,7 @@ internal static class ShutdownScenarios
     }
 
     // All silos stop. Their grains end at the same moment, except that the last silo's grains write a second later.
-    private static async Task StopWithSlowGrainsAsync(World world, int[] all)
+    private static async Task StopWithSlowGrainsAsync(World world, int[] all, Func<Scene, Task>? duringWrite = null)
     {
         using var silos = new Scene(world, all.Length, static orleans => orleans.AddPairs(1));
         await silos.StartAsync(all);
@@ -100,13 +104,16 @@ internal static class ShutdownScenarios
 
         var end = world.Now + Seconds(3);
         Task? lastWrite = null;
+        var processes = Array.ConvertAll(all, silo => silos[silo].Process);
         foreach (var silo in all)
         {
             var stage = ServiceLifecycleStage.BecomeActive - 1;
             silos[silo].Subscribe("grains", stage, static _ => Task.CompletedTask, _ => DeactivateAsync(silo));
         }
 
-        await silos.StopAsync(all);
+        var stops = silos.StopAsync(all);
+        await world.WaitAsync(end + Seconds(1) + Millis(5) - world.Now);
+        await Task.WhenAll(stops, duringWrite?.Invoke(silos) ?? Task.CompletedTask);
         Assert.Null(lastWrite!.Exception?.Message);
 
         async Task DeactivateAsync(int silo)
@@ -115,8 +122,44 @@ internal static class ShutdownScenarios
             if (silo == all[^1])
             {
                 await world.WaitAsync(Seconds(1));
-                await Outcomes.OfAsync(lastWrite = Pairs.SetAsync(group, "last", "word"));
+                await Outcomes.OfAsync(lastWrite = WriteAsync());
             }
+        }
+
+        async Task WriteAsync()
+        {
+            for (var word = 0; word < 200; word++)
+            {
+                await Pairs.SetAsync(group, "last", $"word {word}");
+            }
+
+            Assert.True(processes.All(static process => process.IsAlive), "a silo has left before the last write");
+        }
+    }
+
+    // The first pause lets receipts become overdue, which breaks a channel. The second begins before it reconnects.
+    private static async Task StandStillTwiceAsync(World world, Scene silos)
+    {
+        var all = silos.Cluster.Machines.Select(static machine => machine.Silo!).ToList();
+        var channels = all.SelectMany(static silo => silo.Local.Opened.Channels.Senders).ToList();
+        for (var (isBroken, tries) = (false, 0); !isBroken; tries++)
+        {
+            Assert.True(tries < 5, "no channel has broken");
+            await StandStillAsync(Millis(700));
+            for (var step = 0; step < 200 && !isBroken; step++)
+            {
+                await world.WaitAsync(Millis(0.02));
+                isBroken = channels.Any(static channel => channel.Value.SilentSince is not null);
+            }
+        }
+
+        await StandStillAsync(Millis(1200));
+
+        async Task StandStillAsync(TimeSpan length)
+        {
+            all.ForEach(static silo => silo.Process.Pause());
+            await world.WaitAsync(length);
+            all.ForEach(static silo => silo.Process.Resume());
         }
     }
 }

@@ -131,9 +131,10 @@ internal sealed partial class SiloExit(
     }
 
     // Allows a whole election timeout. A channel breaks when its answer is late by half of that, so a pause of this
-    // process briefly breaks all channels.
+    // process briefly breaks all channels. A further pause is no silence either: no answer could be read in it.
     private bool IsSilentForLong(ChannelSender channel) =>
-        channel.SilentSince is { } since && settings.Clock.Now - since > settings.ElectionTimeout;
+        settings.Clock.Now - channel.SilentSince is { } silence
+        && silence - Platform.Current.LastPause.Within(silence) > settings.ElectionTimeout;
 
     private bool IsThis(string peer) => peer == settings.Silo;
 
