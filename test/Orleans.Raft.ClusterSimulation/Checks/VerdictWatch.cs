@@ -41,6 +41,7 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
     private enum Fact
     {
         Runs,
+        Open,
         Down,
         Full,
         Reaches,
@@ -105,6 +106,11 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
             }
         }
 
+        foreach (var silo in running.Where(static silo => silo.Local.IsOpen))
+        {
+            yield return (Fact.Open, silo.Local.Opened, null);
+        }
+
         foreach (var machine in cluster.Machines.Where(static one => !one.IsRunning || one.Disk.IsFull))
         {
             yield return (machine.IsRunning ? Fact.Full : Fact.Down, machine, null);
@@ -142,6 +148,12 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
 
     private void Judge(SimSilo judge, SimSilo[] steady)
     {
+        // A silo that empties its damaged directory forgets its surveys, as in a restart.
+        if (!Lasts(Fact.Open, judge.Local.Opened))
+        {
+            return;
+        }
+
         var health = judge.Local.Judge(judge.Local.Opened.Survey.Judge());
         var known = Array.FindAll(steady, silo => silo == judge || IsKnownToRun(judge, silo, steady));
 
@@ -149,7 +161,7 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
         var groups = Array.FindAll(SteadyGroups(Notice), one =>
             judge.Local.Opened.Catalog.Current?.PlacementOf(one.Group) is { } own && KeyOf(own) == KeyOf(one)
         );
-        var wrong = (health.Problems.Count == 0 ? WhyNotHealthy(groups, steady) : null)
+        var wrong = (health is { Waits: null, Problems.Count: 0 } ? WhyNotHealthy(groups, steady) : null)
             ?? known
                 .Where(silo => health.Problems.Any(one => one.Silo == silo.Name && ForDownSilos.Contains(one.Kind)))
                 .Select(static silo => $"{silo.Name} runs, and is within its reach")

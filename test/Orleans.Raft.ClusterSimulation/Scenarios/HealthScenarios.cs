@@ -15,6 +15,9 @@ internal static class HealthScenarios
         var refusal = await Assert.ThrowsAsync<RaftUnavailableException>(() => silos.Management(0).GetGroupsAsync());
         Assert.Contains("it waits", refusal.Message, StringComparison.Ordinal);
         Assert.Null((await silos.Management(0).GetSilosAsync()).Single().Replicas);
+
+        // It has no findings, because it knows of nothing that it could survey.
+        Assert.Equal(HealthStatus.Degraded, (await silos.CheckAsync(0, "raft")).Status);
     }
 
     [Scenario(Seeds = 1)]

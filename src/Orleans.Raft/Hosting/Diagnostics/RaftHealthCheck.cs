@@ -47,7 +47,7 @@ internal sealed class RaftHealthCheck(LocalRaft raft, bool asksReadiness) : IHea
         var status =
             isWell
                 ? (
-                    asksReadiness || health is { Rejection: null, IsDamaged: false, Problems.Count: 0 }
+                    asksReadiness || health is { Waits: null, Rejection: null, IsDamaged: false, Problems.Count: 0 }
                         ? HealthStatus.Healthy
                         : HealthStatus.Degraded
                 )
