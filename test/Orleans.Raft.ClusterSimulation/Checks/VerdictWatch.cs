@@ -191,6 +191,7 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
         placement.Replicas.Count(one => known.Any(silo => Lasts(Fact.Votes, silo, (placement.Group, one.Replica))))
         > placement.Replicas.Length / 2;
 
+    // A silo that is cut off may not know that it was declared dead. It then counts only while it has replicas.
     private string? WhyNotHealthy(GroupPlacement[] groups, SimSilo[] steady) =>
         groups
             .SelectMany(static one => one.Replicas)
@@ -201,6 +202,7 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
                 from one in steady
                 from other in steady
                 where Lasts(Fact.Cut, one, other) && IsBound(one) && IsBound(other)
+                where Lasts(Fact.Cut, other, one) || groups.Any(placed => placed.IsOn(one.Name))
                 select $"{one.Name} does not reach {other.Name}"
             )
             .Concat(
