@@ -116,13 +116,14 @@ internal sealed class Story
         await restores.CheckAsync(workloads);
     }
 
-    // Callers can outrun pages of a few rows, and a split then waits until the load falls (docs/splits.md).
+    // Callers can outrun pages of a few rows, and a split then waits until the load falls (docs/splits.md). Under
+    // load it also rests after each page that it deletes, which adds up to many minutes with such pages.
     private void OnSplitStep(SplitProgress progress)
     {
         _load?.OnStep();
         if (
             _cluster.Mix.SplitPageBytes <= 512
-            && progress.Stage is SplitStage.Sending or SplitStage.Receiving
+            && progress.Stage is SplitStage.Sending or SplitStage.Receiving or SplitStage.Reclaiming
             && _world.Now - _faultsEnded > LongestSplitUnderLoad
         )
         {
