@@ -40,20 +40,11 @@ internal static class AutopilotScenarios
 
     /// <summary>The planner can't reach a silo that the others and membership see as running.</summary>
     [Scenario(Seeds = 1)]
-    public static Task CutFromPlanner(World world) => RunAsync(world, Quiet, async cluster =>
-        {
-            await world.WaitAsync(Seconds(10));
-            var planner = cluster.LeaderOf(CatalogGroups.MetaId)!.Machine;
-            var other = cluster.Machines.First(one => one != planner);
-            cluster.Network.Cuts.Add((from, to) => (from, to) == (planner, other) || (from, to) == (other, planner));
-            await world.WaitAsync(2 * cluster.Mix.DeadAfter);
-            if (cluster.Catalog!.Events.FirstOrDefault(static step => step.Kind is StepKind.Death) is { } death)
-            {
-                throw new ViolationException($"a running silo counts as lost: {death}");
-            }
+    public static Task CutFromPlanner(World world) => CutOffAsync(world, hasWitness: true);
 
-            cluster.Network.Cuts.Clear();
-        });
+    /// <summary>No silo can bring the planner the report of a silo that membership sees as running.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task CutFromAll(World world) => CutOffAsync(world, hasWitness: false);
 
     /// <summary>One of three silos is lost, and no other can take its replicas.</summary>
     [Scenario(Seeds = 1)]
@@ -162,6 +153,23 @@ internal static class AutopilotScenarios
             worker.Start();
         });
     }
+
+    private static Task CutOffAsync(World world, bool hasWitness) => RunAsync(world, Quiet, async cluster =>
+        {
+            await world.WaitAsync(Seconds(10));
+            var planner = cluster.LeaderOf(CatalogGroups.MetaId)!.Machine;
+            var other = cluster.Machines.First(one => one != planner);
+            cluster.Network.Cuts.Add((from, to) => IsCut(from, to) || IsCut(to, from));
+            await world.WaitAsync(2 * cluster.Mix.DeadAfter);
+            if (cluster.Catalog!.Events.FirstOrDefault(static step => step.Kind is StepKind.Death) is { } death)
+            {
+                throw new ViolationException($"a running silo counts as lost: {death}");
+            }
+
+            cluster.Network.Cuts.Clear();
+
+            bool IsCut(SimMachine from, SimMachine to) => to == other && (hasWitness ? from == planner : from != other);
+        });
 
     private static Task AwaitStepAsync(SimCluster cluster, StepKind kind) =>
         cluster.World.UntilAsync($"there is no step of the kind {kind}", Health.Limit, () =>
