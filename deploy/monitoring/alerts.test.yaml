@@ -141,6 +141,21 @@ tests:
         exp_samples:
           - { labels: '{alertname="RaftProblem", kind="link-cut"}', value: 1 }
 
+  - name: So does a link for which no witness is found
+    interval: 1m
+    input_series:
+      - series: up{job="orleans-raft", instance="s1"}
+        values: 1x10
+      - series: orleans_raft_lane_up{job="orleans-raft", instance="s1", silo="s1", peer="s3"}
+        values: 0x10
+      - series: orleans_raft_problems{job="orleans-raft", instance="s1", silo="s1", kind="link-silent"}
+        values: 1x10
+    promql_expr_test:
+      - expr: count by (alertname, kind) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - { labels: '{alertname="RaftProblem", kind="link-silent"}', value: 1 }
+
   - name: A silo whose pod is pending fires, although it is no target
     interval: 1m
     input_series:

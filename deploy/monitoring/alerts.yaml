@@ -88,7 +88,7 @@ groups:
 
       - alert: RaftProblem
         # The other kinds of problem that have no alert of their own.
-        expr: max by (job, kind) (orleans_raft_problems{kind=~"authority-missing|calls-fail|certificate-files|expiry-paused|expiry-undeclared|index-failing|link-cut|move-stuck|open-files|pool-starved|process-stalls|rejected|unregistered|worker-silent"}) > 0
+        expr: max by (job, kind) (orleans_raft_problems{kind=~"authority-missing|calls-fail|certificate-files|expiry-paused|expiry-undeclared|index-failing|link-cut|link-silent|move-stuck|open-files|pool-starved|process-stalls|rejected|unregistered|worker-silent"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -156,7 +156,7 @@ groups:
 
       - alert: RaftPeerUnreachable
         # A silo behind a cut link or with a rejected connection runs, so RaftProblem reports that.
-        expr: min by (job, peer) (orleans_raft_lane_up) == 0 unless on (job) orleans_raft_problems{kind=~"link-cut|rejected"}
+        expr: min by (job, peer) (orleans_raft_lane_up) == 0 unless on (job) orleans_raft_problems{kind=~"link-cut|link-silent|rejected"}
         for: 5m
         labels: { severity: warning }
         annotations:

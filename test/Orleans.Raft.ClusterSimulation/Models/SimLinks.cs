@@ -39,6 +39,13 @@ internal sealed class SimLinks(SimSilo own, SiloDirectory silos) : ISiloLinks
     public Task<PeerAnswer?> AskAsync(string address, PeerRequest request)
     {
         var (target, question) = (_cluster.Processes[SiloAddress.FromParsableString(address)], request.ToByteArray());
+        if (request.HasClock && _cluster.Network.WithoutClock.Contains(target.Machine))
+        {
+            var unknown = request.Clone();
+            unknown.ClearQuestion();
+            question = unknown.ToByteArray();
+        }
+
         var answered = new TaskCompletionSource<PeerAnswer?>();
         _cluster.OnAsked(request);
         _cluster.Network.Traffic?.Add($"{request.QuestionCase}", own, target, question.Length);

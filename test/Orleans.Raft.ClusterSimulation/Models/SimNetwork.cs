@@ -14,6 +14,9 @@ internal sealed class SimNetwork(World world, Mix mix)
     /// <summary>Silos whose batches are lost, while their requests and answers arrive.</summary>
     public HashSet<SimMachine> WithoutBatches { get; } = [];
 
+    /// <summary>Silos that don't know the request for their clock, as in release 0.2.0.</summary>
+    public HashSet<SimMachine> WithoutClock { get; } = [];
+
     /// <summary>Null unless a scenario measures it.</summary>
     public Traffic? Traffic { get; set; }
 

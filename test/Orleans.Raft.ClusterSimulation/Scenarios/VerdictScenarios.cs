@@ -45,6 +45,47 @@ internal static class VerdictScenarios
         await silos.UntilAsync(() => silos[0].Local.Leaders.Length > 0 && silos[2].Local.Leaders.Length > 0);
     }
 
+    [Scenario(Seeds = 2)]
+    public static async Task No_silo_is_healthy_between_the_end_of_an_isolation_and_the_cut_that_remains(World world)
+    {
+        using var silos = await StartAsync(world, 4);
+        var (worker, reached) = (silos[3].Machine, silos[1].Machine);
+        var isIsolated = true;
+        silos.Cluster.Network.Cuts.Add(
+            (from, to) => (from == worker || to == worker) && (isIsolated || (from != reached && to != reached))
+        );
+        await world.WaitAsync(Seconds(10));
+
+        isIsolated = false;
+        var kinds = new HashSet<string?>();
+        for (var end = world.Now + Seconds(15); world.Now < end; await world.WaitAsync(Millis(200)))
+        {
+            foreach (var silo in silos.Running)
+            {
+                var problems = (await silos.HealthAsync(silo)).Problems;
+                Assert.NotEmpty(problems);
+                kinds.Add(problems[0].Kind);
+            }
+        }
+
+        Assert.Superset(new HashSet<string?> { Remedies.LinkSilent().Kind, Remedies.LinkCut("").Kind }, kinds);
+        silos.Cluster.Network.Cuts.Clear();
+        await AssertClearsAsync(silos, world, Seconds(2));
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_link_to_a_worker_of_an_earlier_release_is_seen_to_fail_and_to_work_again(World world)
+    {
+        using var silos = await StartAsync(world, 5);
+        var (one, earlier) = (silos[3].Machine, silos[4].Machine);
+        silos.Cluster.Network.WithoutClock.Add(earlier);
+        silos.Cluster.Network.Cuts.Add((from, to) => from == one && to == earlier);
+        await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, "s4 has no working link to s5");
+
+        silos.Cluster.Network.Cuts.Clear();
+        await AssertClearsAsync(silos, world, Seconds(5));
+    }
+
     [Scenario(Seeds = 1)]
     public static async Task The_silo_between_the_ends_of_a_cut_link_keeps_its_leaders_while_it_is_in_debt(World world)
     {

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Cluster;
 /// cluster without findings is healthy.
 /// <para>
 /// Each silo reports its replicas, and through <see cref="SiloTroubles"/> what only it can see: calls that keep failing,
-/// links that are cut, and its own faults. The <see cref="CopySurvey"/> collects the reports, and
+/// links that fail, and its own faults. The <see cref="CopySurvey"/> collects the reports, and
 /// <see cref="CopyFindings"/> reduces them to what is wrong. This class turns that into sentences and remedies, for the
 /// status, the console, the health check <c>raft</c> and the gauge behind the alerts. Whether a silo is restarted or gets
 /// traffic does not depend on it, so that one fault can't take all silos out.
@@ -35,7 +35,11 @@ internal static class Diagnosis
                 ? free.Select(name => Finding.Degraded($"{few}.", Remedies.FewCopies(name)))
                 : [],
         ];
-        return [.. findings.OrderByDescending(static finding => finding.Severity)];
+
+        // Many problems silence a link, so that is shown only if it is the only one.
+        var silent = Remedies.LinkSilent().Kind;
+        var causes = Array.FindAll(findings, finding => finding.Kind != silent);
+        return causes is [] ? findings : [.. causes.OrderByDescending(static finding => finding.Severity)];
     }
 
     /// <summary>

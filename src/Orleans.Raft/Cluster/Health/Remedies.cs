@@ -227,6 +227,13 @@ internal static class Remedies
             silo
         );
 
+    /// <summary>Two silos run, and the link between them is not yet known to work or to be cut.</summary>
+    public static Remedy LinkSilent() =>
+        new(
+            "link-silent",
+            "After a restart or a pause, a link needs a few seconds. If this persists, check the network."
+        );
+
     /// <summary>A silo without replicas is active in membership, and no silo reaches it.</summary>
     public static Remedy WorkerSilent(string silo) =>
         new(

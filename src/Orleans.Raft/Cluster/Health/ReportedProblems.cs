@@ -26,6 +26,7 @@ internal static class ReportedProblems
             .. OfDisks(reports, unwritable),
             .. OfCalls(reports, [.. explained, .. unwritable.Select(static one => one.Group)]),
             .. OfCuts(reports),
+            .. OfSilentLinks(reports).Take(1),
             .. CertificateFindings.Of(reports.Select(static one => (one.Key, (SiloReport?)one.Value))),
             .. reports
                 .Values.SelectMany(static report => report.Problems)
@@ -105,6 +106,18 @@ internal static class ReportedProblems
                 : Finding.Unavailable(message, Remedies.CallsFail(worst.Silo));
         }
     }
+
+    // A report may have come through a witness, so it does not show that the links of its silo work. And a link counts
+    // as cut only some seconds after a witness was found.
+    private static IEnumerable<Finding> OfSilentLinks(IReadOnlyDictionary<string, SiloReport> reports) =>
+        from one in reports
+        from link in one.Value.Links
+        where link is { HasRoundTripTicks: false, Witness.Length: 0 } && reports.ContainsKey(link.Peer)
+        select Finding.Degraded(
+            $"{one.Key} has no working link to {link.Peer}, although both have reported. "
+                + $"The last error of {one.Key}: {link.Error.TrimEnd('.')}.",
+            Remedies.LinkSilent()
+        );
 
     // Every silo must give the same advice, or operators would stop both ends of a link. So the silo with the most cut
     // links is chosen, and of equal ones the last by name.

@@ -65,12 +65,12 @@ internal sealed partial class LinkWatch(
             ? ChooseWitnesses(peer)
             : [];
 
-    /// <summary>The links that are cut, or all links to silos that may run.</summary>
+    /// <summary>The links whose last probe has failed, or all links to silos that may run.</summary>
     public IEnumerable<LinkReport> Report(bool isComplete)
     {
         var names = isComplete
             ? channels.Senders.Select(static one => one.Key).Union(_failed.Keys).Where(MayRun)
-            : _failed.Keys.Where(IsCut);
+            : _failed.Keys.Where(peer => !IsOpen(peer));
         foreach (var peer in names.Order(StringComparer.Ordinal))
         {
             var probe = _failed.GetValueOrDefault(peer);
@@ -136,9 +136,12 @@ internal sealed partial class LinkWatch(
             witnesses.Select(witness => peers.AskThroughAsync(witness, peer, new PeerRequest { Clock = true }))
         );
         var found = Array.FindIndex(answers, static answer => answer is { HasClockTicks: true });
+
+        // A silo of release 0.2.0 refuses the request, which also shows that the link works.
         Note(
             peer,
             await direct is { Failure.Length: > 0 } failed
+            && !failed.Failure.EndsWith(ReplicaRequests.Unsupported, StringComparison.Ordinal)
                 ? new Probe(
                     failed.Failure,
                     found < 0 ? null : witnesses[found],
