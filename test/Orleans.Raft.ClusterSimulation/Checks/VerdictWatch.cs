@@ -74,8 +74,10 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
         }
     }
 
-    private static bool Knows(SimSilo silo, SimSilo other) =>
-        silo.Membership.CurrentSnapshot.GetSiloStatus(other.SiloAddress) is SiloStatus.Active;
+    private static bool Knows(SimSilo silo, SimSilo other) => StatusOf(silo, other) is SiloStatus.Active;
+
+    private static SiloStatus StatusOf(SimSilo silo, SimSilo other) =>
+        silo.Membership.CurrentSnapshot.GetSiloStatus(other.SiloAddress);
 
     // A group that is not being moved, by the numbers of its replicas.
     private static string? KeyOf(GroupPlacement placement) =>
@@ -161,7 +163,7 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
         var groups = Array.FindAll(SteadyGroups(Notice), one =>
             judge.Local.Opened.Catalog.Current?.PlacementOf(one.Group) is { } own && KeyOf(own) == KeyOf(one)
         );
-        var wrong = (health is { Waits: null, Problems.Count: 0 } ? WhyNotHealthy(groups, steady) : null)
+        var wrong = (health is { Waits: null, Problems.Count: 0 } ? WhyNotHealthy(judge, groups, steady) : null)
             ?? known
                 .Where(silo => health.Problems.Any(one => one.Silo == silo.Name && ForDownSilos.Contains(one.Kind)))
                 .Select(static silo => $"{silo.Name} runs, and is within its reach")
@@ -192,7 +194,7 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
         > placement.Replicas.Length / 2;
 
     // A silo that is cut off may not know that it was declared dead. It then counts only while it has replicas.
-    private string? WhyNotHealthy(GroupPlacement[] groups, SimSilo[] steady) =>
+    private string? WhyNotHealthy(SimSilo judge, GroupPlacement[] groups, SimSilo[] steady) =>
         groups
             .SelectMany(static one => one.Replicas)
             .Select(one => cluster[one.Silo])
@@ -208,9 +210,13 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
             .Concat(
                 steady
                     .Where(silo => IsBound(silo) && service.KeepsFailing(silo, Notice))
+                    .Where(silo => StatusOf(judge, silo) is not SiloStatus.Dead || HasReplicas(silo))
                     .Select(static silo => $"all calls on {silo.Name} keep failing")
             )
             .FirstOrDefault();
+
+    private bool HasReplicas(SimSilo silo) =>
+        SettledGroups().Any(placed => placed.Staying().Any(one => one.Silo == silo.Name));
 
     private bool IsBound(SimSilo silo) =>
         cluster.Active.All(any => any.Local.Opened.Catalog.Current?.BindingOf(silo.Name) is { IsRetired: false });
