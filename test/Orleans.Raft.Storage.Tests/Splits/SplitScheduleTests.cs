@@ -206,6 +206,35 @@ public sealed class SplitScheduleTests
     }
 
     [Fact]
+    public void Rows_that_the_source_has_given_up_and_not_yet_deleted_are_listed_once()
+    {
+        var run = RecordSplit();
+        var doubled = Enumerable
+            .Range(0, run[0].Log.Count)
+            .Select(source => Replay(run, source, target: run[1].Log.Count))
+            .Where(static model => model[0].Status.Count == 2048 && RowsOf(model[0], isUpper: true).Length > 0)
+            .ToList();
+
+        Assert.NotEmpty(doubled);
+        Assert.All(doubled, static model =>
+        {
+            using var silo = model.NewSilo();
+            var catalog = silo.GetRequiredKeyedService<IRaftStorageCatalog>(SplitModel.States);
+            model.Order.Run(async () =>
+            {
+                var listed = await catalog.ReadAllAsync(RaftReadOptions.Linearizable, default).ToListAsync();
+                var exported = await catalog.ExportAsync(null, default).ToListAsync();
+                Assert.Contains(listed, static one => SlotOf(one.GrainId) >= 2048);
+                Assert.Distinct(listed.Select(static one => one.GrainId));
+                Assert.Equal(
+                    listed.Select(static one => one.GrainId).Order(),
+                    exported.Select(static one => one.GrainId).Order()
+                );
+            });
+        });
+    }
+
+    [Fact]
     public void A_family_that_has_grown_from_one_group_to_forty_is_exported_and_backed_up()
     {
         var model = RecordSplit();
@@ -330,7 +359,9 @@ public sealed class SplitScheduleTests
 
     private static GrainId GrainOf(int key) => GrainId.Create("cart", $"{key}");
 
-    private static int SlotOf(int key) => Layout.SlotOf(RecordRow.KeyOf(RecordKey.Create(GrainOf(key), "s")));
+    private static int SlotOf(int key) => SlotOf(GrainOf(key));
+
+    private static int SlotOf(GrainId grain) => Layout.SlotOf(RecordRow.KeyOf(RecordKey.Create(grain, "s")));
 
     private static bool HasReclaimed(SplitAnswer source) =>
         source is { Count: 2048, Progress.Stage: not SplitStage.Sealed };
