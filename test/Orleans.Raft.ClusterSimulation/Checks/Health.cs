@@ -16,9 +16,12 @@ internal static class Health
     ];
 
     public static Task AwaitAsync(SimCluster cluster) =>
-        cluster.World.UntilAsync("the cluster does not heal", Limit, async () =>
+        cluster.World.UntilAsync("the cluster does not heal", LimitOf(cluster.Mix), async () =>
             WhyNotWhole(cluster) ?? await WhyNotWellAsync(cluster)
         );
+
+    // A split that copies and deletes one row per page needs thousands of pages, and each waits for a commit.
+    private static TimeSpan LimitOf(Mix mix) => mix.SplitPageBytes <= 512 ? 3 * Limit : Limit;
 
     /// <summary>Null if all silos run, and each group has a leader and all its replicas, with nothing under way.</summary>
     public static string? WhyNotWhole(SimCluster cluster)
