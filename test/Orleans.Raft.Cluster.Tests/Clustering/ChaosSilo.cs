@@ -80,19 +80,18 @@ internal sealed class ChaosSilo(int number, TableClient client, TableHistory his
                 VersionETag = view.VersionETag,
                 RowETag = _row?.ETag ?? 0,
             };
-            bool? isWritten;
-            try
+            var isWritten = await TryChangeAsync(command);
+            var next = await history.ReadWhenPossibleAsync(client);
+
+            // A change without an answer may still be on its way, and can take effect until the version moves on.
+            while (isWritten is null && next.VersionETag == view.VersionETag)
             {
-                using var limit = new CancellationTokenSource(Patience);
-                isWritten = await client.ChangeAsync(command, limit.Token) is TableResult.Done;
-            }
-            catch (TableUnavailableException)
-            {
-                isWritten = null;
+                isWritten = await TryChangeAsync(command) is true ? true : null;
+                next = await history.ReadWhenPossibleAsync(client);
             }
 
             // Acknowledged: it is there. Refused: it is not. Unknown: the read decides, once and for all.
-            var after = (await history.ReadWhenPossibleAsync(client)).Rows.GetValueOrDefault(_address);
+            var after = next.Rows.GetValueOrDefault(_address);
             // A row that is dead may have been cleaned up with another silo's.
             var isCleaned = after is null && _row is not null && status is SiloStatus.Dead;
             if (isWritten ?? (isCleaned || after?.FaultZone == step))
@@ -108,6 +107,20 @@ internal sealed class ChaosSilo(int number, TableClient client, TableHistory his
 
             // A refused write has changed nothing.
             Assert.Equal(_row is null ? null : Describe(_row), after is null ? null : Describe(after));
+        }
+    }
+
+    // Null if the outcome is unknown.
+    private async Task<bool?> TryChangeAsync(TableCommand command)
+    {
+        using var limit = new CancellationTokenSource(Patience);
+        try
+        {
+            return await client.ChangeAsync(command, limit.Token) is TableResult.Done;
+        }
+        catch (TableUnavailableException)
+        {
+            return null;
         }
     }
 
