@@ -74,7 +74,8 @@ public sealed class DataTests(SharedCluster shared, ITestOutputHelper output) : 
         using (var limit = new CancellationTokenSource(_test.Timeout))
         using (var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20)))
         {
-            while (await management.ListFailingAsync() is [])
+            // The list is stored once per second, so at first it may show a failure of the previous test.
+            while (!(await management.ListFailingAsync()).Any(static one => one.Error.Contains("poison")))
             {
                 await pace.WaitForNextTickAsync(limit.Token);
             }
@@ -83,6 +84,7 @@ public sealed class DataTests(SharedCluster shared, ITestOutputHelper output) : 
         (var usual, _test.Timeout) = (_test.Timeout, TimeSpan.FromMilliseconds(100));
         var error = await Record.ExceptionAsync(() => _test.DrainAsync());
         _test.Timeout = usual;
+        output.WriteLine(error?.Message ?? "The drain has ended.");
         Assert.Contains("poison", Assert.IsType<TimeoutException>(error).Message, StringComparison.Ordinal);
         await _test.ResetAsync();
         await StreamOf("sold").OnNextAsync("a");
