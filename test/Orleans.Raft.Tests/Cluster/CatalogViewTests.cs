@@ -46,7 +46,8 @@ public sealed class CatalogViewTests : IClusterMembers, IPeers
         await _catalog.FetchAsync(Genesis);
         Assert.Null(_catalog.Current);
         Assert.Contains("s2", _progress.WaitsFor, StringComparison.Ordinal);
-        Assert.Single(_calls).Answer.SetResult(Answer(7));
+        Assert.Single(_calls);
+        await AnswerAsync(0, Answer(7));
         await _catalog.FetchAsync(Genesis);
         Assert.Equal(7, _catalog.Current!.Version);
         Assert.True(_progress.HasCatalog);
@@ -58,8 +59,8 @@ public sealed class CatalogViewTests : IClusterMembers, IPeers
         _address = "second";
         await _catalog.FetchAsync(Genesis);
         Assert.Equal(3, _calls.Count);
-        _calls[1].Answer.SetResult(Answer(6));
-        _calls[2].Answer.SetResult(new PeerAnswer { Failure = "it has stopped" });
+        await AnswerAsync(1, Answer(6));
+        await AnswerAsync(2, new PeerAnswer { Failure = "it has stopped" });
         await _catalog.FetchAsync(Genesis);
         Assert.Equal(7, _catalog.Current.Version);
         await _catalog.FetchAsync(Genesis);
@@ -153,6 +154,9 @@ public sealed class CatalogViewTests : IClusterMembers, IPeers
         _calls.Add((request, new TaskCompletionSource<PeerAnswer?>()));
         return _readyAnswer is null ? _calls[^1].Answer.Task : Task.FromResult<PeerAnswer?>(_readyAnswer);
     }
+
+    // Outside the test's synchronization context, the answer has reached the view when SetResult returns.
+    private Task AnswerAsync(int call, PeerAnswer answer) => Task.Run(() => _calls[call].Answer.SetResult(answer));
 
     private static PeerAnswer Answer(long version, Guid? cluster = null) =>
         new()
