@@ -125,7 +125,13 @@ internal sealed partial class LocalRaft : IAsyncDisposable
         var cluster = _parts is { } parts
             ? await parts.Opened.Survey.JudgeAnewAsync(cancellationToken)
             : CopyFindings.None;
-        return Judge(cluster);
+        var health = Judge(cluster);
+        return ReferenceEquals(cluster, CopyFindings.None)
+            ? health with
+            {
+                Waits = health.Waits ?? "it has not asked the other silos for their state yet",
+            }
+            : health;
     }
 
     /// <summary>What is wrong in this silo, and the verdict on the cluster by the findings of a survey.</summary>
@@ -299,7 +305,7 @@ internal sealed partial class LocalRaft : IAsyncDisposable
         {
             RaftFigures.Show(_settings.Metrics, () => Opened);
             RaftFigures.ShowCertificate(_settings.Metrics, _services.GetRequiredService<CertificateWatch>());
-            RaftFigures.ShowProblems(_settings.Metrics, () => Judge(Opened.Survey.Judge()).Problems);
+            RaftFigures.ShowProblems(_settings.Metrics, () => Opened, () => Judge(Opened.Survey.Judge()).Problems);
             RaftFigures.ShowOutages(_settings.Metrics, () => Opened, _settings.Vote);
             _settings.Vote?.Describe(_settings.FullDirectory, () => Opened.Record.Genesis is not null);
         }

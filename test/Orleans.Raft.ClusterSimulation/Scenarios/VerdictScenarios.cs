@@ -73,6 +73,47 @@ internal static class VerdictScenarios
         await AssertClearsAsync(silos, world, Seconds(2));
     }
 
+    [Scenario(Seeds = 2)]
+    public static async Task A_silo_that_starts_while_another_hangs_is_not_healthy_before_its_first_survey(World world)
+    {
+        using var silos = new Scene(world, 4, static orleans => orleans.AddPairs(1));
+        silos.Cluster.Machines[3].HoldsReplicas = false;
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync();
+        await silos.StartAsync(3);
+        await silos.UntilAsync(() => silos[3].Local.GetHealth().Waits is null);
+        silos[2].Process.Pause();
+
+        Assert.Empty(await silos.ObserveAsync(3, "orleans-raft-problems"));
+        var hasty = await silos[3].Process.CallAsync(() => silos[3].Local.GetHealthWithClusterAsync(new(true)));
+        Assert.Contains("has not asked the other silos", hasty.Waits, StringComparison.Ordinal);
+
+        var check = await silos.CheckAsync(3, "raft");
+        Assert.Equal(HealthStatus.Degraded, check.Status);
+        Assert.Contains("The silo s3 does not answer", check.Description, StringComparison.Ordinal);
+    }
+
+    [Scenario(Seeds = 2)]
+    public static async Task A_silo_that_gets_replicas_before_it_was_surveyed_is_not_called_silent(World world)
+    {
+        using var silos = new Scene(world, 4, static orleans => orleans.AddPairs(1));
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync();
+        await silos.StopAsync(2);
+        await silos.UntilCheckAsync(1, "raft", HealthStatus.Degraded, "The silo s3 is down");
+        await silos.StartAsync(3);
+        await world.WaitAsync(Seconds(1));
+        await silos.Management(0).RemoveSiloAsync("s3");
+
+        // Reads as the gauge does, which begins no round.
+        foreach (var local in silos.Running.Select(silo => silos[silo].Local))
+        {
+            await silos.UntilAsync(() => local.Opened.Catalog.Current!.PlacementOf(CatalogGroups.MetaId)!.IsOn("s4"));
+            var advice = local.Judge(local.Opened.Survey.Judge()).Advise();
+            Assert.DoesNotContain("s4 does not answer", advice, StringComparison.Ordinal);
+        }
+    }
+
     [Scenario(Seeds = 1)]
     public static async Task A_link_to_a_worker_of_an_earlier_release_is_seen_to_fail_and_to_work_again(World world)
     {

@@ -16,6 +16,9 @@ internal sealed record CopyFindings(
     ImmutableArray<string> NonHolders
 )
 {
+    /// <summary>The failure of a silo that has entered the catalog since the last round. It may well run.</summary>
+    public const string NotAsked = "it has not answered yet";
+
     /// <summary>Nothing is lacking.</summary>
     public static CopyFindings None { get; } = new([], [], ImmutableSortedDictionary<string, string>.Empty, []);
 
@@ -187,7 +190,10 @@ internal sealed record CopyFindings(
         {
             foreach (var (silo, report) in group.Copies.Where(copy => !IsWorking(copy, answers)))
             {
-                silos.TryAdd(silo, Explain(group.Id.ToString(), answers[silo], report));
+                if (answers[silo].Failure != NotAsked)
+                {
+                    silos.TryAdd(silo, Explain(group.Id.ToString(), answers[silo], report));
+                }
             }
         }
 

@@ -36,6 +36,9 @@ internal sealed class CopySurvey(
     // A health check waits this long for new answers, and then uses the last ones. Liveness probes often allow a second.
     private static readonly TimeSpan CheckWait = TimeSpan.FromMilliseconds(300);
 
+    // Until the first round has ended, there are no last answers, and a check could only say that it does not know.
+    private static readonly TimeSpan FirstCheckWait = PeerClient.Timeout + CheckWait;
+
     // Checks that follow each other within this time share a round.
     private static readonly TimeSpan LeastPause = TimeSpan.FromMilliseconds(100);
 
@@ -67,6 +70,9 @@ internal sealed class CopySurvey(
     /// <summary>The silos as the last round has found them.</summary>
     public Observations Seen => _seen;
 
+    /// <summary>Whether a round has ended.</summary>
+    public bool HasFindings => _last is not null;
+
     /// <summary>The silos that have not answered when they were last asked.</summary>
     public IEnumerable<string> Unanswered =>
         _answers
@@ -84,7 +90,7 @@ internal sealed class CopySurvey(
             stopping
         );
 
-    /// <summary>The findings by the last answers; none before the first round has ended.</summary>
+    /// <summary>The findings by the last answers; <see cref="CopyFindings.None"/> before the first round has ended.</summary>
     public CopyFindings Judge() =>
         _last switch
         {
@@ -97,7 +103,7 @@ internal sealed class CopySurvey(
     public async Task<CopyFindings> JudgeAnewAsync(CancellationToken cancellationToken)
     {
         await JoinRoundUnlessRestingAsync()
-            .CompletesWithinAsync(CheckWait, settings.Time, cancellationToken)
+            .CompletesWithinAsync(HasFindings ? CheckWait : FirstCheckWait, settings.Time, cancellationToken)
             .ConfigureAwait(false);
         return Judge();
     }
@@ -174,7 +180,7 @@ internal sealed class CopySurvey(
     private PeerAnswer AnswerOf(string silo, IReadOnlyDictionary<string, PeerAnswer> answers) =>
         silo != settings.Silo && members.IsGone(silo)
             ? new PeerAnswer { Failure = "it is dead or has left the cluster" }
-            : answers.GetValueOrDefault(silo) ?? new PeerAnswer { Failure = "it has not answered yet" };
+            : answers.GetValueOrDefault(silo) ?? new PeerAnswer { Failure = CopyFindings.NotAsked };
 
     private bool IsSurveyor(Catalog known) => catalog.IsFollowed || FindSurveyors(known).Contains(settings.Silo);
 

@@ -84,18 +84,21 @@ internal static class RaftFigures
             certificate.SecondsLeft
         );
 
-    /// <summary>Shows the findings of the <see cref="Diagnosis"/>.</summary>
-    public static void ShowProblems(RaftMetrics metrics, Func<IEnumerable<Finding>> find) =>
+    /// <summary>Shows the findings of the <see cref="Diagnosis"/>. Only a silo that has looked says that there are none.</summary>
+    public static void ShowProblems(RaftMetrics metrics, Func<RaftSilo> silo, Func<IEnumerable<Finding>> find) =>
         metrics.ShowByTag(
             "orleans-raft-problems",
             "{problem}",
             "Problems of the whole cluster, as the status lists them.",
             "kind",
             () =>
-                find()
+            {
+                var hasLooked = silo().Survey.HasFindings;
+                var kinds = find()
                     .CountBy(static one => one.Kind ?? "")
-                    .Select(static one => KeyValuePair.Create(one.Key, (double)one.Value))
-                    .DefaultIfEmpty(new("none", 0))
+                    .Select(static one => KeyValuePair.Create(one.Key, (double)one.Value));
+                return hasLooked ? kinds.DefaultIfEmpty(new("none", 0)) : kinds;
+            }
         );
 
     /// <summary>Shows lost majorities. Their alerts advise recoveries, so a silo that only can't join the others shows none.</summary>
