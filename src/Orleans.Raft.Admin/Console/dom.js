@@ -70,4 +70,6 @@ function set(element, name, value) {
   }
 }
 
-const flatten = children => children.flat(Infinity).filter(child => child != null && child !== false && child !== '');
+// A child that is left out keeps its place as an empty text. Otherwise all that follows it would move when it comes or goes,
+// and patch() would replace a form while it is being filled in.
+const flatten = children => children.flat(Infinity).map(child => child == null || child === false ? '' : child);

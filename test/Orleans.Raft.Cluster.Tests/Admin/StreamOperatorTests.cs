@@ -152,12 +152,20 @@ public sealed class StreamOperatorTests(StreamOperatorTests.Scene fixture) : ICl
             () => browser.TextAsync("main"),
             text => !text.Contains("Failing deliveries", StringComparison.Ordinal)
         );
+
+        // What is typed stays when the card above it goes.
+        await browser.TypeAsync("input[name=namespace]", "old");
         fixture.Ledgers.Tolerant[Markup] = true;
         await ConfirmAsync("tbody button.plain", "primary");
         await ExpectAsync(Markup, "good", "bad" + Markup);
+        await Until.AsyncTrue(
+            () => browser.TextAsync("main"),
+            text => !text.Contains("Dead letters", StringComparison.Ordinal)
+        );
+        var typed = await browser.EvaluateAsync("return document.querySelector('input[name=namespace]').value");
+        Assert.Equal("old", (string?)typed);
 
         await SubscribeRemovedAsync("console");
-        await browser.TypeAsync("input[name=namespace]", "old");
         await browser.TypeAsync("input[name=key]", "console" + Enter);
         await WaitAsync("main", "Explicit");
         await ConfirmAsync("tbody button.risky", "danger");
