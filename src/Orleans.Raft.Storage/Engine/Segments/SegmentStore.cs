@@ -71,10 +71,10 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
     public Segment Active { get; private set; } = null!;
 
     /// <summary>Takes over what recovery found; the last of the used segments is written on.</summary>
-    public void Adopt(WalRecovery recovery)
+    public void Adopt(WalRecovery recovery, Segment? ready)
     {
         _segments.AddRange(recovery.Used);
-        _ready = recovery.Ready;
+        _ready = ready;
         Active = _segments[^1];
         foreach (var segment in _segments)
         {

@@ -95,7 +95,7 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
     /// That batch is rewritten, because after a failed fsync the cache keeps the bytes and marks them clean: another
     /// fsync would succeed without writing them.
     /// </summary>
-    private void MakeDurable(WalRecovery recovery, Manifest manifest)
+    private void MakeDurable(WalRecovery recovery, Manifest manifest, bool dropsReady)
     {
         if (recovery.LastBatch is var (segment, offset, size))
         {
@@ -111,9 +111,10 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
             segment.File.SyncData();
         }
 
-        if (recovery is { CutTail: not null, Ready: { } ready })
+        if (recovery.Ready is { } ready && (recovery.CutTail is not null || dropsReady))
         {
-            // The torn batch may be in the ready segment; unless erased, every opening would report it again.
+            // The torn batch may be in the ready segment; unless erased, every opening would report it again. And a
+            // batch in a file that is not listed reads as damage.
             ready.File.Write(SegmentHeader.Size, new byte[BatchHeader.Alignment]);
             ready.File.SyncData();
         }
@@ -122,9 +123,9 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
         // used segment, which becomes active again if the next segment's first batch was cut: otherwise a later opening
         // would trust the old index and miss the new writes.
         var last = recovery.Used[^1].Id;
-        var entries = manifest.Segments.Select(listed =>
-            listed.Segment < last ? listed : new ManifestEntry(listed.Segment, 0, 0, 0, 0)
-        );
+        var entries = manifest
+            .Segments.Where(listed => listed.Segment <= last || !dropsReady)
+            .Select(listed => listed.Segment < last ? listed : new ManifestEntry(listed.Segment, 0, 0, 0, 0));
         new Manifest(manifest.StoreId, [.. entries]).Write(files, _paths.Manifest);
     }
 
@@ -143,9 +144,17 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
         segmentFiles.CleanUp(manifest, options.SegmentBytes);
         CutTail = recovery.CutTail;
 
-        MakeDurable(recovery, manifest);
+        // An empty segment that was sized for a larger volume can cause a shortage on a small one. Then nothing fills
+        // it, so it would never go. The active one stays: on a full volume it has the only room for what cuts the log.
+        var dropsReady = recovery.Ready?.Size > options.SegmentBytes;
+        MakeDurable(recovery, manifest, dropsReady);
+        if (dropsReady)
+        {
+            segmentFiles.Recycle(recovery.Ready!, keep: false);
+        }
+
         IsMarked = recovery.IsMarked;
-        store.Adopt(recovery);
+        store.Adopt(recovery, dropsReady ? null : recovery.Ready);
         log.Adopt(recovery);
         return log;
     }
