@@ -166,6 +166,7 @@ internal sealed class Story
         await (_world.Random.Percent(50) && machines.Length > 2 ? _load!.StopAsync() : Task.CompletedTask);
         _rows.ComparesOwners = false;
         machines[^1].Start();
+        _faultsEnded = _world.Now;
 
         // The autopilot may have counted the survivor as lost by now.
         await (CatalogSurvivesTwoLosses ? person.LoseAsync(machines.Take(2)) : Task.CompletedTask);
@@ -173,6 +174,7 @@ internal sealed class Story
         await Task.WhenAll(workloads.OfType<Bank>().Select(static bank => bank.SettleAsync()));
         await Health.AwaitAsync(_cluster);
         _rows.ComparesOwners = true;
+        _faultsEnded = null;
     }
 
     private IWorkload[] StartCallers(string round, bool isStrict)
