@@ -163,7 +163,10 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
         var groups = Array.FindAll(SteadyGroups(Notice), one =>
             judge.Local.Opened.Catalog.Current?.PlacementOf(one.Group) is { } own && KeyOf(own) == KeyOf(one)
         );
-        var wrong = (health is { Waits: null, Problems.Count: 0 } ? WhyNotHealthy(judge, groups, steady) : null)
+
+        // Before its first survey has ended, a silo's health check and gauge say that it does not know.
+        var saysHealthy = health is { Waits: null, Problems.Count: 0 } && judge.Local.Opened.Survey.HasFindings;
+        var wrong = (saysHealthy ? WhyNotHealthy(judge, groups, steady) : null)
             ?? known
                 .Where(silo => health.Problems.Any(one => one.Silo == silo.Name && ForDownSilos.Contains(one.Kind)))
                 .Select(static silo => $"{silo.Name} runs, and is within its reach")
