@@ -114,6 +114,29 @@ internal static class VerdictScenarios
         }
     }
 
+    [Scenario(Seeds = 2)]
+    public static async Task A_silent_silo_is_still_reported_when_a_replica_begins_to_move_to_it(World world)
+    {
+        using var silos = new Scene(world, 4, static orleans => orleans.AddPairs(1));
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync();
+        await silos.StartAsync(3);
+        var (raft, group) = (silos[0].Local.Opened, CatalogGroups.MetaId);
+        await silos.UntilAsync(() => Holders.Of(raft.Catalog.Current!).Contains("s4"));
+        silos[3].Process.Pause();
+        await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, "The silo s4 does not answer");
+
+        await silos[0].Process.CallAsync(() => raft.Requests.PlaceAsync(new(group, ["s4"], ["s3"]), default));
+        await silos.UntilAsync(() => raft.Catalog.Current!.PlacementOf(group)!.IsOn("s4"));
+
+        var health = await silos.HealthAsync(0);
+        Assert.Empty(health.Cluster.UnderReplicated);
+        Assert.Equal("The silo s4 does not answer.", Assert.Single(health.Problems).Message);
+
+        silos[3].Machine.Kill();
+        await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, "The silo s4 is down");
+    }
+
     [Scenario(Seeds = 1)]
     public static async Task A_link_to_a_worker_of_an_earlier_release_is_seen_to_fail_and_to_work_again(World world)
     {

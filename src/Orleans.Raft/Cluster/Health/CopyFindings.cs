@@ -7,7 +7,7 @@ namespace Orleans.Raft.Cluster;
 /// <summary>What the groups of a cluster lack, and because of which silos.</summary>
 /// <param name="UnderReplicated">Groups with fewer working copies than the catalog gives them.</param>
 /// <param name="WithoutMajority">Groups of whose voting replicas no majority runs.</param>
-/// <param name="Silos">For each silo that lets one of these groups down, what is wrong with it.</param>
+/// <param name="Silos">What is wrong with each silo that lets such a group down, or has replicas and is silent.</param>
 /// <param name="NonHolders">Silos that have replicas and are no holders.</param>
 internal sealed record CopyFindings(
     ImmutableArray<RaftGroupId> UnderReplicated,
@@ -126,7 +126,7 @@ internal sealed record CopyFindings(
             WithoutMajority = IdsOf(stopped),
             Unwritable = [.. unwritable.Select(static placement => placement.Group)],
             Unregistered = IdsOf(unregistered),
-            Silos = FindCauses(lacking.Union(stopped), answers),
+            Silos = FindCauses(groups, lacking.Union(stopped), answers),
             Problems =
             [
                 .. ReportedProblems.Of(reports, IdsOf([.. stopped, .. unregistered]), unwritable),
@@ -181,12 +181,21 @@ internal sealed record CopyFindings(
     }
 
     private static ImmutableSortedDictionary<string, string> FindCauses(
-        IEnumerable<ReportedGroup> groups,
+        ReportedGroup[] groups,
+        IEnumerable<ReportedGroup> troubled,
         Dictionary<string, PeerAnswer> answers
     )
     {
         var silos = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
-        foreach (var group in groups)
+
+        // A moving group has a copy to spare, so a silo that does not answer may leave no group lacking.
+        var unanswered = groups.Select(group =>
+            group with
+            {
+                Copies = Array.FindAll(group.Copies, copy => answers[copy.Silo].Report is null),
+            }
+        );
+        foreach (var group in troubled.Concat(unanswered))
         {
             foreach (var (silo, report) in group.Copies.Where(copy => !IsWorking(copy, answers)))
             {
