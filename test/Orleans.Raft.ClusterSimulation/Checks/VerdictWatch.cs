@@ -42,6 +42,7 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
     {
         Runs,
         Open,
+        Unsurveyed,
         Down,
         Full,
         Reaches,
@@ -111,6 +112,10 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
         foreach (var silo in running.Where(static silo => silo.Local.IsOpen))
         {
             yield return (Fact.Open, silo.Local.Opened, null);
+            if (!silo.Local.Opened.Survey.HasFindings && silo.Local.GetHealth().Waits is null)
+            {
+                yield return (Fact.Unsurveyed, silo.Local.Opened, null);
+            }
         }
 
         foreach (var machine in cluster.Machines.Where(static one => !one.IsRunning || one.Disk.IsFull))
@@ -154,6 +159,11 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
         if (!Lasts(Fact.Open, judge.Local.Opened))
         {
             return;
+        }
+
+        if (Lasts(Fact.Unsurveyed, judge.Local.Opened))
+        {
+            _world.Fail($"{judge.Name} waits for nothing, and its first survey does not end");
         }
 
         var health = judge.Local.Judge(judge.Local.Opened.Survey.Judge());

@@ -135,6 +135,9 @@ internal static class VerdictScenarios
 
         silos[3].Machine.Kill();
         await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, "The silo s4 is down");
+
+        await silos.StartAsync(3);
+        await silos.UntilCheckAsync(0, "raft", HealthStatus.Healthy);
     }
 
     [Scenario(Seeds = 1)]
