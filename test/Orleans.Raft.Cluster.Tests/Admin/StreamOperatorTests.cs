@@ -34,7 +34,9 @@ public sealed class StreamOperatorTests(StreamOperatorTests.Scene fixture) : ICl
     public async Task An_event_that_its_handler_rejects_is_named_shown_and_set_aside(string verb)
     {
         await PublishAsync("ledger", verb, "bad", "good");
-        var problem = await ProblemAsync("event-stuck", $"ledger/{verb}");
+
+        // A first delivery that is slow counts as stuck, too, before the handler has rejected it.
+        var problem = await ProblemAsync("event-stuck", "Not bad.");
         Assert.Matches(
             $@"ledger/{verb} of 'events' to ledger/{verb} .* token \d+\.0 .*FormatException: Not bad\.",
             problem.Text("message")
@@ -113,7 +115,13 @@ public sealed class StreamOperatorTests(StreamOperatorTests.Scene fixture) : ICl
     public async Task A_queue_that_undelivered_events_fill_is_named_and_each_alert_has_its_metric()
     {
         await PublishAsync("ledger", "full", [.. Enumerable.Repeat("bad".PadRight(1000), 14)]);
-        await FollowAsync(await ProblemAsync("queues-full", "orleans-streams-events/0"), "list", "ledger/full");
+        var problem = await ProblemAsync("queues-full", "orleans-streams-events/0");
+
+        // The size counts at once, but the stream is named only from the queue's next checkpoint on.
+        await Until.AsyncTrue(
+            () => FollowAsync(problem, "list", "furthest behind"),
+            run => run.Output.Contains("ledger/full", StringComparison.Ordinal)
+        );
         await ProblemAsync("event-stuck", "ledger/full");
 
         // The queue has no room for this event, which therefore waits in its outbox.
