@@ -404,6 +404,24 @@ public sealed class RaftSiloTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_new_silo_that_is_forgotten_before_a_catalog_has_shown_it_introduces_itself_again()
+    {
+        var worker = new Node(this, "worker") { KeepsFirstCatalog = true };
+        _nodes[worker.Name] = worker;
+        await worker.StartAsync();
+        var silo = _nodes["s2"].Silo;
+        await Until.TrueAsync(() => silo.Catalog.Current!.BindingOf("worker") is not null);
+        await silo.Control.ProposeAsync(new CatalogChange(null, [new CatalogStep.Forget("worker")]), default);
+        var forgottenAt = (await silo.Control.ReadAsync(default)).Version;
+        await Until.TrueAsync(() => Names.All(name => _nodes[name].Silo.Catalog.Current!.Version >= forgottenAt));
+        Assert.Null(worker.Silo.Catalog.Current!.BindingOf("worker"));
+
+        worker.KeepsFirstCatalog = false;
+        await Until.TrueAsync(() => worker.Silo.Progress.Waiting is null);
+        Assert.NotNull((await silo.Control.ReadAsync(default)).BindingOf("worker"));
+    }
+
+    [Fact]
     public async Task A_channel_that_was_dropped_works_again_when_the_same_process_answers()
     {
         var (here, there) = (_nodes["s2"].Silo, _nodes["s3"].Silo);
@@ -572,6 +590,9 @@ public sealed class RaftSiloTests : IAsyncLifetime
 
         public RaftSilo Silo { get; }
 
+        /// <summary>Once the silo has a catalog, its requests for a newer one fail.</summary>
+        public bool KeepsFirstCatalog { get; set; }
+
         public WatchedTime Time { get; } = new();
 
         public GatedLogStore Disk { get; } = new(new MemoryLogStore());
@@ -605,9 +626,10 @@ public sealed class RaftSiloTests : IAsyncLifetime
         public void Heard(string silo, string? address) => Assert.Equal(silo, address);
 
         public async Task<PeerAnswer?> AskAsync(string address, PeerRequest request) =>
-            _test._nodes.TryGetValue(address, out var node)
-                ? await node.Silo.AnswerAsync(request.Clone())
-                : new PeerAnswer { Failure = $"{address} does not run" };
+            KeepsFirstCatalog && request.HasCatalog && Silo.Catalog.Current is not null
+                ? new PeerAnswer { Failure = "the request is lost" }
+            : _test._nodes.TryGetValue(address, out var node) ? await node.Silo.AnswerAsync(request.Clone())
+            : new PeerAnswer { Failure = $"{address} does not run" };
 
         public void Send(string peer, byte[] batch)
         {

@@ -127,7 +127,9 @@ internal sealed partial class StoreIntroduction(
     /// </summary>
     public void Check(Catalog known)
     {
-        if (_hasSeenItself && known.BindingOf(settings.Silo) is null)
+        // The catalog may merely be older than the introduction. But the silo may also have been forgotten before any
+        // catalog has shown it, and a repeated introduction changes nothing.
+        if (known.BindingOf(settings.Silo) is null)
         {
             (_hasSeenItself, IsDone) = (false, false);
         }
