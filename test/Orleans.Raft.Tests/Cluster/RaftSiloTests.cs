@@ -422,6 +422,26 @@ public sealed class RaftSiloTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_store_that_is_replaced_before_a_catalog_has_shown_it_is_refused()
+    {
+        var silo = _nodes["s2"].Silo;
+        var first = new SiloBinding(default, "worker", Guid.NewGuid(), 1, Guid.NewGuid());
+        await silo.Control.ProposeAsync(new MetaCommand.Announce(first, default), default);
+        await Until.TrueAsync(() => _nodes.Values.All(node => node.Silo.Catalog.Current!.BindingOf("worker") != null));
+        var worker = new Node(this, "worker") { KeepsFirstCatalog = true };
+        _nodes[worker.Name] = worker;
+        await worker.StartAsync();
+        await Until.TrueAsync(() => worker.Silo.Introduction.IsDone);
+        Assert.Null(worker.Silo.Progress.Refusal);
+
+        var third = first with { Store = Guid.NewGuid() };
+        await silo.Control.ProposeAsync(new MetaCommand.Announce(third, worker.Disk.Identity.StoreId), default);
+        await Until.TrueAsync(() => worker.Silo.Progress.Refusal is not null);
+        Assert.Contains($"bound to the store {third.Store:N}", worker.Silo.Progress.Waiting, StringComparison.Ordinal);
+        Assert.Equal(third.Store, (await silo.Control.ReadAsync(default)).BindingOf("worker")!.Store);
+    }
+
+    [Fact]
     public async Task A_channel_that_was_dropped_works_again_when_the_same_process_answers()
     {
         var (here, there) = (_nodes["s2"].Silo, _nodes["s3"].Silo);

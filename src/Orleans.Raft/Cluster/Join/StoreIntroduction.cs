@@ -50,6 +50,7 @@ internal sealed partial class StoreIntroduction(
     {
         if (IsDone || progress.Refusal is not null)
         {
+            await CheckUnseenTakeoverAsync(known, stopping);
             return;
         }
 
@@ -98,7 +99,6 @@ internal sealed partial class StoreIntroduction(
             return;
         }
 
-        IsDone = true;
         progress.HasCatalog = true;
         if (refusal is not null)
         {
@@ -108,6 +108,9 @@ internal sealed partial class StoreIntroduction(
         {
             LogBoundAnew(settings.Silo, incarnation, binding!.Store);
         }
+
+        // Last: whoever sees it must also see the refusal.
+        IsDone = true;
     }
 
     /// <summary>
@@ -161,7 +164,7 @@ internal sealed partial class StoreIntroduction(
         }
         else if (binding.Store != mine.StoreId)
         {
-            Refuse($"the name {settings.Silo} is bound to the store {binding.Store:N} now");
+            RefuseFor(binding);
         }
     }
 
@@ -170,6 +173,23 @@ internal sealed partial class StoreIntroduction(
     /// catalog contains its introduction.
     /// </summary>
     public void OnFollowed() => progress.IsSettled |= _hasSeenItself;
+
+    // Until a local catalog has shown the introduction, another store in it may be the predecessor or a successor. The
+    // current catalog tells which.
+    private async Task CheckUnseenTakeoverAsync(Catalog known, CancellationToken stopping)
+    {
+        var mine = store.Identity.StoreId;
+        if (
+            progress.Refusal is null
+            && known.BindingOf(settings.Silo) is { } local
+            && local.Store != mine
+            && (await control.TryReadAsync(stopping))?.BindingOf(settings.Silo) is { } current
+            && current.Store != mine
+        )
+        {
+            RefuseFor(current);
+        }
+    }
 
     // Null while the silo has to wait.
     private async Task<int?> ChooseLevelAsync(CancellationToken stopping)
@@ -273,6 +293,9 @@ internal sealed partial class StoreIntroduction(
             ? $"the cluster has a silo {twin.Silo}, and silo names are case-sensitive. Use that spelling "
                 + "(SiloOptions.SiloName). If this is another silo, give it a name that differs in more than its case"
             : null;
+
+    private void RefuseFor(SiloBinding successor) =>
+        Refuse($"the name {settings.Silo} is bound to the store {successor.Store:N} now");
 
     private void Refuse(string reason)
     {
