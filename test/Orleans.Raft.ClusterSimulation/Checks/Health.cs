@@ -96,6 +96,13 @@ internal static class Health
                     : (one.Replicas.Length, CountHolders(cluster)) == (1, 2)
             );
 
+    // A pinned control group may also lack one of the replicas with which it began, if the plan says so.
+    private static bool NamesPin(RaftPlan plan) =>
+        plan.Obstacles.Any(static one =>
+            one.Groups.Contains(CatalogGroups.MetaId.ToString())
+            && one.Reason.Contains("exist: they were placed by hand", StringComparison.Ordinal)
+        );
+
     private static int CountHolders(SimCluster cluster) => cluster.Present.Count(static one => one.HoldsReplicas);
 
     private static string? WhyNotWhole(SimCluster cluster, Catalog catalog, GroupPlacement placement)
@@ -144,7 +151,7 @@ internal static class Health
 
         var problems = health.Problems.Where(one =>
             !OfWorkloads.Contains(one.Kind)
-            && !(one.Kind == Remedies.FewCopies("").Kind && IsAnyLeftShort(cluster))
+            && !(one.Kind == Remedies.FewCopies("").Kind && (IsAnyLeftShort(cluster) || NamesPin(plan)))
             && !(
                 one.Kind == Remedies.Disputed("").Kind
                 && health.Cluster.Disputed.All(group => IsDisputed(cluster, group))

@@ -597,6 +597,27 @@ public sealed class PlannerScheduleTests
     }
 
     [Fact]
+    public void The_plan_names_the_pin_that_keeps_a_spare_replica_from_the_control_group()
+    {
+        var cluster = new ModelCluster(seed: 5, 5, founders: 5);
+        cluster.Create(Orders, 4, 3);
+        cluster.Scene.Do(new CatalogStep.Pin(CatalogGroups.MetaId, IsPinned: true));
+        cluster.Drain("s0");
+        cluster.Settle();
+        Assert.Empty(cluster.Plan!.Obstacles);
+
+        cluster.Add();
+        cluster.Settle();
+        Assert.Equal([CatalogGroups.MetaId], ClusterPlanner.FindLacking(cluster.Catalog, static _ => 3).Keys);
+        Assert.Contains("only 4 of 5 replicas exist: they were placed", cluster.Obstacles, StringComparison.Ordinal);
+
+        cluster.Scene.Do(new CatalogStep.Pin(CatalogGroups.MetaId, IsPinned: false));
+        cluster.Settle();
+        cluster.AssertWhole("$meta", 5);
+        Assert.Empty(cluster.Plan!.Obstacles);
+    }
+
+    [Fact]
     public void A_silo_can_stop_only_while_every_group_and_the_membership_table_keep_a_majority()
     {
         var cluster = Resting(9, "abc");

@@ -51,12 +51,14 @@ internal static class FactorRules
                 group.Placement.IsPinned ? $"they were placed by hand. {Remedies.Pinned().Clause}"
                 : restoring is not null ? $"{restoring.Name} is replacing the replicas of its restored directory"
                 : Grow(draft, group);
-            if (obstacle is not null && group.Staying.Length < draft.FactorOf(group))
+
+            // The status reports the control group's spare replicas as missing while a holder is free, and refers to
+            // the plan for the cause. A pin is the one cause that does not pass.
+            var isHeldBack = group.Placement.IsPinned && TargetChoice.FreeHolders(draft, group).Any();
+            var due = isHeldBack ? draft.WantedBy(group) : draft.FactorOf(group);
+            if (obstacle is not null && group.Staying.Length < due)
             {
-                draft.Hinder(
-                    $"only {group.Staying.Length} of {draft.FactorOf(group)} replicas exist: {obstacle}",
-                    group.Id
-                );
+                draft.Hinder($"only {group.Staying.Length} of {due} replicas exist: {obstacle}", group.Id);
             }
         }
     }

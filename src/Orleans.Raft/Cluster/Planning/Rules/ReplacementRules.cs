@@ -75,7 +75,7 @@ internal static class ReplacementRules
             >= CountNeeded(draft, kind, group);
 
         // Replicas that an operator has added are not given up for a silo that may return. The control group gets its
-        // spare replicas back by itself.
+        // spare replicas back by itself, unless it is pinned.
         var mayLapse = choice.IsExhausted && (kind is StepKind.Drain || (kind is StepKind.Repair && group.IsControl));
         if (isSpare && (mayLapse || draft.HasSurplus(group)))
         {
