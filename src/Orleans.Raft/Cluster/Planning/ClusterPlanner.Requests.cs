@@ -161,11 +161,25 @@ internal static partial class ClusterPlanner
             .Max();
 
     /// <summary>
-    /// Replicas that the control group should have because it began with them. None in a cluster with zones, where a
-    /// further replica may give one zone the majority.
+    /// Replicas that the control group keeps whatever is configured: because it began with them, or because a family has
+    /// them. In a cluster with zones, a further replica may give one zone the majority. There the founders don't count,
+    /// and a family's replicas only if that many can survive any zone, or no number can.
     /// </summary>
-    public static int CountFounderReplicas(Catalog catalog) =>
-        catalog.Silos.Any(static silo => silo.Zone.Length > 0) ? 0 : catalog.Silos.Count(static silo => silo.IsFounder);
+    public static int CountKeptReplicas(Catalog catalog)
+    {
+        var largest = LargestFactor(catalog);
+        if (catalog.Silos.All(static silo => silo.Zone.Length == 0))
+        {
+            return Math.Max(largest, catalog.Silos.Count(static silo => silo.IsFounder));
+        }
+
+        var zones = catalog
+            .Silos.Where(Holders.Includes)
+            .CountBy(static silo => (silo.Zone, silo.Zone.Length > 0 ? "" : silo.Silo))
+            .ToArray();
+        var mostInZone = (largest - 1) / 2;
+        return zones.Length < 3 || zones.Sum(zone => Math.Min(zone.Value, mostInZone)) >= largest ? largest : 0;
+    }
 
     /// <summary>Groups with fewer replicas than they should have, each with the silos of its replicas.</summary>
     public static IReadOnlyDictionary<RaftGroupId, string[]> FindLacking(
@@ -272,8 +286,7 @@ internal static partial class ClusterPlanner
         {
             return catalog
                 .Families.Select(family => FactorOf(catalog, new RaftGroupId(family.Name, 0), configured))
-                .Append(LargestFactor(catalog))
-                .Append(CountFounderReplicas(catalog))
+                .Append(CountKeptReplicas(catalog))
                 .Append(CatalogGroups.DefaultReplicationFactor)
                 .Max();
         }

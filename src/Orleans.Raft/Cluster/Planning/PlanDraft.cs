@@ -56,7 +56,7 @@ internal sealed class PlanDraft(ClusterPicture picture)
 
     /// <summary>The replicas that a group gets if there are holders enough.</summary>
     public int WantedBy(PlannedGroup group) =>
-        Math.Max(FactorOf(group), group.IsControl ? ClusterPlanner.CountFounderReplicas(Catalog) : 0);
+        Math.Max(FactorOf(group), group.IsControl ? ClusterPlanner.CountKeptReplicas(Catalog) : 0);
 
     /// <summary>Whether a group has too many replicas because its factor was lowered, not because some were added.</summary>
     public bool HasSurplus(PlannedGroup group) =>

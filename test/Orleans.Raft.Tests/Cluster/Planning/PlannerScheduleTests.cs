@@ -315,6 +315,39 @@ public sealed class PlannerScheduleTests
         Assert.Empty(ClusterPlanner.FindLacking(cluster.Catalog, static _ => 3));
     }
 
+    [Theory]
+    [InlineData("aabc", 3)]
+    [InlineData("abcd", 4)]
+    [InlineData("aaaa", 4)]
+    [InlineData("", 4)]
+    public void The_status_and_the_plan_agree_on_the_control_group_of_a_family_with_added_replicas(
+        string zones,
+        int replicas
+    )
+    {
+        var cluster = new ModelCluster(seed: 8, 4, zones);
+        cluster.Create(Orders, 2, 3);
+        cluster.Settle();
+        cluster.Scene.Do(
+            cluster
+                .Placements(Orders)
+                .Select(static one => new CatalogStep.Move(
+                    new PlacementChange(
+                        one.Group,
+                        [.. Enumerable.Range(0, 4).Select(static i => $"s{i}").Where(silo => !one.IsOn(silo))],
+                        []
+                    )
+                ))
+                .ToArray()
+        );
+
+        // The control group has had a fourth replica before, and has given it up.
+        cluster.Scene.Do(new CatalogStep.SetControlFactor(4));
+        cluster.Settle();
+        cluster.AssertWhole("$meta", replicas);
+        Assert.Empty(ClusterPlanner.FindLacking(cluster.Catalog, static _ => 3));
+    }
+
     [Fact]
     public void Disks_at_85_percent_take_repairs_and_nothing_else()
     {

@@ -53,9 +53,8 @@ internal static class FactorRules
                 : Grow(draft, group);
 
             // The status reports the control group's spare replicas as missing while a holder is free, and refers to
-            // the plan for the cause. A pin is the one cause that does not pass.
-            var isHeldBack = group.Placement.IsPinned && TargetChoice.FreeHolders(draft, group).Any();
-            var due = isHeldBack ? draft.WantedBy(group) : draft.FactorOf(group);
+            // the plan for the cause.
+            var due = TargetChoice.FreeHolders(draft, group).Any() ? draft.WantedBy(group) : draft.FactorOf(group);
             if (obstacle is not null && group.Staying.Length < due)
             {
                 draft.Hinder($"only {group.Staying.Length} of {due} replicas exist: {obstacle}", group.Id);

@@ -52,7 +52,7 @@ internal static class ZoneRule
     {
         var risk = $"a failure of zone {crowded.Binding.Zone} would take the majority of the replicas";
         var zones = group.Staying.DistinctBy(static silo => silo.Binding.Zone).Count();
-        if (group is { IsControl: true, IsAtEase: true } && group.Staying.Length > draft.FactorOf(group) && zones > 2)
+        if (group is { IsControl: true, IsAtEase: true } && group.Staying.Length > draft.WantedBy(group) && zones > 2)
         {
             draft.Move(StepKind.Spread, group, [], [crowded], risk);
         }
