@@ -81,8 +81,10 @@ internal static class Health
         }
     }
 
-    // If an intact replica was replaced or a wrong one copied, no majority may be left to show which rows are right.
-    private static bool IsDisputed(SimCluster cluster, RaftGroupId group) =>
+    /// <summary>
+    /// If an intact replica was replaced or a wrong one copied, no majority may be left to show which rows are right.
+    /// </summary>
+    public static bool IsDisputed(SimCluster cluster, RaftGroupId group) =>
         cluster.Injected.HasFlag(Fault.WrongRow)
         && cluster.Catalog!.Audits.GetValueOrDefault(group)?.Outcome is AuditOutcome.Disputed;
 

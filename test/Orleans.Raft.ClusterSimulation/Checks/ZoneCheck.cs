@@ -1,6 +1,9 @@
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>In a healed cluster, no replica could move to a zone that has fewer of its group's other replicas.</summary>
+/// <summary>
+/// In a healed cluster, no replica could move to a zone that has fewer of its group's other replicas. Pinned groups
+/// stay, and so do disputed ones, where a move could delete the only intact replica.
+/// </summary>
 internal static class ZoneCheck
 {
     public static Task AwaitAsync(SimCluster cluster) =>
@@ -10,7 +13,7 @@ internal static class ZoneCheck
 
     private static IEnumerable<string> FindCrowded(SimCluster cluster) =>
         from placement in CatalogGroups.Placements(cluster.Catalog!)
-        where !placement.IsPinned
+        where !placement.IsPinned && !Health.IsDisputed(cluster, placement.Group)
         let zones = placement.Replicas.CountBy(one => cluster[one.Silo].Zone!).ToDictionary()
         let crowded = zones.MaxBy(static zone => zone.Value)
         from free in cluster.Present
