@@ -109,7 +109,7 @@ internal sealed partial class StoreIntroduction(
             LogBoundAnew(settings.Silo, incarnation, binding!.Store);
         }
 
-        // Last: whoever sees it must also see the refusal.
+        // Last: a voter reads it on another thread, and must then see the refusal.
         IsDone = true;
     }
 
