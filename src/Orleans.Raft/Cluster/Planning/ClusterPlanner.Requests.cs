@@ -163,7 +163,7 @@ internal static partial class ClusterPlanner
     /// <summary>
     /// Replicas that the control group keeps whatever is configured: because it began with them, or because a family has
     /// them. In a cluster with zones, a further replica may give one zone the majority. There the founders don't count,
-    /// and a family's replicas only if that many can survive any zone, or no number can.
+    /// and a family's replicas only if that many on living silos can survive any zone, or no number can.
     /// </summary>
     public static int CountKeptReplicas(Catalog catalog)
     {
@@ -175,10 +175,11 @@ internal static partial class ClusterPlanner
 
         var zones = catalog
             .Silos.Where(Holders.Includes)
-            .CountBy(static silo => (silo.Zone, silo.Zone.Length > 0 ? "" : silo.Silo))
+            .GroupBy(static silo => (silo.Zone, silo.Zone.Length > 0 ? "" : silo.Silo))
+            .Select(static zone => zone.Count(static silo => !silo.IsDead))
             .ToArray();
         var mostInZone = (largest - 1) / 2;
-        return zones.Length < 3 || zones.Sum(zone => Math.Min(zone.Value, mostInZone)) >= largest ? largest : 0;
+        return zones.Length < 3 || zones.Sum(living => Math.Min(living, mostInZone)) >= largest ? largest : 0;
     }
 
     /// <summary>Groups with fewer replicas than they should have, each with the silos of its replicas.</summary>

@@ -349,6 +349,37 @@ public sealed class PlannerScheduleTests
     }
 
     [Fact]
+    public void The_control_group_does_without_a_fourth_replica_while_the_fourth_zone_is_dead()
+    {
+        var cluster = new ModelCluster(seed: 8, 5, "abcda");
+        cluster.Create(Orders, 2, 3);
+        cluster.Settle();
+        foreach (var one in cluster.Placements(Orders).ToArray())
+        {
+            var zones = one.Replicas.Select(replica => cluster.Catalog.BindingOf(replica.Silo)!.Zone);
+            var added = cluster.Catalog.Silos.First(silo => !zones.Contains(silo.Zone));
+            cluster.Scene.Do(new CatalogStep.Move(new PlacementChange(one.Group, [added.Silo], [])));
+        }
+
+        cluster.Scene.Do(new CatalogStep.SetControlFactor(4));
+        cluster.Settle();
+        cluster.AssertWhole("$meta", 4);
+
+        cluster.Stop("s3");
+        cluster.Run(ModelCluster.DeadAfter * 2);
+        cluster.Settle();
+        cluster.AssertWhole("$meta", 3);
+        cluster.AssertSpread(family: "$meta");
+        Assert.Empty(ClusterPlanner.FindLacking(cluster.Catalog, static _ => 3));
+
+        cluster.Start("s3");
+        cluster.Run(ModelCluster.SettleTime * 2);
+        cluster.Settle();
+        cluster.AssertWhole("$meta", 4);
+        cluster.AssertSpread(family: "$meta");
+    }
+
+    [Fact]
     public void Disks_at_85_percent_take_repairs_and_nothing_else()
     {
         var cluster = Resting(5);
