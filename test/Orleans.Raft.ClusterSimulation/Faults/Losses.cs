@@ -91,6 +91,9 @@ internal sealed class Losses(SimCluster cluster)
         {
             var silo = machine.Silo!;
             await Outcomes.OfAsync(silo.Process.CallAsync(() => AddWrongRowAsync(silo)));
+
+            // Until the row was written, the cluster looked repaired.
+            _isRedundant = false;
         }
         else if (kind is Fault.DamagedFile)
         {
