@@ -194,12 +194,15 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
     }
 
     // A silo asks only four witnesses, so it is sure to find one only if there are not many silos to choose from.
+    // One that takes the judge for dead sends it nothing, and so is no witness.
     private bool IsKnownToRun(SimSilo judge, SimSilo silo, SimSilo[] steady) =>
         Lasts(Fact.Reaches, judge, silo)
         || (
             Lasts(Fact.Cut, judge, silo)
             && cluster.Living.Count() <= 6
-            && steady.Any(witness => Lasts(Fact.Reaches, judge, witness) && Lasts(Fact.Reaches, witness, silo))
+            && steady
+                .Where(witness => StatusOf(witness, judge) is not SiloStatus.Dead)
+                .Any(witness => Lasts(Fact.Reaches, judge, witness) && Lasts(Fact.Reaches, witness, silo))
         );
 
     private bool HasMajority(GroupPlacement placement, SimSilo[] known) =>
