@@ -194,7 +194,7 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
     }
 
     // A silo asks only four witnesses, so it is sure to find one only if there are not many silos to choose from.
-    // One that takes the judge for dead sends it nothing, and so is no witness.
+    // It asks none whose channel is silent, and one that takes the judge for dead drops its channel to it.
     private bool IsKnownToRun(SimSilo judge, SimSilo silo, SimSilo[] steady) =>
         Lasts(Fact.Reaches, judge, silo)
         || (
