@@ -1,8 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Reminders;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Streams;
 using Orleans.Storage;
 

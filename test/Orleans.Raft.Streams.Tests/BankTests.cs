@@ -3,7 +3,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Wire;
 using Xunit;
 

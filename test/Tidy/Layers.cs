@@ -20,9 +20,6 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
     private const string OnRows = $"{OnHosting} Client Backup Rows";
     private const string Storage = "Orleans.Raft.Storage";
 
-    // The namespace names the log categories, so the layers of the grain storage share it.
-    private const string OfProvider = $"{Storage}.Provider";
-
     /// <summary>Each layer comes after those that it may use.</summary>
     public static IReadOnlyList<Layer> All { get; } =
     [
@@ -74,11 +71,18 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"{Storage}.Streams",
             $"Abstractions Wire Replication Cluster Hosting Client Backup Rows {Hosts}"
         ),
-        new("States", $"{Storage}/States", OfProvider, OnRows),
-        new("Indexes", $"{Storage}/Indexes", OfProvider, $"{OnRows} States"),
-        new("Outbox", $"{Storage}/Outbox", $"{Storage}.Outbox {OfProvider}", $"{OnRows} States Streams"),
-        new("Expiry", $"{Storage}/Expiry", OfProvider, $"{OnRows} States Indexes Outbox"),
-        new("Provider", $"{Storage}/Provider", OfProvider, $"{OnRows} EngineHosting States Indexes Outbox Expiry"),
+        new("States", $"{Storage}/States", $"{Storage}.States", OnRows),
+        new("Indexes", $"{Storage}/Indexes", $"{Storage}.Indexes", $"{OnRows} States"),
+        new("Outbox", $"{Storage}/Outbox", $"{Storage}.Outbox", $"{OnRows} States Streams"),
+        new("Expiry", $"{Storage}/Expiry", $"{Storage}.Expiry", $"{OnRows} States Indexes Outbox"),
+        // Other storages have stored the full name of MoveMarker.
+        new("Moves", $"{Storage}/Moves", $"{Storage}.Moves {Storage}.Provider", $"{OnRows} States Indexes"),
+        new(
+            "Provider",
+            $"{Storage}/Provider",
+            $"{Storage}.Provider",
+            $"{OnRows} EngineHosting States Indexes Outbox Expiry Moves"
+        ),
         new("StreamHosting", $"{Storage}/StreamHosting", $"{Storage}.Streams", $"{OnRows} Streams Outbox Provider"),
         new(
             "Journaling",
@@ -103,7 +107,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Orleans.Raft.Admin",
             "Orleans.Raft.Admin",
             $"Abstractions Wire Replication Cluster Hosting Client Backup Rows Reminders Streams States Indexes Expiry "
-                + $"Provider Clustering Engine.Api SingleActivation.Api {Hosts}"
+                + $"Moves Provider Clustering Engine.Api SingleActivation.Api {Hosts}"
         ),
         new(
             "Testing",

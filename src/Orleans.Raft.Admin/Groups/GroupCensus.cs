@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Admin;
 

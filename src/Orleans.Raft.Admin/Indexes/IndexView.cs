@@ -1,5 +1,5 @@
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 
 namespace Orleans.Raft.Admin;
 

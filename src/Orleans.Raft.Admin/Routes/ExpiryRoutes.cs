@@ -1,6 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Expiry;
 
 namespace Orleans.Raft.Admin;
 

@@ -2,7 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 
 namespace Orleans.Raft.Admin;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using Orleans.Raft.Cluster;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Moves;
 
 namespace Orleans.Raft.Admin;
 

@@ -1,5 +1,5 @@
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Admin;
 

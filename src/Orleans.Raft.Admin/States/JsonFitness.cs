@@ -6,7 +6,7 @@ namespace Orleans.Raft.Admin;
 
 /// <summary>
 /// Tells whether JSON can hold all of a type's states (docs/internals/safety.md#states-by-hand). It finds the losses that
-/// follow from the type, such as a member whose class JSON does not name. <see cref="Storage.Provider.StateComparison"/>
+/// follow from the type, such as a member whose class JSON does not name. <see cref="Storage.States.StateComparison"/>
 /// finds those that show only in a value, such as an object that two members share.
 /// </summary>
 internal static class JsonFitness

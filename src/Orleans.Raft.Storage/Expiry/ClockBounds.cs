@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>What the clocks of several silos say about the time.</summary>
 /// <param name="Earliest">A majority of the clocks shows this time or a later one.</param>

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>Requests for the times of the silos that make up the cluster's clock.</summary>
 /// <param name="Answers">Each ends within seconds, with null if its silo did not answer.</param>

@@ -1,8 +1,9 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Indexes;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>Serves operators.</summary>
 internal sealed class ExpiryManagement(IServiceProvider services, ExpiryPause pause, ClusterClock clock)

@@ -1,7 +1,8 @@
 using System.Diagnostics.Metrics;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Indexes;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>Metrics of expiry, in the meter <c>Orleans.Raft</c>.</summary>
 internal sealed class ExpiryMetrics(IMeterFactory meters)

@@ -2,7 +2,7 @@ using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>
 /// The switch that stops all expiry in the cluster (docs/internals/safety.md#expiry-pause). It is stored in the

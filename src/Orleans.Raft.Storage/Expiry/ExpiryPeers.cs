@@ -4,7 +4,7 @@ using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>What expiry asks other silos, both ends: their times, their active grains, and to follow a pause.</summary>
 internal sealed class ExpiryPeers(

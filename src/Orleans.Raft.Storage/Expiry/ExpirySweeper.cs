@@ -5,9 +5,10 @@ using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>
 /// Runs a <see cref="GroupSweep"/> for each expiry in each group that this silo leads. A sweep reads only local rows

@@ -1,9 +1,11 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>What the sweeps of a silo share.</summary>
 /// <param name="Services">The clocks and the metrics.</param>

@@ -1,7 +1,10 @@
 using System.Collections.Immutable;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>
 /// Decides when the states of one provider are overdue, and deletes them (docs/internals/safety.md#expiry).

@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans.Raft;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Outbox;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Streams;
 
 namespace Orleans.Hosting;

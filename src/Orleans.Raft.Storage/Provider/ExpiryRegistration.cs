@@ -2,6 +2,8 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Expiry;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -24,7 +26,7 @@ internal static class ExpiryRegistration
                 .FindDifferences(one)
                 .Where(_ => one.GetServices<StateExpiry>().Any(static expiry => expiry.All is not []))
         );
-        services.AddSummarizedLog<ExpirySweeper>(["Name"]);
+        services.AddSummarizedLog<ExpirySweeper>(["Name"], category: LogCategories.Expiry);
         services.AddSingleton(CreateClock).AddSingleton(CreateShared);
         services.AddSingleton<ExpiryPeers>().AddSingleton<ExpiryPause>().AddSingleton<ExpiryManagement>();
         services.AddSingleton<IRaftExpiryManagement>(static one => one.GetRequiredService<ExpiryManagement>());

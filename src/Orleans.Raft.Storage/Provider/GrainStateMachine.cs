@@ -1,6 +1,10 @@
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Provider;
 

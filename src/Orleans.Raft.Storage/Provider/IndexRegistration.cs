@@ -5,6 +5,9 @@ using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Expiry;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -16,7 +19,7 @@ internal static class IndexRegistration
     {
         if (!services.Any(static service => service.ServiceType == typeof(IndexBuilder)))
         {
-            services.AddSummarizedLog<IndexBuilder>(["Name", "Index"]);
+            services.AddSummarizedLog<IndexBuilder>(["Name", "Index"], category: LogCategories.Indexes);
         }
 
         services.TryAddKeyedSingleton(name, (provider, _) => CreateLocal(provider, name));

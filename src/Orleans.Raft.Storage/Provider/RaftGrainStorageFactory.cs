@@ -4,6 +4,11 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Expiry;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.States;
 using Orleans.Serialization.Serializers;
 using Orleans.Storage;
 

@@ -1,12 +1,13 @@
 using System.ComponentModel;
 using Orleans.Raft;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Storage;
 
 namespace Orleans.Configuration;
 
 /// <summary>Options of a Raft grain storage provider.</summary>
-public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions, IOutboxOptions
+public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions, IOutboxOptions, IMoveOptions
 {
     /// <summary>Default of <see cref="Groups"/>.</summary>
     public const int DefaultGroups = 16;
@@ -135,6 +136,8 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions,
 
     /// <summary>The declared move; null if there is none.</summary>
     internal RaftMove? Move { get; private set; }
+
+    RaftMove? IMoveOptions.Move => Move;
 
     /// <summary>
     /// Declares that this provider takes over the states of another grain storage while the application runs. That storage

@@ -2,6 +2,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;

@@ -8,8 +8,11 @@ using Orleans.Raft;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Orleans.Runtime.Hosting;
 using Orleans.Runtime.Placement;
 
@@ -86,7 +89,10 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.AddRaftGroups(name);
         services.AddIndexes(name);
         services.AddBackupFamily(provider => RaftGrainStorageFactory.CreateBackupFamily(provider, name));
-        MoveHost.Add(services, name);
+        services.AddKeyedTransient<IMoveOptions>(name, (provider, _) =>
+            provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name)
+        );
+        MoveHost.Add(services, name, RaftGrainStorageFactory.CreateMove);
         return services.AddGrainStorage(name, RaftGrainStorageFactory.CreateForGrains);
     }
 

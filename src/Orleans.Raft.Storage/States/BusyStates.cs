@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>A grain state of a provider.</summary>
 internal readonly record struct ProvidedState(string Provider, GrainId Grain, string Name);

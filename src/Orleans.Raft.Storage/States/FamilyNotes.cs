@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using Orleans.Raft.Storage.Backup;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// The serializer marks on which all silos must agree; the first write of each note decides it. Notes are stored as

@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>Estimates whether most reads are soon followed by a write of the same grain (docs/overload.md).</summary>
 /// <remarks>

@@ -4,7 +4,7 @@ using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>Where a grain state lives.</summary>
 /// <param name="Slot">Its slot.</param>

@@ -1,6 +1,6 @@
 using Orleans.Raft.Storage.Backup;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>Numbers this process's storage operations.</summary>
 internal static class OperationIds

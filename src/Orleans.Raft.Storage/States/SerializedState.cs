@@ -1,6 +1,6 @@
 using Orleans.Raft.Storage.Backup;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// A state that is bytes already. The provider writes them as they are, and otherwise like a grain's state: with an

@@ -5,7 +5,7 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>Finds the members of a state that a round trip through a serializer has lost or changed.</summary>
 /// <remarks>

@@ -1,6 +1,6 @@
 using Orleans.Raft.Storage.Backup;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>Turns the records of a provider's groups into the states that listings, exports and queries return.</summary>
 internal sealed class StateRecords(GroupRouter router, StateSerializers serializers)

@@ -10,7 +10,7 @@ using Orleans.Serialization.Session;
 using Orleans.Serialization.WireProtocol;
 using Orleans.Storage;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>A serializer with its mark.</summary>
 internal sealed record StateSerializer(SerializerMark Mark, IGrainStorageSerializer Serializer)

@@ -4,7 +4,7 @@ using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Benchmarks.Provider;
 using Orleans.Raft.Benchmarks.Providers;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 using static Orleans.Raft.Benchmarks.Queries.RaftPurchases;
 
 namespace Orleans.Raft.Benchmarks.Queries;

@@ -5,7 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Raft.Admin;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
 using Orleans.Runtime;
 using Orleans.Serialization;
 using Orleans.Storage;

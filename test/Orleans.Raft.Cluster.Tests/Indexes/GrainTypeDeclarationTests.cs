@@ -1,5 +1,5 @@
 using Orleans.EventSourcing;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Runtime;
 using Orleans.Transactions.Abstractions;
 using Xunit;

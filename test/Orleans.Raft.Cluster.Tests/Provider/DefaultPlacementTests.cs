@@ -6,6 +6,7 @@ using Orleans.Metadata;
 using Orleans.Placement;
 using Orleans.Providers;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
 using Orleans.Runtime;
 using Orleans.Runtime.Placement;
 using Xunit;

@@ -116,7 +116,7 @@ internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, IS
 
         public byte[]? Get(ReadOnlySpan<byte> key)
         {
-            store.JointRecords += Storage.Provider.RecordRow.IsRecord(key[1..]) ? 1 : 0;
+            store.JointRecords += Storage.States.RecordRow.IsRecord(key[1..]) ? 1 : 0;
             return view.Get(key);
         }
 

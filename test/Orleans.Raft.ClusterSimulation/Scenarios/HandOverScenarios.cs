@@ -1,5 +1,5 @@
 using Orleans.Configuration;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Storage;
 using Xunit;
 

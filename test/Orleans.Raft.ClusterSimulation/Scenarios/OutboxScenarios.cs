@@ -1,7 +1,6 @@
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Outbox;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Storage;
 using Orleans.Streams;
 using Xunit;

@@ -1,4 +1,4 @@
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Outbox;
 
 namespace Orleans.Raft.ClusterSimulation;
 

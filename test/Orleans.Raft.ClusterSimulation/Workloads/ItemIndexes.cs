@@ -86,7 +86,7 @@ internal sealed record ItemIndex(
     public static IEnumerable<ItemIndex> Of(SimSilo silo) =>
         All.Where(index =>
             silo
-                .Services.GetRequiredKeyedService<Storage.Provider.LocalIndexes>(SiloServices.Storage)
+                .Services.GetRequiredKeyedService<Storage.Indexes.LocalIndexes>(SiloServices.Storage)
                 .Find(index.Name, index.Version)
                 is not null
         );

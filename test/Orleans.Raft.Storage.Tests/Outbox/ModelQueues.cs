@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Raft.Storage.Outbox;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.Streams;
 using Orleans.Raft.Storage.Tests.Provider;

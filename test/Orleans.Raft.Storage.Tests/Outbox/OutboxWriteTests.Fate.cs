@@ -1,6 +1,7 @@
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Tests.Provider;
 using Orleans.Runtime;
 using Orleans.Storage;

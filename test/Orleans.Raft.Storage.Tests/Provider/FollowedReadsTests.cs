@@ -1,4 +1,4 @@
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
 using Orleans.Runtime;
 using Xunit;
 

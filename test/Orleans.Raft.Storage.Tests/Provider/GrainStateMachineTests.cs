@@ -1,7 +1,7 @@
 using CsCheck;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Orleans.Runtime;
 using Xunit;
 

@@ -1,6 +1,6 @@
 using CsCheck;
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Runtime;
 using Orleans.Storage;

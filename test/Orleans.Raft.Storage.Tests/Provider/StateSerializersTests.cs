@@ -3,7 +3,7 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Runtime;
 using Orleans.Serialization;

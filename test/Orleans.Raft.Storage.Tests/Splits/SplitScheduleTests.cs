@@ -4,6 +4,7 @@ using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Tests.Provider;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Raft.Wire;

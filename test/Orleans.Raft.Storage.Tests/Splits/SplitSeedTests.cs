@@ -1,7 +1,7 @@
 using System.Globalization;
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Reminders;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Raft.Wire;
 using Orleans.Runtime;

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>An index or expiry in this silo's options, with its grain type resolved.</summary>
 internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)

@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
 /// Reads a range of an index from all groups. A keyed service under the provider's name. The queries of programs and of

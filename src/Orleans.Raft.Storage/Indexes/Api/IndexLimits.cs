@@ -1,4 +1,6 @@
-namespace Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>The limits of indexes. They keep the terms of one write within the parts of one command.</summary>
 internal static class IndexLimits

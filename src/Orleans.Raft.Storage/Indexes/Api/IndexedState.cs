@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>The states that a declaration covers: those of one name, in the grains of one class or type.</summary>
 /// <param name="GrainClass">Null if the declaration names the grain type itself.</param>

@@ -1,4 +1,4 @@
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 
 namespace Orleans.Raft;
 

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 
 namespace Orleans.Raft;
 

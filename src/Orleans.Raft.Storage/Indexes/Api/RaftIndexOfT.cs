@@ -1,7 +1,7 @@
 using System.Collections;
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 
 namespace Orleans.Raft;
 

@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 
 namespace Orleans.Raft;
 

@@ -1,7 +1,8 @@
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>Whose the work on an index in a group is.</summary>
 internal enum BuilderTurn

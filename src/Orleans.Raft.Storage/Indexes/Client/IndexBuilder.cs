@@ -4,7 +4,7 @@ using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>Builds the indexes that this silo declares, and gives pending states their entries.</summary>
 /// <remarks>

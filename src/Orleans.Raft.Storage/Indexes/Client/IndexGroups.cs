@@ -1,9 +1,10 @@
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>A provider's groups, as queries, builders and operators of indexes reach them.</summary>
 /// <param name="provider">The provider's name.</param>

@@ -1,6 +1,7 @@
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>What operators do with the indexes of one provider.</summary>
 internal sealed class IndexManagement(

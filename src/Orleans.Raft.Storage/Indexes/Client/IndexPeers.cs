@@ -1,7 +1,7 @@
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>Asks the other running silos which indexes of a provider they declare.</summary>
 internal sealed class IndexPeers(string provider, LocalRaft raft, SiloDirectory members)

@@ -1,8 +1,9 @@
 using System.Collections.Concurrent;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>Answers the queries of one provider: cuts an <see cref="IndexScan"/> into pages, and waits for short builds.</summary>
 /// <param name="groups">The provider's groups.</param>

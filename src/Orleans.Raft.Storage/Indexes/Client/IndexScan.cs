@@ -1,6 +1,7 @@
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>One attempt to read a range of an index from all groups (docs/internals/safety.md#index-queries).</summary>
 /// <remarks>

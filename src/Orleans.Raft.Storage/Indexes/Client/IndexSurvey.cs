@@ -1,7 +1,8 @@
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>Asks a provider's groups how far their indexes are.</summary>
 internal sealed class IndexSurvey(IndexGroups groups, LocalIndexes indexes)

@@ -4,8 +4,9 @@ using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
 /// Finds the indexes and expiries of one provider that can't work, for the verdict of all silos.

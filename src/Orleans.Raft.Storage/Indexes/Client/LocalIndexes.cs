@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>An index that this silo declares, with the definition by which the groups know it.</summary>
 internal sealed class LocalIndex(DeclaredIndex declared)

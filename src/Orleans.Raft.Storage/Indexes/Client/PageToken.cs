@@ -2,7 +2,7 @@ using System.Buffers.Text;
 using System.IO.Hashing;
 using System.Text;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
 /// Where the next page of a query begins. It names no group and keeps nothing open, so any silo can continue it at any

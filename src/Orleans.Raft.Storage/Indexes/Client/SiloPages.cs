@@ -4,7 +4,7 @@ using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
 /// Reads the pages of many groups with one request for each silo. This silo serves all groups that it can, and as few

@@ -1,7 +1,8 @@
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>Applies the commands that build and remove a group's indexes (docs/internals/safety.md#index-builds).</summary>
 /// <remarks>

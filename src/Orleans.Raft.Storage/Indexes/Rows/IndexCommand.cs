@@ -1,6 +1,7 @@
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>What an <see cref="IndexCommand"/> does. Each may be repeated or arrive late.</summary>
 internal enum IndexCommandKind : byte

@@ -1,7 +1,8 @@
 using System.Buffers.Binary;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
 /// The keys of the rows of indexes, which must never change. Numbers are big-endian. An entry's key is a prefix byte, the

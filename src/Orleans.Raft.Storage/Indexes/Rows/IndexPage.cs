@@ -1,7 +1,8 @@
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>A group's verdict on a command or query for an index.</summary>
 internal enum IndexVerdict : byte

@@ -1,6 +1,6 @@
 using Orleans.Raft.Storage.Rows;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>What an <see cref="IndexRead"/> asks for.</summary>
 internal enum IndexReadKind : byte

@@ -1,7 +1,8 @@
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>Answers one query for an index, from rows of one moment (docs/internals/safety.md#index-queries).</summary>
 internal sealed class IndexReads

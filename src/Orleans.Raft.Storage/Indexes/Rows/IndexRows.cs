@@ -1,7 +1,8 @@
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>The indexes of one group, as writes change them (docs/internals/safety.md#indexes).</summary>
 /// <remarks>

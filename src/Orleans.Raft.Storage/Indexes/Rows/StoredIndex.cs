@@ -1,7 +1,8 @@
 using System.IO.Hashing;
 using System.Text;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>How far an index is in one group.</summary>
 internal enum IndexStage : byte

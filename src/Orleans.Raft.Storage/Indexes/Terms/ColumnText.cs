@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
 /// A column's values as people type and read them. It needs only the stored description of the column, and does not

@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
 /// How a column's values are encoded. The numbers are stored. After <see cref="ColumnValues.Convert"/>, a value has the

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
 /// Converts the values of selectors and queries to the one type that their column encodes. A number converts only if

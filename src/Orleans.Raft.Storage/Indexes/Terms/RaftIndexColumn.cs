@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 
 namespace Orleans.Raft;
 

@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
 /// A term is the values of one index entry, encoded so that comparing the bytes of two terms gives the order of their

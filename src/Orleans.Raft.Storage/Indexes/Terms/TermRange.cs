@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
 /// The terms from one byte string, which is included, up to another, which is not. No term is a proper prefix of a

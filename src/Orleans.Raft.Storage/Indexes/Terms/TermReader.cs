@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Globalization;
 using System.Text;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>Reads the format that <see cref="Term"/> describes.</summary>
 internal ref struct TermReader(ReadOnlySpan<byte> term)

@@ -4,7 +4,7 @@ using System.Numerics;
 using System.Security.Cryptography;
 using System.Text;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>Writes the format that <see cref="Term"/> describes.</summary>
 internal ref struct TermWriter(Span<byte> buffer)

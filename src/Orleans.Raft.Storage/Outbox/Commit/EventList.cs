@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>An event that a grain has added.</summary>
 /// <param name="Provider">The name of its stream provider.</param>

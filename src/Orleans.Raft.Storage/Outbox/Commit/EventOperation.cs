@@ -1,6 +1,7 @@
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>The events of one write or clear.</summary>
 /// <param name="outbox">The provider's outbox.</param>

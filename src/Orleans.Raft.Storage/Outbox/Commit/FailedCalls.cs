@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>The calls that have got an exception for their changes to a state (docs/internals/safety.md#outbox-fate).</summary>
 /// <remarks>

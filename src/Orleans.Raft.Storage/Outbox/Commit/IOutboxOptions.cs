@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
 /// The members of <c>RaftGrainStorageOptions</c> that concern events. A service whose key is the storage's name.

@@ -1,4 +1,6 @@
-namespace Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
 /// The writes with events whose outcome is unknown, since the stored state was last known

@@ -1,6 +1,7 @@
 using Orleans.Core;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>The state to which an outbox belongs, as its grain has it.</summary>
 internal interface IOutboxState

@@ -1,6 +1,7 @@
+using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
 /// The events that one activation has for one state, and that are not known to be stored (docs/internals/safety.md#outbox-fate).

@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
 /// The calls of <c>IRaftOutbox.WriteAsync</c> and <c>ClearAsync</c> that no operation has taken yet. They share one

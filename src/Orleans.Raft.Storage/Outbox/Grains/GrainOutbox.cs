@@ -1,4 +1,3 @@
-using Orleans.Raft.Storage.Provider;
 using Orleans.Serialization;
 using Orleans.Streams;
 

@@ -3,7 +3,6 @@ using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Concurrency;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Serialization;
 using Orleans.Storage;
 

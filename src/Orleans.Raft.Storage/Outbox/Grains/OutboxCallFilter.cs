@@ -1,5 +1,3 @@
-using Orleans.Raft.Storage.Provider;
-
 namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>

@@ -2,7 +2,6 @@ using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Core;
 using Orleans.Providers;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Serialization.Serializers;
 
 namespace Orleans.Raft.Storage.Outbox;

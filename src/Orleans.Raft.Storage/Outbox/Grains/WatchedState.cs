@@ -1,5 +1,4 @@
 using Orleans.Core;
-using Orleans.Raft.Storage.Provider;
 
 namespace Orleans.Raft.Storage.Outbox;
 

@@ -1,5 +1,5 @@
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Streams;
 using Orleans.Serialization;
 

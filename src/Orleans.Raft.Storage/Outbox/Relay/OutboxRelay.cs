@@ -7,7 +7,6 @@ using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Serialization;
 
 namespace Orleans.Raft.Storage.Outbox;

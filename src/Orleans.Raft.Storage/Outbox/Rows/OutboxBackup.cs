@@ -1,7 +1,8 @@
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
 /// Pending events in backups of the whole cluster. Each row is a record of a reserved grain type in its provider's part.

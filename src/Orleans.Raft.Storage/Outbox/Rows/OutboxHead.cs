@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>The extent of a lane. Stored as its members in this order, little-endian.</summary>
 /// <param name="Slots">The slots that the group owned when the events were counted. If it owns others now, only

@@ -2,8 +2,9 @@ using System.Buffers.Binary;
 using System.Text;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>The part of a group's outbox that leads to one queue of one stream provider.</summary>
 internal readonly record struct OutboxLane(string Provider, ushort Queue)

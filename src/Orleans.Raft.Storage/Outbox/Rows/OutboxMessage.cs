@@ -1,4 +1,6 @@
-namespace Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>What an <see cref="OutboxMessage"/> asks for.</summary>
 internal enum OutboxMessageKind : byte

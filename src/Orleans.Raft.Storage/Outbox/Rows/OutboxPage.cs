@@ -1,6 +1,6 @@
 using Orleans.Raft.Storage.Rows;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
 /// Some rows of an outbox, all of one moment. Little-endian: <see cref="OutboxMessage.Format"/>, flags (bit 0 last, bit 1

@@ -2,8 +2,9 @@ using System.Buffers.Binary;
 using System.IO.Hashing;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
 /// The outbox of one group: the events that writes have committed and that are not known to be in their streams yet

@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>Tells a silo's relay of new events in its replicas, so that writes without events cost the relay nothing.</summary>
 internal sealed class OutboxSignal

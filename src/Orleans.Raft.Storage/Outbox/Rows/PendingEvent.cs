@@ -1,7 +1,8 @@
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
 /// An event on its way to a stream. Little-endian: whether it is a change (1), the stream's namespace (4 + n) and key

@@ -1,4 +1,5 @@
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Provider;
 

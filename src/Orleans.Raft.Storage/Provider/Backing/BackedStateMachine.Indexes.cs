@@ -1,4 +1,6 @@
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Provider;
 

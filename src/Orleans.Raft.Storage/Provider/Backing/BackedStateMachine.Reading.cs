@@ -1,4 +1,6 @@
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;

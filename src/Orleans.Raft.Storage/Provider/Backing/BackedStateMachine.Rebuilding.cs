@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Provider;
 

@@ -1,5 +1,6 @@
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Provider;
 

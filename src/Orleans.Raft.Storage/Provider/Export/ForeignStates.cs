@@ -2,6 +2,9 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
 using Orleans.Storage;
 
@@ -21,7 +24,7 @@ internal sealed partial class ForeignStates(
     RaftGrainStorageOptions options,
     Func<GrainType, Type?> classOf,
     ILogger logger
-)
+) : ICheckedSerializer
 {
     private const string DeclareTransient =
         $"If a member is not meant to be stored, add its name to {nameof(RaftGrainStorageOptions)}."
@@ -150,7 +153,7 @@ internal sealed partial class ForeignStates(
                 + "were imported, it has expired or DeleteStateOnClear has removed it: pass clearUntraced. Then export again."
         );
 
-    /// <summary>A state's payload, which is checked to have all of it.</summary>
+    /// <inheritdoc/>
     public ReadOnlyMemory<byte> Serialize<T>(T state, StateSerializer writer, string id)
     {
         BinaryData payload;

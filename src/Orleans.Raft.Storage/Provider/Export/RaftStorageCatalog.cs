@@ -1,7 +1,11 @@
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Expiry;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;

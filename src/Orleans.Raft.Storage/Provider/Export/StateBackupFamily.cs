@@ -1,7 +1,9 @@
 using System.Runtime.CompilerServices;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Provider;
 

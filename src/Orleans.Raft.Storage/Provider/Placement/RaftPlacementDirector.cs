@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.States;
 using Orleans.Runtime.Placement;
 
 namespace Orleans.Raft.Storage.Provider;

@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// Extensions that later releases may add to a command. Each part is number (1), length (2, little-endian) and content.

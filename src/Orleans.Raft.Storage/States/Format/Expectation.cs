@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using Orleans.Raft.Storage.Rows;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// What a write or clear requires of the stored record: the ETag of Orleans' contract, widened after an unknown outcome

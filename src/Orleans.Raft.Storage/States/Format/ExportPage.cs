@@ -1,7 +1,7 @@
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// A page of a group as of one index. Format 1, little-endian: format byte, verdict byte

@@ -1,6 +1,6 @@
 using Orleans.Raft.Storage.Rows;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>A group's verdict on a command or query.</summary>
 internal enum GrainVerdict : byte

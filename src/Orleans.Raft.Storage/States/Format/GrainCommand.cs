@@ -2,7 +2,7 @@ using System.IO.Hashing;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>What a command does to its record.</summary>
 internal enum GrainCommandKind : byte

@@ -1,6 +1,6 @@
 using Orleans.Raft.Storage.Rows;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>A record with its key.</summary>
 internal readonly record struct KeyedRecord(ReadOnlyMemory<byte> Key, GrainRecord Record);

@@ -1,6 +1,6 @@
 using Orleans.Raft.Storage.Rows;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>What a group keeps of one grain state.</summary>
 /// <param name="Version">Which write made it.</param>

@@ -4,7 +4,7 @@ using System.IO.Hashing;
 using System.Text;
 using Orleans.Raft.Storage.Rows;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// The slot of a grain state: XXH64 (seed 0) over service id, provider name, grain type, grain key and, where the

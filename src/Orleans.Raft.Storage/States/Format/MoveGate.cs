@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>What a group does with its states during a move. The numbers are stored.</summary>
 internal enum MoveStage : byte

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Orleans.Raft.Storage.Backup;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// Identifies one storage operation, and is stored in the record that it writes: after an unknown outcome, the grain's

@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>Gathers the records of a <see cref="GrainPage"/>: as many as fit, and one at least.</summary>
 internal sealed class PageBuilder(int pageBytes)

@@ -1,7 +1,7 @@
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// Rows of a group in the silo's state store. Key: a byte for the kind of row, then for a record its

@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// The terms of one state in all its indexes, as a command carries them and a record keeps them. Little-endian: of each

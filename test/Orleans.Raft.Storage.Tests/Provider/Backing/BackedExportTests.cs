@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Time.Testing;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Provider;

@@ -1,4 +1,4 @@
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Expiry;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Provider;

@@ -2,6 +2,7 @@ using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Tests.Clustering;
 using Xunit;
 

@@ -2,6 +2,7 @@ using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Reminders;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Provider;

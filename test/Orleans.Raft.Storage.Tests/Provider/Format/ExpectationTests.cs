@@ -1,5 +1,5 @@
-using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Provider;

@@ -1,7 +1,7 @@
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Orleans.Runtime;
 using Xunit;
 

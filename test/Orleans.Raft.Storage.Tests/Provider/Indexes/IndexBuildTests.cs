@@ -1,4 +1,7 @@
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Raft.Storage.Tests.Splits;
 using Orleans.Runtime;

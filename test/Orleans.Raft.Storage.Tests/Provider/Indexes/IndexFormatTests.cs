@@ -1,5 +1,6 @@
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Provider;

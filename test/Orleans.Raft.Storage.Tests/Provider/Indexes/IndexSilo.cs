@@ -1,5 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Raft.Storage.Tests.Splits;
 using Orleans.Runtime;

@@ -1,5 +1,5 @@
 using Orleans.Raft.Cluster;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Tests.Splits;
 using Xunit;
 using static Orleans.Raft.Storage.Tests.Provider.IndexSilo;

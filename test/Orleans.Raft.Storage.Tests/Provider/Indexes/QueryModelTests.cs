@@ -1,5 +1,4 @@
 using System.Text;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Raft.Storage.Tests.Splits;
 using Orleans.Runtime;

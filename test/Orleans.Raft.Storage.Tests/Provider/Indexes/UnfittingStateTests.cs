@@ -1,4 +1,4 @@
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Raft.Storage.Tests.Splits;
 using Orleans.Raft.Wire;

@@ -1,4 +1,4 @@
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Runtime;
 using Xunit;
 using static Orleans.Raft.Storage.Tests.Provider.TermTests;

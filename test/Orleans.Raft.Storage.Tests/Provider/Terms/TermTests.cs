@@ -1,5 +1,6 @@
 using System.Globalization;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.States;
 using Xunit;
 using Xunit.Abstractions;
 

@@ -1,7 +1,7 @@
-using Orleans.Configuration;
+using Orleans.Raft.Storage.States;
 using Orleans.Serialization.Serializers;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>Copies, mirrors and compares single states (docs/internals/safety.md#move-copies).</summary>
 internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activators)
@@ -108,7 +108,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
                 ? StateVisit.Pending
                 : throw new RaftException(
                     $"It was written and read back, and {difference}. Make that storage's serializer store it, or add it to "
-                        + $"{nameof(RaftGrainStorageOptions)}.{nameof(RaftGrainStorageOptions.TransientMembers)}."
+                        + $"RaftGrainStorageOptions.{nameof(IMoveOptions.TransientMembers)}."
                 );
         }
 
@@ -226,7 +226,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             ? payload
             : throw new RaftException(
                 $"State {id} is {payload.Length} bytes, and '{move.Provider}' takes up to {move.Options.MaxStateSize}. "
-                    + $"Raise {nameof(RaftGrainStorageOptions)}.{nameof(RaftGrainStorageOptions.MaxStateSize)}."
+                    + $"Raise RaftGrainStorageOptions.{nameof(IMoveOptions.MaxStateSize)}."
             );
 
     private async Task<object?> DeserializeAsync(StateClass type, MovedRecord found, CancellationToken token) =>

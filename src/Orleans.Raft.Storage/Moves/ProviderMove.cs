@@ -1,18 +1,18 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>What the parts of a provider's move have in common on one silo.</summary>
 /// <remarks>
 /// <para>
 /// A move takes a provider's states from another grain storage into Raft, or out of it, while grains use them. A
 /// <see cref="MoveNote"/> in the catalog has its phase. <see cref="MoveManagement"/> changes the note for an operator, and
-/// the <see cref="MoveDriver"/> carries each phase out. <see cref="MovingGrainStorage"/> sends the grains' calls to the
+/// the <see cref="MoveDriver"/> carries each phase out. <c>MovingGrainStorage</c> sends the grains' calls to the
 /// storage that serves.
 /// </para>
 /// <para>
@@ -35,15 +35,15 @@ internal sealed class ProviderMove
 
     public ProviderMove(
         string provider,
-        RaftGrainStorageOptions options,
-        (GroupRouter Router, StateSerializers Serializers, ForeignStates Foreign) parts,
+        IMoveOptions options,
+        (GroupRouter Router, StateSerializers Serializers, ICheckedSerializer Foreign) parts,
         IServiceProvider services
     )
     {
         (Provider, Options, Declared, _services) = (provider, options, options.Move!, services);
         (Router, Serializers, Foreign) = parts;
         Silo = services.GetRequiredService<BackupSilo>();
-        Logger = services.GetRequiredService<ILogger<ProviderMove>>();
+        Logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(LogCategories.Moves);
         var other = services.GetRequiredKeyedService<IGrainStorage>(Declared.OtherProvider);
         Other = new(Declared.OtherProvider, other, provider, Time);
         (Groups, Classes) = (new(Router), new(provider, Declared, services));
@@ -53,7 +53,7 @@ internal sealed class ProviderMove
 
     public string Provider { get; }
 
-    public RaftGrainStorageOptions Options { get; }
+    public IMoveOptions Options { get; }
 
     public RaftMove Declared { get; }
 
@@ -61,7 +61,7 @@ internal sealed class ProviderMove
 
     public StateSerializers Serializers { get; }
 
-    public ForeignStates Foreign { get; }
+    public ICheckedSerializer Foreign { get; }
 
     public BackupSilo Silo { get; }
 

@@ -1,7 +1,9 @@
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>The operator's commands. They check and change the note, and then wait for the <see cref="MoveDriver"/>.</summary>
 internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaftMoveManagement

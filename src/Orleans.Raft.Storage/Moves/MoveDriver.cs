@@ -1,8 +1,9 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
 /// Carries out the phase that a move's note names, on the leader of the control group. Each step can be repeated, and has

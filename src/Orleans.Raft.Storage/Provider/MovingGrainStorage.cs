@@ -1,5 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;

@@ -1,13 +1,11 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>Runs a provider's move on a silo that declares it, and answers the other silos.</summary>
 internal sealed class MoveHost
@@ -28,11 +26,13 @@ internal sealed class MoveHost
     public MoveManagement Management { get; }
 
     /// <summary>Registers what a provider needs if its options turn out to declare a move.</summary>
-    public static void Add(IServiceCollection services, string name)
+    public static void Add(
+        IServiceCollection services,
+        string name,
+        Func<IServiceProvider, string, ProviderMove> create
+    )
     {
-        services.AddKeyedSingleton(name, (provider, _) =>
-            new MoveHost(RaftGrainStorageFactory.CreateMove(provider, name))
-        );
+        services.AddKeyedSingleton(name, (provider, _) => new MoveHost(create(provider, name)));
         services.AddKeyedSingleton<IRaftMoveManagement>(name, (provider, _) =>
             Find(provider, name)?.Management
             ?? throw new RaftException(
@@ -45,7 +45,7 @@ internal sealed class MoveHost
 
     /// <summary>The host of a provider's move; null if this silo declares none.</summary>
     public static MoveHost? Find(IServiceProvider services, string name) =>
-        services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name).Move is null
+        services.GetKeyedService<IMoveOptions>(name)?.Move is null
             ? null
             : services.GetRequiredKeyedService<MoveHost>(name);
 
@@ -141,7 +141,7 @@ internal sealed class MoveHost
 
             // Grains wait for a switch from their silo's start on, and until its stop has deactivated them.
             var work = new BackgroundWork(host.Move.Time);
-            work.RunFrom(observer, $"{nameof(MoveHost)} {name}", BackingRegistration.LastStage + 1, () =>
+            work.RunFrom(observer, $"{nameof(MoveHost)} {name}", ServiceLifecycleStage.ApplicationServices + 1, () =>
                 Task.WhenAll(host._driver.RunAsync(work.Stopping), host._mirror.RunAsync(work.Stopping))
             );
         }

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
 /// Admits one <b>insert</b> of a state at a time, which is a write of the mirror without an ETag

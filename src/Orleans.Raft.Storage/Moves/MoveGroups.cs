@@ -1,8 +1,9 @@
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>What a group has of one state during a move, as of one moment; see <see cref="MoveRows"/>.</summary>
 internal sealed record MovedRecord(

@@ -1,7 +1,8 @@
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.States;
 using Orleans.Serialization.Serializers;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>A state as the other storage has it.</summary>
 internal sealed record OtherState(object? State, string? ETag, bool Exists)
@@ -31,7 +32,7 @@ internal abstract class StateClass
 
     /// <summary>The payload for a state, which is checked to have all of it.</summary>
     public abstract ReadOnlyMemory<byte> Serialize(
-        ForeignStates foreign,
+        ICheckedSerializer foreign,
         StateSerializer writer,
         RaftStateId id,
         object? state
@@ -75,7 +76,7 @@ internal abstract class StateClass
         }
 
         public override ReadOnlyMemory<byte> Serialize(
-            ForeignStates foreign,
+            ICheckedSerializer foreign,
             StateSerializer writer,
             RaftStateId id,
             object? state

@@ -1,6 +1,6 @@
 using Orleans.Raft.Storage.Backup;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>What one state adds to a <see cref="RaftMoveReport"/>.</summary>
 internal readonly record struct StateVisit(int States, int Bytes = 0, int AbsentStates = 0, int PendingStates = 0)

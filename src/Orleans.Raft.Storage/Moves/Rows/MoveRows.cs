@@ -1,8 +1,10 @@
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
 /// A group's part in a move (docs/internals/safety.md#move-authority). Its <b>gate</b> says whether it serves states. Three

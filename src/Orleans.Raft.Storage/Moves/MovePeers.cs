@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>A question to a silo about a provider's move.</summary>
 /// <param name="Provider">The Raft provider.</param>

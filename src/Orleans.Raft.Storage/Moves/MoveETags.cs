@@ -1,8 +1,9 @@
 using System.IO.Hashing;
 using System.Text;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
 /// Relates the ETags of the two storages, so that an active grain can write after a switch

@@ -1,6 +1,7 @@
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>What a <see cref="MoveMessage"/> asks for. The numbers are in logs.</summary>
 internal enum MoveMessageKind : byte

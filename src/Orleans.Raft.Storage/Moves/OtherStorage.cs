@@ -1,24 +1,9 @@
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
-namespace Orleans.Raft.Storage.Provider;
-
-/// <summary>
-/// The state in the other storage that says whether silos may use that storage. Its serializer writes it, so the class has
-/// a parameterless constructor and settable members.
-/// </summary>
-[GenerateSerializer]
-[Alias("Orleans.Raft.MoveMarker")]
-internal sealed class MoveMarker
-{
-    /// <summary>The turn of the note for which it was written. It never falls.</summary>
-    [Id(0)]
-    public long Turn { get; set; }
-
-    /// <summary>Whether Raft serves the states, or is about to.</summary>
-    [Id(1)]
-    public bool IsMoved { get; set; }
-}
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
 /// The grain storage from or to which states move. It cannot refuse a silo that has missed a switch, so it holds a

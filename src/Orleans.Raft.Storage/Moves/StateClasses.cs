@@ -6,8 +6,9 @@ using Orleans.Configuration;
 using Orleans.Metadata;
 using Orleans.Providers;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Indexes;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
 /// Finds the class in which a state is stored, from its grain's class. Transactions, event sourcing and streams wrap or

@@ -4,7 +4,7 @@ using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
 /// Keeps the other storage up to date during a move, for the groups that this silo leads. It finds the pending states in

@@ -1,0 +1,13 @@
+namespace Orleans.Raft.Storage.Moves;
+
+/// <summary>
+/// The members of <c>RaftGrainStorageOptions</c> that concern moves. A service whose key is the storage's name.
+/// </summary>
+internal interface IMoveOptions
+{
+    RaftMove? Move { get; }
+
+    int MaxStateSize { get; }
+
+    ISet<string> TransientMembers { get; }
+}
