@@ -17,7 +17,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
 {
     private const string Hosts = "Microsoft.Extensions Microsoft.AspNetCore Orleans";
     private const string OnHosting = $"Core Abstractions Wire Replication Cluster Hosting Google.Protobuf {Hosts}";
-    private const string OnRows = $"{OnHosting} Client Backup Rows";
+    private const string OnRows = $"{OnHosting} Client Notes Backup Rows";
     private const string Storage = "Orleans.Raft.Storage";
 
     /// <summary>Each layer comes after those that it may use.</summary>
@@ -57,19 +57,20 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Core Abstractions Wire Google.Protobuf RocksDbSharp Microsoft.Win32.SafeHandles"
         ),
         new("EngineHosting", $"{Storage}/EngineHosting", "Orleans.Hosting", $"Abstractions Hosting Engine {Hosts}"),
-        new("Backup", $"{Storage}/Backup", $"{Storage}.Backup", $"{OnHosting} Engine"),
-        new("Rows", $"{Storage}/Rows", $"{Storage}.Rows", $"{OnHosting} Backup EngineHosting"),
+        new("Notes", $"{Storage}/Notes", $"{Storage}.Notes", OnHosting),
+        new("Backup", $"{Storage}/Backup", $"{Storage}.Backup", $"{OnHosting} Notes Engine"),
+        new("Rows", $"{Storage}/Rows", $"{Storage}.Rows", $"{OnHosting} Notes Backup EngineHosting"),
         new(
             "Reminders",
             $"{Storage}/Reminders",
             $"{Storage}.Reminders",
-            $"Abstractions Cluster Hosting.Api Backup Rows {Hosts}"
+            $"Abstractions Cluster Hosting.Api Notes Backup Rows {Hosts}"
         ),
         new(
             "Streams",
             $"{Storage}/Streams",
             $"{Storage}.Streams",
-            $"Abstractions Wire Replication Cluster Hosting Client Backup Rows {Hosts}"
+            $"Abstractions Wire Replication Cluster Hosting Client Notes Backup Rows {Hosts}"
         ),
         new("States", $"{Storage}/States", $"{Storage}.States", OnRows),
         new("Indexes", $"{Storage}/Indexes", $"{Storage}.Indexes", $"{OnRows} States"),
@@ -106,14 +107,14 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Admin",
             "Orleans.Raft.Admin",
             "Orleans.Raft.Admin",
-            $"Abstractions Wire Replication Cluster Hosting Client Backup Rows Reminders Streams States Indexes Expiry "
+            $"Abstractions Wire Replication Cluster Hosting Client Notes Backup Rows Reminders Streams States Indexes Expiry "
                 + $"Moves Provider Clustering Engine.Api SingleActivation.Api {Hosts}"
         ),
         new(
             "Testing",
             "Orleans.Raft.Testing",
             "Orleans.Raft.Testing",
-            $"Abstractions Wire Hosting Client Backup Rows Reminders Streams States Indexes Outbox Provider {Hosts}"
+            $"Abstractions Wire Hosting Client Notes Backup Rows Reminders Streams States Indexes Outbox Provider {Hosts}"
         ),
         new("Aspire", "Orleans.Raft.Aspire", "Aspire.Hosting Aspire.Hosting.ApplicationModel", ""),
         new("S3", "Orleans.Raft.Backup.S3", "Orleans.Raft.Backup.S3", $"Abstractions Backup {Hosts}"),

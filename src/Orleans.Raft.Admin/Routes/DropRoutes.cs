@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 
 namespace Orleans.Raft.Admin;
 
@@ -50,7 +51,7 @@ internal sealed class DropRoutes : IAdminRoutes
     private static async Task RequireNoMoveAsync(AdminCall call, string name)
     {
         if (
-            BackupLedger.Of(call.Silo.Services) is { } ledger
+            ClusterLedger.Of(call.Silo.Services) is { } ledger
             && (await ledger.ReadAsync(call.Aborted)).MoveOf(name)
                 is { Phase: RaftMovePhase.Moving or RaftMovePhase.Returning }
         )

@@ -1,16 +1,12 @@
-using System.Text.Json;
 using System.Text.Json.Serialization;
+using Orleans.Raft.Storage.Notes;
 
 namespace Orleans.Raft.Storage.Backup;
 
-/// <summary>
-/// What all silos must know about backups, also after restarts. It is stored in the catalog as JSON, so names and numbers
-/// must not change.
-/// </summary>
+/// <summary>The cluster's notes with the sections about backups.</summary>
 /// <param name="LastGood">The newest complete backup.</param>
 /// <param name="Turn">The latest scheduled backup.</param>
-/// <param name="Restore">The latest restore.</param>
-internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn = null, RestoreNote? Restore = null)
+internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn = null) : ClusterNotes
 {
     private const int MaxDamaged = 32;
 
@@ -20,14 +16,6 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
     /// The names of the latest backups that have failed a verification, separated by spaces. A listing can't tell them.
     /// </summary>
     public string Damaged { get; init; } = "";
-
-    /// <summary>Why expiry was paused, unless that was by <see cref="Restore"/>; null if it was not.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
-    public string? ExpiryPause { get; init; }
-
-    /// <summary>The run of the last restore after which expiry was resumed.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
-    public Guid? ExpiryResumedAfter { get; init; }
 
     /// <summary>The chain of increments; null if the cluster has never had one.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
@@ -50,10 +38,6 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
     [JsonIgnore]
     public CheckNotes CheckOrNone => Check ?? CheckNotes.None;
 
-    /// <summary>The moves of states, by Raft provider; null if there has never been one.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
-    public IReadOnlyDictionary<string, MoveNote>? Moves { get; init; }
-
     /// <summary>Marks that the schedule has completed, and that the silos' places must have.</summary>
     [JsonIgnore]
     public IEnumerable<(string Name, DateTimeOffset Time)> Marks =>
@@ -74,32 +58,12 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
             )
             .OfType<BackupFault>();
 
-    public static BackupNotes Parse(string text) =>
-        text.Length == 0 ? None : JsonSerializer.Deserialize<BackupNotes>(text, JsonSerializerOptions.Web)!;
-
-    public string Encode() => JsonSerializer.Serialize(this, JsonSerializerOptions.Web);
-
-    /// <summary>Why no state may expire; null if states may (docs/internals/safety.md#expiry-pause).</summary>
-    public string? WhyExpiryPaused() =>
-        ExpiryPause
-        ?? (
-            Restore is { } restore && restore.Run != ExpiryResumedAfter
-                ? $"the backup '{restore.Name}' was restored"
-                : null
-        );
-
-    public MoveNote? MoveOf(string provider) => Moves?.GetValueOrDefault(provider);
+    public static BackupNotes Parse(string text) => Parse<BackupNotes>(text);
 
     /// <summary>Whether another storage has a family's records (docs/internals/safety.md#backups-of-moves).</summary>
     public bool IsElsewhere(IBackupFamily family) =>
         family.FollowsMoves
         && (MoveOf(family.Name) is { } move ? move.Phase is RaftMovePhase.InOther : family.MoveCall is not null);
-
-    public BackupNotes WithMove(string provider, MoveNote move) =>
-        this with
-        {
-            Moves = new Dictionary<string, MoveNote>(Moves ?? new Dictionary<string, MoveNote>()) { [provider] = move },
-        };
 
     public RaftBackupOrigin? OriginOf(Guid cluster) => Lineage?.Cluster == cluster ? Lineage.Origin : null;
 
@@ -207,10 +171,10 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
 }
 
 /// <summary>A cluster's identity, and the origin of the data that it has under that identity.</summary>
-internal sealed record LineageNote(Guid Cluster, RaftBackupOrigin? Origin);
+internal sealed record LineageNote(Guid Cluster, RaftBackupOrigin? Origin) : StoredNote;
 
 /// <summary>A complete backup, and the silo that took it.</summary>
-internal sealed record GoodBackup(Guid Id, string Name, DateTimeOffset Time, string Silo)
+internal sealed record GoodBackup(Guid Id, string Name, DateTimeOffset Time, string Silo) : StoredNote
 {
     public static GoodBackup Of(RaftBackup backup) => new(backup.Id, backup.Name, backup.Time, backup.Silo);
 }
@@ -222,6 +186,7 @@ internal sealed record GoodBackup(Guid Id, string Name, DateTimeOffset Time, str
 /// <param name="Ended">When the backup succeeded or failed; null while it runs, or if the silo has died.</param>
 /// <param name="Failure">Why the latest scheduled backup that has ended has failed; null if it succeeded.</param>
 internal sealed record BackupTurn(DateTimeOffset Period, string Silo, Guid Run, DateTimeOffset? Ended, string? Failure)
+    : StoredNote
 {
     /// <summary>How many backups were complete in the period before this one began.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
@@ -246,33 +211,4 @@ internal sealed record BackupTurn(DateTimeOffset Period, string Silo, Guid Run, 
 
     /// <summary>Whether a period is later than this turn's. The silo's clock may have been set back during the turn.</summary>
     public bool IsBefore(DateTimeOffset period) => period > Period || period > Ended;
-}
-
-/// <summary>A restore.</summary>
-/// <param name="Backup">The backup's id.</param>
-/// <param name="Name">Its name.</param>
-/// <param name="Silo">The silo that has run the restore last.</param>
-/// <param name="Run">Tells that run from others.</param>
-/// <param name="Stage">How far it is.</param>
-/// <param name="Files">The files of the parts that it writes, separated by spaces.</param>
-/// <param name="Before">While it is closing, the note that applies again if it is given up.</param>
-internal sealed record RestoreNote(
-    Guid Backup,
-    string Name,
-    string Silo,
-    Guid Run,
-    RestoreStage Stage,
-    string Files,
-    RestoreNote? Before
-);
-
-internal enum RestoreStage
-{
-    /// <summary>Grains are rejected, and nothing is written yet.</summary>
-    Closing = 0,
-
-    /// <summary>Grains are rejected, and the cluster was empty.</summary>
-    Writing = 1,
-
-    Complete = 2,
 }

@@ -2,6 +2,7 @@ using System.IO.Pipelines;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Backup;

@@ -3,6 +3,7 @@ using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Backup;

@@ -12,7 +12,6 @@ namespace Orleans.Raft.Storage.Backup;
 /// <summary>What the parts of a silo's backup service have in common.</summary>
 internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, SiloDirectory members, BackupLedger ledger)
 {
-    private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
     private static readonly Backoff Jitter = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1));
 
@@ -56,12 +55,8 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
                 .OrderBy(static family => family.Name, StringComparer.Ordinal),
         ];
 
-    /// <summary>The silos that are not dead, beginning with this one. Grains also write while their silo shuts down.</summary>
-    public IEnumerable<string> Running =>
-        members
-            .Members.Where(member => member.Key != Name && member.Value.Status != SiloStatus.Dead)
-            .Select(static member => member.Key)
-            .Prepend(Name);
+    /// <inheritdoc cref="SiloDirectory.RunningFrom"/>
+    public IEnumerable<string> Running => members.RunningFrom(Name);
 
     /// <summary>Whether membership no longer shows a silo as living.</summary>
     public bool IsGone(string silo) => members.IsGone(silo);
@@ -78,18 +73,13 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
     /// <summary>Waits for the feature level of backups, which a new cluster reaches within moments.</summary>
     /// <exception cref="RaftException">The cluster does not have it.</exception>
     public async Task<Catalog> RequireLevelAsync(CancellationToken cancellationToken) =>
-        await ReachesLevelAsync(FeatureLevels.Backups, cancellationToken) ? Opened.Catalog.Current!
+        await ledger.ReachesLevelAsync(FeatureLevels.Backups, cancellationToken) ? Opened.Catalog.Current!
         : Opened.Catalog.Current is null
             ? throw new RaftUnavailableException($"The silo {Name} has not joined its cluster yet. Try again.")
         : throw new RaftException(
             "Backups of the whole cluster need this release on all silos. Upgrade the others, or remove those that are "
                 + "gone. Until then, back up each provider with IRaftStorageCatalog.BackupAsync."
         );
-
-    /// <summary>Waits briefly for a feature level; false if the cluster stays below it.</summary>
-    public async Task<bool> ReachesLevelAsync(int level, CancellationToken cancellationToken) =>
-        level <= FeatureLevels.Known
-        && await WaitAsync(() => Opened.Catalog.Current?.FeatureLevel >= level, LevelLimit, cancellationToken);
 
     /// <summary>Waits for a condition; false if it does not hold in time.</summary>
     public Task<bool> WaitAsync(Func<bool> condition, TimeSpan limit, CancellationToken cancellationToken) =>

@@ -6,6 +6,7 @@ using Orleans.Configuration;
 using Orleans.Raft;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 
 namespace Orleans.Hosting;
 
@@ -83,8 +84,12 @@ public static class RaftBackupHostingExtensions
         ));
         services.AddSingleton<ConfiguredStore>();
         services.AddTransient<IConfigurationValidator, RaftBackupOptionsValidator>();
+        services.AddSingleton(static provider => new ClusterLedger(
+            provider.GetRequiredService<LocalRaft>(),
+            provider.GetRequiredService<IOptions<RaftBackupOptions>>().Value.WaitForRestore
+        ));
         services.AddSingleton<BackupLedger>().AddSingleton<BackupSilo>().AddSingleton<BackupService>();
-        services.AddSingleton<IServiceGate>(static provider => provider.GetRequiredService<BackupLedger>());
+        services.AddSingleton<IServiceGate>(static provider => provider.GetRequiredService<ClusterLedger>());
         services.AddSingleton<IRaftBackups>(static provider => provider.GetRequiredService<BackupService>());
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider =>
             provider.GetRequiredService<BackupService>()

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Notes;
 
 namespace Orleans.Raft.Storage.Backup;
 
@@ -133,7 +134,7 @@ internal sealed class RestoreRun(
     {
         if (
             backup.Parts.MaxBy(static part => part.FeatureLevel) is { } newest
-            && !await silo.ReachesLevelAsync(newest.FeatureLevel, cancellationToken)
+            && !await silo.Ledger.ReachesLevelAsync(newest.FeatureLevel, cancellationToken)
         )
         {
             throw Refused(
@@ -332,11 +333,13 @@ internal sealed class RestoreRun(
             notes =>
                 notes.Restore is { Stage: RestoreStage.Complete } done && done.Run == _run
                     ? notes
-                    : new BackupNotes(good, Turn: null, Advance(notes, RestoreStage.Complete).Restore)
+                    : new BackupNotes(good)
                     {
+                        Restore = Advance(notes, RestoreStage.Complete).Restore,
                         Chain = notes.Chain?.End() is { } ended ? new(ended.Round, ended.Kept) : null,
                         Lineage = new(silo.Cluster, origin),
                         Moves = notes.Moves,
+                        Unknown = notes.Unknown,
                     },
             cancellationToken
         );

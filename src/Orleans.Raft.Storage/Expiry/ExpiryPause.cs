@@ -1,5 +1,5 @@
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Expiry;
@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Expiry;
 /// The switch that stops all expiry in the cluster (docs/internals/safety.md#expiry-pause). It is stored in the
 /// catalog, beside the note of the last restore, which pauses expiry by its mere presence.
 /// </summary>
-internal sealed class ExpiryPause(LocalRaft raft, BackupLedger ledger, ExpiryPeers peers)
+internal sealed class ExpiryPause(LocalRaft raft, ClusterLedger ledger, ExpiryPeers peers)
 {
     // A new cluster reaches its feature level just after its start.
     private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(5);

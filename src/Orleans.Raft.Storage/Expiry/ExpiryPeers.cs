@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Expiry;
@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.Expiry;
 internal sealed class ExpiryPeers(
     LocalRaft raft,
     SiloDirectory members,
-    BackupLedger ledger,
+    ClusterLedger ledger,
     ILocalActivations activations
 )
 {

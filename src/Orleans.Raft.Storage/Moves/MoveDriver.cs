@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Moves;
@@ -48,7 +48,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     private static MoveGate GateOf(MoveNote note, MoveStage stage) =>
         new(stage, (ulong)note.Turn, (ulong)note.FirstTurn);
 
-    private bool Drives(MoveNote note) => move.Local.IsOpen && move.Silo.Opened.Control.IsLeader && move.Note == note;
+    private bool Drives(MoveNote note) => move.Local.IsOpen && move.Local.Opened.Control.IsLeader && move.Note == note;
 
     private async Task DriveAsync(CancellationToken stopping)
     {

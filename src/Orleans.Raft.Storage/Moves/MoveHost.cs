@@ -2,7 +2,7 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Moves;
@@ -11,6 +11,7 @@ namespace Orleans.Raft.Storage.Moves;
 internal sealed class MoveHost
 {
     private static readonly TimeSpan QuietLimit = MovePeers.Timeout * 3 / 4;
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly MoveDriver _driver;
     private readonly MoveMirror _mirror;
@@ -56,7 +57,7 @@ internal sealed class MoveHost
         if (
             Find(services, name) is { } host
                 ? !host.Move.Note.IsWhole
-                : BackupLedger.Of(services) is { } ledger
+                : ClusterLedger.Of(services) is { } ledger
                     && services.GetRequiredService<LocalRaft>().IsOpen
                     && ledger.Known.MoveOf(name) is { IsPartial: true }
         )
@@ -94,7 +95,9 @@ internal sealed class MoveHost
 
         if (question.AwaitsQuiet)
         {
-            await Move.Silo.WaitAsync(() => !Move.HasOpenCalls, QuietLimit, CancellationToken.None);
+            await Deadline
+                .After(QuietLimit, Move.Time)
+                .UntilAsync(() => !Move.HasOpenCalls, PollInterval, CancellationToken.None);
         }
 
         RaftMoveProblem[] failure = _driver.Failure is { } reason ? [new(null, reason)] : [];

@@ -1,4 +1,4 @@
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
@@ -120,7 +120,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
                 : throw Superseded();
         var marker = await CheckStartAsync(note, cancellationToken);
         var turn = Math.Max(note.Turn, marker.Turn) + 1;
-        var begun = move.Silo.Ledger.BeginMove(
+        var begun = move.Ledger.BeginMove(
             move.Provider,
             isOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting,
             turn,
@@ -167,7 +167,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             await move.RequireEmptyAsync(cancellationToken);
             await ChangeAsync(
                 note,
-                move.Silo.Ledger.BeginMove(move.Provider, origin, marker.Turn + 1, isOutward: false),
+                move.Ledger.BeginMove(move.Provider, origin, marker.Turn + 1, isOutward: false),
                 cancellationToken
             );
         }
@@ -227,7 +227,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
 
     private async Task RequireLevelAsync(CancellationToken cancellationToken)
     {
-        if (!await move.Silo.ReachesLevelAsync(FeatureLevels.Moves, cancellationToken))
+        if (!await move.Ledger.ReachesLevelAsync(FeatureLevels.Moves, cancellationToken))
         {
             throw Refused(
                 $"A move needs feature level {FeatureLevels.Moves}. Run this release on all silos, and finish the upgrade."
@@ -267,7 +267,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             }
         }
 
-        move.Silo.Ledger.RequireOpen();
+        move.Ledger.RequireOpen();
         await move.RequireNotMovedOutAsync(cancellationToken);
         var marker = await move.Other.ReadMarkerAsync(cancellationToken);
         if (note is { Turn: 0, Phase: RaftMovePhase.InOther })
@@ -297,7 +297,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
 
         // The copy may have ended meanwhile, which changes the note within its turn.
         var next = goal is RaftMovePhase.InOther ? RaftMovePhase.Returning : goal;
-        await move.Silo.Ledger.ChangeAsync(
+        await move.Ledger.ChangeAsync(
             all =>
                 all.MoveOf(move.Provider) is { } now && now.Turn == note.Turn
                     ? all.WithMove(move.Provider, now.Then(next))

@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 
 namespace Orleans.Raft.Storage.Moves;
 

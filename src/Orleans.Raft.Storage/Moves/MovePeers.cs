@@ -50,10 +50,10 @@ internal sealed class MovePeers(ProviderMove move)
     private Task<(string Silo, MoveActivity? Activity, string Failure)[]> AskAsync(MoveQuestion question)
     {
         var text = JsonSerializer.Serialize(question, JsonSerializerOptions.Web);
-        return Task.WhenAll(move.Silo.Running.Select(AskOneAsync));
+        return Task.WhenAll(move.Running.Select(AskOneAsync));
 
         async Task<(string, MoveActivity?, string)> AskOneAsync(string silo) =>
-            await move.Silo.Opened.Peers.AskAsync(silo, new PeerRequest { Move = text }, Timeout) switch
+            await move.Local.Opened.Peers.AskAsync(silo, new PeerRequest { Move = text }, Timeout) switch
             {
                 { Move: [_, ..] answer } => (
                     silo,

@@ -1,7 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
@@ -42,7 +45,7 @@ internal sealed class ProviderMove
     {
         (Provider, Options, Declared, _services) = (provider, options, options.Move!, services);
         (Router, Serializers, Foreign) = parts;
-        Silo = services.GetRequiredService<BackupSilo>();
+        (Local, Ledger) = (services.GetRequiredService<LocalRaft>(), services.GetRequiredService<ClusterLedger>());
         Logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(LogCategories.Moves);
         var other = services.GetRequiredKeyedService<IGrainStorage>(Declared.OtherProvider);
         Other = new(Declared.OtherProvider, other, provider, Time);
@@ -63,7 +66,7 @@ internal sealed class ProviderMove
 
     public ICheckedSerializer Foreign { get; }
 
-    public BackupSilo Silo { get; }
+    public ClusterLedger Ledger { get; }
 
     public ILogger Logger { get; }
 
@@ -77,12 +80,14 @@ internal sealed class ProviderMove
 
     public StateTransfer Transfer { get; }
 
-    public LocalRaft Local => Silo.Local;
+    public LocalRaft Local { get; }
+
+    public IEnumerable<string> Running => _services.GetRequiredService<SiloDirectory>().RunningFrom(Local.Silo);
 
     public TimeProvider Time => Local.Time;
 
     /// <summary>The note as this silo knows it. Before the first move, the declaration says which storage serves.</summary>
-    public MoveNote Note => NoteIn(Local.IsOpen ? Silo.Ledger.Known : BackupNotes.None);
+    public MoveNote Note => NoteIn(Local.IsOpen ? Ledger.Known : new());
 
     /// <summary>Whether this silo has calls of the other storage under way, for grains or for the mirror.</summary>
     public bool HasOpenCalls => Volatile.Read(ref _openCalls) > 0;
@@ -96,12 +101,12 @@ internal sealed class ProviderMove
 
     /// <summary>The note as decided by now.</summary>
     public async Task<MoveNote> ReadNoteAsync(CancellationToken cancellationToken) =>
-        NoteIn(await Silo.Ledger.ReadAsync(cancellationToken));
+        NoteIn(await Ledger.ReadAsync(cancellationToken));
 
     /// <summary>Replaces the note if it is still the given one. Returns whether it has reached the new turn.</summary>
     public async Task<bool> TryChangeAsync(MoveNote from, MoveNote to, CancellationToken cancellationToken)
     {
-        var (notes, _) = await Silo.Ledger.ChangeAsync(
+        var (notes, _) = await Ledger.ChangeAsync(
             all => NoteIn(all) == from ? all.WithMove(Provider, to) : all,
             cancellationToken
         );
@@ -127,8 +132,9 @@ internal sealed class ProviderMove
     public IAsyncEnumerable<RaftStateId> ListAsync(CancellationToken cancellationToken)
     {
         var texts = new GrainIdTexts(_services.GetService<IClusterManifestProvider>());
+        var serviceId = _services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
         return Declared
-            .List(new RaftMoveContext(_services, Silo.ServiceId, Classes.All), cancellationToken)
+            .List(new RaftMoveContext(_services, serviceId, Classes.All), cancellationToken)
             .Where(static id => id.StateName != OtherStorage.MarkerName)
             .Select(id => new RaftStateId(texts.Restore(id.GrainId), id.StateName));
     }
@@ -165,6 +171,6 @@ internal sealed class ProviderMove
         }
     }
 
-    private MoveNote NoteIn(BackupNotes notes) =>
+    private MoveNote NoteIn(ClusterNotes notes) =>
         notes.MoveOf(Provider) ?? (Declared.IsOutward ? MoveNote.InRaft : MoveNote.InOther);
 }

@@ -4,9 +4,9 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
@@ -47,7 +47,7 @@ internal static class IndexRegistration
         services.TryAddKeyedSingleton<IIndexReader>(name, (provider, _) => new IndexReader(
                 Get<IndexGroups>(provider),
                 Get<LocalIndexes>(provider),
-                BackupLedger.Of(provider)
+                ClusterLedger.Of(provider)
             )
             {
                 Watch = IsOfCluster(provider) ? Get<IndexWatch>(provider) : null,

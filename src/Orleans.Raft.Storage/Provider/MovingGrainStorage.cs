@@ -28,7 +28,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
 
     // A provider whose groups do not exist yet has no states.
     private bool MayHideStates =>
-        !_isKnownEmpty && move.Note.Turn == 0 && move.Silo.Opened.Catalog.Current?.FamilyOf(move.Provider) is not null;
+        !_isKnownEmpty && move.Note.Turn == 0 && move.Local.Opened.Catalog.Current?.FamilyOf(move.Provider) is not null;
 
     /// <inheritdoc/>
     public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
@@ -90,7 +90,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
             move.Refresh();
             if (!await deadline.TryPauseAsync(Pauses.After(pauses), cancellationToken))
             {
-                move.Silo.Local.OnFailed(
+                move.Local.OnFailed(
                     move.Provider,
                     PauseLimit,
                     $"neither it nor '{move.Other.Name}' serves its states."
@@ -144,7 +144,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
             // Its message may have keys, or a connection string.
             var error =
                 $"its states are in '{move.Other.Name}', and a call there has thrown {exception.GetType().Name}.";
-            move.Silo.Local.OnFailed(move.Provider, move.Time.GetElapsedTime(began), error);
+            move.Local.OnFailed(move.Provider, move.Time.GetElapsedTime(began), error);
             throw;
         }
         finally

@@ -1,9 +1,9 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
@@ -37,7 +37,7 @@ internal sealed partial class RaftGrainStorage(
     private readonly ConditionalWeakTable<object, object> _doubtful = [];
 
     /// <summary>Keeps grains away during a restore; null where there is no catalog.</summary>
-    public BackupLedger? Ledger { get; init; }
+    public ClusterLedger? Ledger { get; init; }
 
     /// <summary>The indexes whose terms its writes carry.</summary>
     public LocalIndexes? Indexes { get; init; }

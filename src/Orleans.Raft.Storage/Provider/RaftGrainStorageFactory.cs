@@ -7,6 +7,7 @@ using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization.Serializers;
@@ -41,7 +42,7 @@ internal static class RaftGrainStorageFactory
         return new RaftGrainStorage(name, options, router, serializers, activators, outbox, logger)
         {
             Interceptor = services.GetService<IWriteInterceptor>(),
-            Ledger = BackupLedger.Of(services),
+            Ledger = ClusterLedger.Of(services),
             Expiry = ExpiryOf(services, name, options),
             Indexes = services.GetKeyedService<LocalIndexes>(name),
         };

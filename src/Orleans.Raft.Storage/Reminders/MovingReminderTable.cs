@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Hosting;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 
 namespace Orleans.Raft.Storage.Reminders;
 
@@ -15,6 +16,7 @@ internal sealed partial class MovingReminderTable(
     IReminderTable target,
     RaftReminderCatalog catalog,
     BackupSilo silo,
+    ClusterLedger ledger,
     BackupPeers peers,
     ILogger<MovingReminderTable> logger
 ) : IReminderTable, IDisposable
@@ -91,7 +93,7 @@ internal sealed partial class MovingReminderTable(
         {
             try
             {
-                var note = (await silo.Ledger.ReadAsync(stopping)).MoveOf(Family);
+                var note = (await ledger.ReadAsync(stopping)).MoveOf(Family);
                 if (note?.Phase == goal)
                 {
                     return;
@@ -126,7 +128,7 @@ internal sealed partial class MovingReminderTable(
 
     private async Task CopyAsync(MoveNote? note, RaftMovePhase goal, CancellationToken cancellationToken)
     {
-        if (!await silo.ReachesLevelAsync(MoveNote.Level, cancellationToken))
+        if (!await ledger.ReachesLevelAsync(MoveNote.Level, cancellationToken))
         {
             throw new RaftException($"A move needs feature level {MoveNote.Level}. Finish the upgrade of the cluster.");
         }
@@ -151,7 +153,7 @@ internal sealed partial class MovingReminderTable(
         }
 
         var turn = (note?.Turn ?? 0) + 1;
-        var own = silo.Ledger.BeginMove(
+        var own = ledger.BeginMove(
             Family,
             IsOutward ? RaftMovePhase.Returning : RaftMovePhase.Starting,
             turn,
@@ -169,7 +171,7 @@ internal sealed partial class MovingReminderTable(
 
         async Task<ImportOutcome> MatchAsync((GrainId Grain, string Name) key, CancellationToken token)
         {
-            RequireNote(silo.Ledger.Known, own);
+            RequireNote(ledger.Known, own);
             var found = present.GetValueOrDefault(key);
             if (wanted.GetValueOrDefault(key) is not { } entry)
             {
@@ -186,7 +188,7 @@ internal sealed partial class MovingReminderTable(
         }
     }
 
-    private static void RequireNote(BackupNotes notes, MoveNote expected)
+    private static void RequireNote(ClusterNotes notes, MoveNote expected)
     {
         if (notes.MoveOf(Family) != expected)
         {
@@ -196,7 +198,7 @@ internal sealed partial class MovingReminderTable(
 
     private async Task ChangeAsync(MoveNote? from, MoveNote to, CancellationToken cancellationToken)
     {
-        var (notes, _) = await silo.Ledger.ChangeAsync(
+        var (notes, _) = await ledger.ChangeAsync(
             all => all.MoveOf(Family) == from ? all.WithMove(Family, to) : all,
             cancellationToken
         );
@@ -209,7 +211,7 @@ internal sealed partial class MovingReminderTable(
     )
     {
         // During a restore, Raft's table shows no reminders.
-        silo.Ledger.RequireOpen();
+        ledger.RequireOpen();
         var all = new Dictionary<(GrainId, string), ReminderEntry>();
         await foreach (var entry in catalog.ReadAsync(table, cancellationToken))
         {

@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.Reminders;
 
 namespace Orleans.Hosting;
@@ -58,6 +59,7 @@ public static class RaftReminderMoveExtensions
                 tables[isOutward ? 0 : 1],
                 (RaftReminderCatalog)provider.GetRequiredService<IRaftReminderCatalog>(),
                 provider.GetRequiredService<BackupSilo>(),
+                provider.GetRequiredService<ClusterLedger>(),
                 provider.GetRequiredService<BackupService>().Peers,
                 provider.GetRequiredService<ILogger<MovingReminderTable>>()
             );

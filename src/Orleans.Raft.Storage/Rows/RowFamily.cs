@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 
 namespace Orleans.Raft.Storage.Rows;
 
@@ -16,7 +17,7 @@ namespace Orleans.Raft.Storage.Rows;
 /// <param name="name">The family's name.</param>
 /// <param name="factory">Has its groups.</param>
 /// <param name="ledger">Tells whether a restore is under way; null where there is no catalog.</param>
-internal sealed class RowFamily(string name, IRaftGroupFactory factory, BackupLedger? ledger)
+internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterLedger? ledger)
 {
     // A listing holds a page of every group.
     private const int ListingBytes = 8 << 20;

@@ -7,6 +7,7 @@ using Orleans.Hosting;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 
 namespace Orleans.Raft.Storage.Rows;
 
@@ -50,7 +51,7 @@ internal static partial class RowFamilyRegistration
             ServiceDescriptor.Transient<IConfigurationValidator>(provider => new Validator(provider, optionsOf))
         );
         services.AddKeyedSingleton(name, (provider, _) =>
-            new RowFamily(name, provider.GetRequiredService<IRaftGroupFactory>(), BackupLedger.Of(provider))
+            new RowFamily(name, provider.GetRequiredService<IRaftGroupFactory>(), ClusterLedger.Of(provider))
         );
         services.AddBackupFamily(
             backupOf

@@ -1,4 +1,5 @@
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Storage;
 
 namespace Orleans.Raft.ClusterSimulation;

@@ -3,6 +3,7 @@ using System.Collections.Concurrent;
 using Orleans.Journaling;
 using Orleans.Raft.Journaling;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.Streams;
 using Xunit;
 

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Orleans.Raft.Storage.Notes;
 
 namespace Orleans.Raft.Storage.Backup;
 
@@ -7,7 +8,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// (docs/internals/safety.md#checking-backups). Silos of 0.3.0 drop it when they change the notes, and the next check
 /// then begins anew.
 /// </summary>
-internal sealed record CheckNotes
+internal sealed record CheckNotes : StoredNote
 {
     // Every change of the notes carries them all.
     private const int MaxKept = 100;
@@ -85,7 +86,7 @@ internal sealed record CheckNotes
 /// <param name="Name">Its name.</param>
 /// <param name="Time">Its mark.</param>
 /// <param name="Silo">A silo whose place has had it.</param>
-internal sealed record KeptBackup(string Name, DateTimeOffset Time, string Silo)
+internal sealed record KeptBackup(string Name, DateTimeOffset Time, string Silo) : StoredNote
 {
     public bool IsScheduled { get; init; }
 
@@ -132,7 +133,7 @@ internal sealed record KeptBackup(string Name, DateTimeOffset Time, string Silo)
 /// <param name="Name">The link's name, or a description if that is not known.</param>
 /// <param name="Number">Its number; 0 for the full backup.</param>
 /// <param name="Problem">Names it and says what is wrong, in sentences.</param>
-internal sealed record BackupFault(string Name, int Number, string Problem)
+internal sealed record BackupFault(string Name, int Number, string Problem) : StoredNote
 {
     /// <summary>Since when nothing of the backup has been left in its place; null if something is.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Backup;
@@ -9,7 +10,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// </summary>
 /// <param name="Round">The round to which the groups are raised before the next mark.</param>
 /// <param name="Kept">The first round whose notes are still needed. Above <paramref name="Round"/>, noting is off.</param>
-internal sealed record ChainNotes(uint Round, uint Kept)
+internal sealed record ChainNotes(uint Round, uint Kept) : StoredNote
 {
     public static ChainNotes None { get; } = new(0, 1);
 
@@ -101,7 +102,7 @@ internal sealed record ChainLink(
     string Silo,
     uint Round,
     ChainHistory History
-)
+) : StoredNote
 {
     /// <summary>The records of the chain up to here.</summary>
     public long Records { get; init; }

@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 
@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Indexes;
 /// <param name="groups">The provider's groups.</param>
 /// <param name="indexes">What this silo declares.</param>
 /// <param name="ledger">Keeps queries away during a restore; null where there is no catalog.</param>
-internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, BackupLedger? ledger) : IIndexReader
+internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, ClusterLedger? ledger) : IIndexReader
 {
     // A page of large states ends early.
     private const int MaxPageBytes = 16 << 20;

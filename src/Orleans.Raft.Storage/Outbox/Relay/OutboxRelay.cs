@@ -6,7 +6,7 @@ using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Serialization;
 
 namespace Orleans.Raft.Storage.Outbox;
@@ -30,7 +30,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
 
     private readonly IServiceProvider _services;
     private readonly LocalRaft _raft;
-    private readonly BackupLedger _ledger;
+    private readonly ClusterLedger _ledger;
     private readonly LaneCarrier _carrier;
     private readonly ILogger _logger;
     private readonly BackgroundWork _work;
@@ -42,7 +42,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
 
     private volatile Dictionary<Replica, Survey> _surveys = [];
 
-    public OutboxRelay(IServiceProvider services, LocalRaft raft, BackupLedger ledger, IMeterFactory meters)
+    public OutboxRelay(IServiceProvider services, LocalRaft raft, ClusterLedger ledger, IMeterFactory meters)
     {
         (_services, _raft, _ledger, _work) = (services, raft, ledger, new BackgroundWork(raft.Time));
         _carrier = new LaneCarrier(services.GetRequiredService<Serializer>(), raft.Time);

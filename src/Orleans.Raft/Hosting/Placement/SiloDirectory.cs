@@ -93,6 +93,13 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
     /// <inheritdoc/>
     public bool IsGone(string silo) => !LivingOf(Membership.CurrentSnapshot).Contains(silo);
 
+    /// <summary>The silos that are not dead, beginning with this one. Grains also write while their silo shuts down.</summary>
+    public IEnumerable<string> RunningFrom(string self) =>
+        Members
+            .Where(member => member.Key != self && member.Value.Status != SiloStatus.Dead)
+            .Select(static member => member.Key)
+            .Prepend(self);
+
     /// <inheritdoc/>
     public bool IsDead(string silo) => Members.GetValueOrDefault(silo) is { Status: SiloStatus.Dead };
 

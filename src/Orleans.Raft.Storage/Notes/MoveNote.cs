@@ -1,15 +1,15 @@
 using System.Text.Json.Serialization;
 
-namespace Orleans.Raft.Storage.Backup;
+namespace Orleans.Raft.Storage.Notes;
 
 /// <summary>
-/// The move of one provider's states, or of the reminders, as the <see cref="BackupNotes"/> have it.
+/// The move of one provider's states, or of the reminders, as the <see cref="ClusterNotes"/> have it.
 /// </summary>
 /// <param name="Phase">Which storage serves.</param>
 /// <param name="Turn">Rises with each change of the phase. 0 in a note that is only assumed.</param>
 /// <param name="FirstTurn">The turn with which the latest move began.</param>
 /// <param name="IsOutward">Whether that move began in Raft.</param>
-internal sealed record MoveNote(RaftMovePhase Phase, long Turn, long FirstTurn, bool IsOutward)
+internal sealed record MoveNote(RaftMovePhase Phase, long Turn, long FirstTurn, bool IsOutward) : StoredNote
 {
     /// <summary>The feature level from which the catalog may have such a note.</summary>
     public const int Level = Wire.FeatureLevels.Moves;

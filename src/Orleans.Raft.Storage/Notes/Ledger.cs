@@ -1,0 +1,147 @@
+using System.Collections.Immutable;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Notes;
+
+/// <summary>
+/// Reads and changes the <see cref="ClusterNotes"/> in the catalog, and tells providers whether grains may use them
+/// (docs/internals/safety.md#restoring).
+/// </summary>
+internal abstract class Ledger<TNotes>(LocalRaft raft, bool waitsForRestore) : IServiceGate
+    where TNotes : ClusterNotes
+{
+    private const int MaxAttempts = 20;
+
+    private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
+
+    private volatile Parsed _parsed = new("", [], ClusterNotes.Parse<TNotes>(""));
+
+    /// <summary>The notes as this silo knows them.</summary>
+    /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
+    public TNotes Known
+    {
+        get
+        {
+            // After a renewal of its directory, the silo serves grains for a moment without a catalog.
+            var (parsed, catalog) = (_parsed, raft.Opened.Catalog.Current);
+            return
+                catalog is null
+                || (ReferenceEquals(catalog.BackupNotes, parsed.Text) && catalog.Dropped == parsed.Dropped)
+                ? parsed.Notes
+                : (_parsed = new(catalog.BackupNotes, catalog.Dropped, NotesOf(catalog))).Notes;
+        }
+    }
+
+    /// <summary>Why grains must not use states and reminders now; null if they may.</summary>
+    public string? WhyClosed =>
+        Known.Restore switch
+        {
+            { Stage: RestoreStage.Complete } => null,
+            { } restore => $"The restore of the backup '{restore.Name}' is not complete, so states and reminders are "
+                + $"unavailable. If it is no longer running on {restore.Silo}, run it again.",
+            null when waitsForRestore => "States and reminders are unavailable until a backup has been restored, "
+                + "because RaftBackupOptions.WaitForRestore is set.",
+            null => null,
+        };
+
+    /// <inheritdoc/>
+    public (string Reason, Remedy Remedy)? Closure =>
+        WhyClosed is { } reason ? (reason, Remedies.Restore(Known.Restore?.Name ?? "BACKUP")) : null;
+
+    /// <summary>Call it after the family was found: until then the silo may have no catalog.</summary>
+    /// <exception cref="RaftUnavailableException">Grains must not use states and reminders now.</exception>
+    public void RequireOpen()
+    {
+        if (WhyClosed is { } reason)
+        {
+            throw new RaftUnavailableException(reason);
+        }
+    }
+
+    /// <summary>Waits briefly for a feature level; false if the cluster stays below it.</summary>
+    public async Task<bool> ReachesLevelAsync(int level, CancellationToken cancellationToken) =>
+        level <= FeatureLevels.Known
+        && await Deadline
+            .After(LevelLimit, raft.Time)
+            .UntilAsync(() => HasLevel(level), PollInterval, cancellationToken);
+
+    public bool HasLevel(int level) => raft.Opened.Catalog.Current?.FeatureLevel >= level;
+
+    /// <summary>The first note of a family's move.</summary>
+    /// <exception cref="RaftUnavailableException">The family's groups do not exist yet.</exception>
+    public MoveNote BeginMove(string family, RaftMovePhase phase, long turn, bool isOutward) =>
+        new(phase, turn, turn, isOutward)
+        {
+            Incarnation = raft.Opened.Catalog.Current?.FamilyOf(family)?.Incarnation
+                ?? throw new RaftUnavailableException($"The groups of '{family}' do not exist yet. Try again."),
+        };
+
+    /// <summary>The notes as decided by now.</summary>
+    public async Task<TNotes> ReadAsync(CancellationToken cancellationToken) =>
+        Learn(await raft.Opened.Control.ReadAsync(cancellationToken));
+
+    /// <summary>Changes the notes atomically, and returns them with the catalog's version.</summary>
+    /// <param name="change">Computes the new notes. It is applied until it changes nothing, so it must recognize its own
+    /// result.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async Task<(TNotes Notes, long Version)> ChangeAsync(
+        Func<TNotes, TNotes> change,
+        CancellationToken cancellationToken
+    )
+    {
+        // Unlike ControlGroup.ChangeAsync, this also continues after an unknown outcome.
+        for (var attempt = 0; attempt < MaxAttempts; attempt++)
+        {
+            try
+            {
+                if (await raft.Opened.Control.TryChangeAsync(PlanAsync, cancellationToken) is ({ } unchanged, _))
+                {
+                    return unchanged;
+                }
+            }
+            catch (OutcomeUnknownException)
+            {
+                // The next read shows whether it was stored.
+            }
+        }
+
+        throw new OutcomeUnknownException(
+            "The cluster's catalog kept changing while a backup, restore or move was recorded."
+        );
+
+        ValueTask<CatalogPlan<(TNotes, long)?>> PlanAsync(Catalog catalog)
+        {
+            var notes = Learn(catalog);
+            var next = change(notes);
+            return new(
+                // The notes hold lists, which records compare by reference.
+                result: next == notes || next.Encode() == notes.Encode()
+                    ? new((notes, catalog.Version))
+                    : new(null, [new CatalogStep.SetBackupNotes(next.Encode())])
+            );
+        }
+    }
+
+    // A later family of the same name must not inherit the move of a dropped one.
+    private static TNotes NotesOf(Catalog catalog)
+    {
+        var notes = ClusterNotes.Parse<TNotes>(catalog.BackupNotes);
+        return notes with
+        {
+            Moves = notes
+                .Moves?.Where(move => !CatalogDrops.Has(catalog.Dropped, new(move.Key, move.Value.Incarnation, 0)))
+                .ToDictionary(),
+        };
+    }
+
+    private TNotes Learn(Catalog catalog)
+    {
+        raft.Opened.Catalog.Take(catalog);
+        return NotesOf(catalog);
+    }
+
+    private sealed record Parsed(string Text, ImmutableArray<DroppedFamily> Dropped, TNotes Notes);
+}

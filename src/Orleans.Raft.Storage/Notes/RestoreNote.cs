@@ -1,0 +1,30 @@
+namespace Orleans.Raft.Storage.Notes;
+
+/// <summary>A restore.</summary>
+/// <param name="Backup">The backup's id.</param>
+/// <param name="Name">Its name.</param>
+/// <param name="Silo">The silo that has run the restore last.</param>
+/// <param name="Run">Tells that run from others.</param>
+/// <param name="Stage">How far it is.</param>
+/// <param name="Files">The files of the parts that it writes, separated by spaces.</param>
+/// <param name="Before">While it is closing, the note that applies again if it is given up.</param>
+internal sealed record RestoreNote(
+    Guid Backup,
+    string Name,
+    string Silo,
+    Guid Run,
+    RestoreStage Stage,
+    string Files,
+    RestoreNote? Before
+) : StoredNote;
+
+internal enum RestoreStage
+{
+    /// <summary>Grains are rejected, and nothing is written yet.</summary>
+    Closing = 0,
+
+    /// <summary>Grains are rejected, and the cluster was empty.</summary>
+    Writing = 1,
+
+    Complete = 2,
+}
