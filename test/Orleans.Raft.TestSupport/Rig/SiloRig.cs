@@ -1,0 +1,136 @@
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
+namespace Orleans.Raft.Testing;
+
+/// <summary>
+/// A cluster as an application runs it: the silos s1, s2 … are processes, and a real client calls them. Each silo
+/// starts in a folder of its own with an <c>appsettings.json</c>, so any program that reads this file can be a silo.
+/// The file has names, addresses and secrets, Raft clustering and a storage <c>raft</c>; every other option keeps its
+/// default unless it is added to <see cref="Settings"/>. The rig restarts no silo and repeats no grain call.
+/// Benchmarks use it too, so it must not call xunit.
+/// </summary>
+/// <param name="say">Takes the log of each process that has ended.</param>
+/// <param name="parent">Where the rig makes its folder; by default, in the temporary directory.</param>
+internal sealed class SiloRig(Action<string> say, string? parent = null) : IAsyncDisposable
+{
+    public const string AdminToken = "token-with-all-rights";
+
+    private readonly DirectoryInfo _folder = Directory.CreateDirectory(
+        Path.Combine(parent ?? Path.GetTempPath(), $"orleans-raft-{Guid.NewGuid():N}")
+    );
+    private readonly SortedDictionary<int, RigSilo> _silos = [];
+    private IHost? _client;
+
+    /// <summary>What silos run from their next start on.</summary>
+    public string Program { get; set; } = Programs.Silo("RigApplication");
+
+    public string Arguments { get; init; } = "";
+
+    /// <summary>Gives each silo a machine of its own, and must outlive the rig. Without it, all use loopback.</summary>
+    public RigNetwork? Network { get; init; }
+
+    /// <summary>The list of voters that silos get when they are next configured.</summary>
+    public int[] Voters { get; set; } = [1, 2, 3];
+
+    /// <summary>The settings that silos get when they are next configured, and the next client.</summary>
+    public Dictionary<string, string> Settings { get; } =
+        new()
+        {
+            ["Logging:LogLevel:Default"] = "Warning",
+            ["Logging:LogLevel:Microsoft.Hosting.Lifetime"] = "Information",
+            ["Logging:LogLevel:Orleans.Raft"] = "Information",
+            ["Logging:Console:FormatterName"] = "simple",
+            ["Logging:Console:FormatterOptions:SingleLine"] = "true",
+            ["Logging:Console:FormatterOptions:TimestampFormat"] = "HH:mm:ss.fff ",
+            ["Orleans:ClusterId"] = "shop",
+            ["Orleans:ServiceId"] = "shop",
+            ["Orleans:Clustering:ProviderType"] = "Raft",
+            ["Orleans:Clustering:Secret"] = "the-clustering-secret",
+            ["Orleans:GrainStorage:raft:ProviderType"] = "Raft",
+            ["Orleans:Raft:Admin:Token"] = AdminToken,
+        };
+
+    /// <summary>Environment variables of the silos that start from now on.</summary>
+    public Dictionary<string, string> Variables { get; } = [];
+
+    /// <summary>How many processors .NET reports to the silos. Orleans sizes its concurrency by that.</summary>
+    public int Processors
+    {
+        init => Variables["DOTNET_PROCESSOR_COUNT"] = $"{value}";
+    }
+
+    public IClusterClient Client =>
+        _client?.Services.GetRequiredService<IClusterClient>()
+        ?? throw new InvalidOperationException($"There is no client. Call {nameof(ConnectAsync)} first.");
+
+    /// <summary>The silos that have a process, which may be starting or paused.</summary>
+    public RigSilo[] Running => [.. _silos.Values.Where(static silo => silo.IsRunning)];
+
+    /// <summary>A silo by its number, from 1. It keeps its address and its data directory across restarts.</summary>
+    public RigSilo this[int number] =>
+        _silos.TryGetValue(number, out var silo) ? silo : _silos[number] = new RigSilo(this, number, say);
+
+    /// <summary>A path in the rig's folder, which is deleted at the end.</summary>
+    public string PathOf(string name) => Path.Combine(_folder.FullName, name);
+
+    /// <summary>Starts processes, and does not wait for them.</summary>
+    public void Launch(params int[] silos) => Array.ForEach(silos, silo => this[silo].Launch());
+
+    /// <summary>Starts silos together, and waits until their hosts have started.</summary>
+    public Task StartAsync(params int[] silos)
+    {
+        Launch(silos);
+        return Task.WhenAll(silos.Select(silo => this[silo].Process.WaitForLineAsync("Application started.")));
+    }
+
+    public Task KillAsync(params int[] silos) => Task.WhenAll(silos.Select(silo => this[silo].KillAsync()));
+
+    /// <summary>Deletes the silos' data directories, or one folder in them.</summary>
+    public void Wipe(int[] silos, string folder = "") =>
+        Array.ForEach(silos, silo => Directory.Delete(Path.Combine(this[silo].DataDirectory, folder), recursive: true));
+
+    /// <summary>Starts <see cref="Client"/> in this process, in place of an earlier one.</summary>
+    public async Task ConnectAsync()
+    {
+        await DisconnectAsync();
+        var builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Configuration.AddInMemoryCollection(CommonSettings()!);
+        builder.UseOrleansClient();
+        _client = builder.Build();
+        using var limit = new CancellationTokenSource(Until.Limit);
+        await _client.StartAsync(limit.Token);
+    }
+
+    /// <summary><see cref="Settings"/> with the addresses of the voters.</summary>
+    public Dictionary<string, string> CommonSettings() =>
+        new([
+            .. Settings,
+            .. Voters.Select(voter =>
+                KeyValuePair.Create($"Orleans:Clustering:Voters:{this[voter].Name}", this[voter].VoterAddress)
+            ),
+        ]);
+
+    public async ValueTask DisposeAsync()
+    {
+        try
+        {
+            await DisconnectAsync();
+        }
+        finally
+        {
+            await KillAsync([.. _silos.Keys]);
+            _folder.Delete(recursive: true);
+        }
+    }
+
+    private async Task DisconnectAsync()
+    {
+        using var client = Interlocked.Exchange(ref _client, null);
+        if (client is not null)
+        {
+            await client.StopAsync(Until.Limit);
+        }
+    }
+}

@@ -1,0 +1,74 @@
+using System.Globalization;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Orleans.Raft;
+using Orleans.Storage;
+
+namespace RigApplication;
+
+/// <summary>
+/// A silo whose providers are in its settings file. It answers questions on its input, so that watching it needs no
+/// gateway, and ends with that input, so that it never outlives the rig.
+/// </summary>
+internal static class SiloProgram
+{
+    private static async Task Main()
+    {
+        var builder = Host.CreateApplicationBuilder();
+        builder.UseOrleans(silo =>
+        {
+            silo.AddRaftAdmin();
+            if (builder.Configuration.GetSection("Orleans:Journaling").Exists())
+            {
+                silo.UseRaftDurableJobs();
+            }
+        });
+        builder.Services.AddSingleton<WorkStore>();
+        builder.Services.AddKeyedSingleton<IGrainStorage, LimitedStorage>(LimitedStorage.Name);
+        builder.Services.AddPlacementDirector<LastSiloPlacement, LastSiloDirector>();
+        var host = builder.Build();
+        new Thread(() => Serve(host.Services)) { IsBackground = true }.Start();
+        await host.RunAsync();
+    }
+
+    private static void Serve(IServiceProvider services)
+    {
+        while (Console.ReadLine() is { } line)
+        {
+            try
+            {
+                Console.WriteLine($"> {AnswerAsync(services, line.Split(' ')).GetAwaiter().GetResult()}");
+            }
+            catch (Exception exception)
+            {
+                Console.WriteLine($"> failed: {exception.Message.ReplaceLineEndings(" ")}");
+            }
+        }
+
+        Environment.Exit(1);
+    }
+
+    private static async Task<int> AnswerAsync(IServiceProvider services, string[] question)
+    {
+        var store = services.GetRequiredService<WorkStore>();
+        var management = services.GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0);
+        var members = services.GetRequiredService<IClusterMembershipService>().CurrentSnapshot.Members.Values;
+        return question switch
+        {
+            ["processors"] => Environment.ProcessorCount,
+            ["members"] => members.Count(static member => member.Status != SiloStatus.Dead),
+            ["weak-groups"] => (await management.GetGroupsAsync()).Count(static group => !group.IsWhole),
+            ["written", var batch] => store.CountWritten(batch),
+            ["stored", var type, var batch, var count, var times] => await store.CountStoredAsync(
+                type,
+                batch,
+                Number(count),
+                Number(times)
+            ),
+            _ => throw new ArgumentException($"'{string.Join(' ', question)}' is no question.", nameof(question)),
+        };
+
+        static int Number(string text) => int.Parse(text, CultureInfo.InvariantCulture);
+    }
+}
