@@ -40,6 +40,9 @@ internal class Platform
     /// <summary>The last time that no thread of the process ran; default if there was none.</summary>
     public virtual ProcessPause LastPause => PauseMeter.Last;
 
+    /// <summary>Whether the process has <see cref="ProcessorMeter">lacked processor time</see> in the last seconds.</summary>
+    public virtual bool LacksProcessors => PauseMeter.LacksProcessors;
+
     /// <summary>An identity that nothing else has.</summary>
     public virtual Guid NewGuid() => Guid.NewGuid();
 
@@ -75,11 +78,15 @@ internal class Platform
     private static class PauseMeter
     {
         private static readonly TimeSpan Sleep = TimeSpan.FromMilliseconds(250);
+        private static readonly TimeSpan ShortageMemory = TimeSpan.FromSeconds(2);
         private static readonly Lock Gate = new();
+        private static volatile bool _lacksProcessors;
         private static (long At, TimeSpan Collecting) _woke = (Stopwatch.GetTimestamp(), GC.GetTotalPauseDuration());
         private static (long End, TimeSpan Length, bool IsCollection) _last;
 
         static PauseMeter() => new Thread(Run) { IsBackground = true, Name = "Raft pause meter" }.UnsafeStart();
+
+        public static bool LacksProcessors => _lacksProcessors;
 
         // After a pause, the reader may run before that thread.
         public static ProcessPause Last
@@ -101,14 +108,19 @@ internal class Platform
 
         private static void Run()
         {
+            var (processors, sinceShort) = (new ProcessorMeter(), ShortageMemory);
             while (true)
             {
                 Thread.Sleep(Sleep);
+                var elapsed = Stopwatch.GetElapsedTime(_woke.At);
                 lock (Gate)
                 {
                     var now = Stopwatch.GetTimestamp();
                     (_last, _woke) = (Measure(now), (now, GC.GetTotalPauseDuration()));
                 }
+
+                sinceShort = processors.Measure(elapsed) ? TimeSpan.Zero : sinceShort + Sleep;
+                _lacksProcessors = sinceShort < ShortageMemory;
             }
         }
     }

@@ -58,9 +58,9 @@ internal sealed partial class RaftSilo
         Catalog = new CatalogView(settings, members, Peers, progress);
         Successors = new Successors(settings, members, Channels);
         Links = new LinkWatch(settings, members, Channels, Peers, groups, Successors);
-        Troubles = new SiloTroubles(settings, groups, _calls, Links, _stalls);
         Load = new LoadWatch(settings, states, groups, Channels, Successors) { IsBridge = () => Peers.IsBridge };
-        Admission = new Admission(Load.DebtOf);
+        Admission = new Admission(Load.DebtOf) { FindCaller = FindCaller, SilenceOf = Load.SilenceOf };
+        Troubles = new SiloTroubles(settings, groups, _calls, Links, _stalls, Admission.Overload);
         Shared = ShareSettings();
         Replicas = new ReplicaFactory(
             Shared,
@@ -95,7 +95,7 @@ internal sealed partial class RaftSilo
         _keeper = new ReplicaKeeper(settings, store, states, Record, Catalog, groups, finder, Replicas, progress);
 
         Exit = new SiloExit(settings, groups, Channels, members, Successors);
-        Disk = new DiskWatch(settings, store, groups, Successors);
+        Disk = new DiskWatch(settings, store, groups, Successors, _stalls);
         _gauge = new SiloGauge(settings, states, groups, Record, Disk, progress);
         Splits = new SiloSplits(settings, this, _gauge.Rows);
         _follower = NewFollower();
@@ -413,6 +413,9 @@ internal sealed partial class RaftSilo
         _states.Failed += Disk.OnFailed;
     }
 
+    // Nothing repeats the work of a silo's start or stop.
+    private Caller FindCaller() => IsInService ? _settings.FindCaller() : Caller.Unrepeated;
+
     private ChannelRouter NewRouter() =>
         new(
             _settings.Silo,
@@ -627,6 +630,7 @@ internal sealed partial class RaftSilo
             Silo = _settings.Silo,
             Errors = _settings.Errors,
             Budget = _settings.TimeoutOf(family),
+            CallerTimeout = new[] { _settings.ResponseTimeout, _settings.TimeoutOf(family) }.Max(),
             ResendAfter = _settings.ElectionTimeout,
             RetryAfter = _settings.TickInterval,
             MaxBatchBytes = _settings.MaxEntryBytes,

@@ -99,6 +99,12 @@ internal sealed record RaftSiloSettings
     /// <summary>How long a request to a family's groups may take.</summary>
     public TimeSpan TimeoutOf(string family) => Families.GetValueOrDefault(family)?.RequestTimeout ?? RequestTimeout;
 
+    /// <summary>How long the caller of a grain usually waits for its answer.</summary>
+    public TimeSpan ResponseTimeout { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <inheritdoc cref="Admission.FindCaller"/>
+    public Func<Caller> FindCaller { get; init; } = static () => default;
+
     /// <summary>How long a silo with an empty directory runs before the replicas that it lost are replaced.</summary>
     public required TimeSpan ReplacementDelay { get; init; }
 

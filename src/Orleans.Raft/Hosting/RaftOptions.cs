@@ -233,7 +233,10 @@ public sealed class RaftOptions
     [EditorBrowsable(EditorBrowsableState.Never)]
     public TimeSpan LeaderBalancingInterval { get; set; } = DefaultLeaderBalancingInterval;
 
-    /// <summary>How long a write or a read may take, elections included, before its caller gets an error.</summary>
+    /// <summary>
+    /// How long a write or a read may take, elections included, before its caller gets an error. In a burst, it may take
+    /// as long as its caller waits, provided that a majority of its group runs.
+    /// </summary>
     /// <value>10 s; 1 s to 5 min. Keep it below the caller's own response timeout.</value>
     public TimeSpan RequestTimeout { get; set; } = DefaultRequestTimeout;
 

@@ -23,6 +23,9 @@ internal static class RaftSettings
     /// <summary>Bytes that a message between silos may have beside a command or query.</summary>
     private const int EnvelopeBytes = 32 * 1024;
 
+    /// <summary>Stands for any longer response timeout, which may be infinite.</summary>
+    private static readonly TimeSpan LongestResponse = TimeSpan.FromHours(1);
+
     /// <summary>Settings of a silo.</summary>
     public static RaftSiloSettings Of(RaftOptions options, IServiceProvider services)
     {
@@ -59,6 +62,8 @@ internal static class RaftSettings
             TickInterval = options.TickInterval,
             ElectionTicks = options.ElectionTicks,
             RequestTimeout = options.RequestTimeout,
+            ResponseTimeout = Finite(messaging.ResponseTimeout),
+            FindCaller = GrainCallers.FinderOf(services),
             ReplacementDelay = options.ReplacementDelay,
             HoldsUpgrade = options.HoldUpgrade,
             ResumesIrreplaceableReplicas = options.ResumeIrreplaceableReplicas,
@@ -90,6 +95,9 @@ internal static class RaftSettings
             Logger = logger,
         };
     }
+
+    private static TimeSpan Finite(TimeSpan response) =>
+        response > TimeSpan.Zero && response < LongestResponse ? response : LongestResponse;
 
     private static FamilySettings SettingsOf(RaftGroupFamily family, RaftOptions options, IServiceProvider services) =>
         new(

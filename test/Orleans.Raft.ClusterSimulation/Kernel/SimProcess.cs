@@ -38,6 +38,10 @@ internal sealed class SimProcess : Platform
 
     public override ProcessPause LastPause => new(_pause.Ended - _pause.Began, _world.Now - _pause.Ended);
 
+    public bool HasBusyProcessors { get; set; }
+
+    public override bool LacksProcessors => HasBusyProcessors;
+
     public override Guid NewGuid() => NewGuid(version: 4);
 
     public override Guid NewGuidVersion7() => NewGuid(version: 7);

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Orleans.Configuration;
 using Orleans.Storage;
 using Xunit;
 using static Orleans.Raft.ClusterSimulation.Pairs;
@@ -345,6 +346,54 @@ internal static class VerdictScenarios
         }
 
         await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, Remedies.PoolStarved("s2").Text);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_lack_of_processor_time_is_an_overload_and_not_the_fault_of_the_disk(World world)
+    {
+        using var silos = await StartAsync(world, 3);
+        silos[1].Process.HasBusyProcessors = true;
+        for (var round = 0; round < 3; round++)
+        {
+            await StallAndWriteAsync(Seconds(1.5));
+        }
+
+        await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, "its processors are overloaded");
+        Assert.DoesNotContain(silos.Warnings, static line => line.Contains("disk", StringComparison.Ordinal));
+
+        // A disk that really hangs is still found.
+        await StallAndWriteAsync(Seconds(7));
+        world.RequireReached(nameof(RaftEvent.DiskHangs));
+
+        async Task StallAndWriteAsync(TimeSpan delay)
+        {
+            silos[1].Process.Pause();
+            await world.WaitAsync(Seconds(3));
+            silos[1].Machine.Disk.HangsUntil = world.Now + delay;
+            silos[1].Process.Resume(wasOnlyStarved: true);
+            await Task.WhenAll(WriteEverywhereAsync(silos), world.WaitAsync(delay + Seconds(0.5)));
+        }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task The_status_names_an_overload_and_counts_its_rejections(World world)
+    {
+        world.LimitDivisor = 256;
+        using var silos = await StartAsync(world, 3, static orleans =>
+            orleans.Configure<RaftOptions>(static raft => raft.MaxWaitingRequests = 100)
+        );
+        var group = silos.Group(1);
+        var burst = Enumerable.Range(0, 100).Select(i => SetAsync(group, $"{i}", "v")).ToArray();
+        await Task.WhenAny(burst);
+        var beyond = await Task.WhenAll(
+            Enumerable.Range(0, 100).Select(_ => Outcomes.OfAsync(SetAsync(group, "k", "v")))
+        );
+        await Task.WhenAll(burst);
+
+        var rejected = beyond.Count(static outcome => outcome is not Outcome.Done);
+        await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, $"0 reads and {rejected} writes");
+        Assert.Equal(Remedies.Overloaded().Kind, Assert.Single((await silos.HealthAsync(0)).Problems).Kind);
+        await AssertClearsAsync(silos, world, Seconds(10));
     }
 
     [Scenario(Seeds = 1)]

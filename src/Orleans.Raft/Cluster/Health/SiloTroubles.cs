@@ -9,12 +9,14 @@ namespace Orleans.Raft.Cluster;
 /// <param name="calls">Knows which of its calls fail.</param>
 /// <param name="links">Knows which silos it reaches.</param>
 /// <param name="stalls">Knows whether it stalls.</param>
+/// <param name="overload">Knows whether its requests wait for long, or are rejected.</param>
 internal sealed class SiloTroubles(
     RaftSiloSettings settings,
     GroupRegistry groups,
     FailingCalls calls,
     LinkWatch links,
-    StallWatch stalls
+    StallWatch stalls,
+    OverloadMeter overload
 )
 {
     // Separate, because the groups' own answers would count as successes. Each family stands as its first group.
@@ -49,8 +51,23 @@ internal sealed class SiloTroubles(
                     Remedies.CallsFail(settings.Silo)
                 );
             report.Problems.Add(
-                failing.Append(stalls.Problem).Concat(FindOwn()).OfType<Finding>().Select(FindingsCodec.Encode)
+                failing
+                    .Append(FindOverload())
+                    .Append(stalls.Problem)
+                    .Concat(FindOwn())
+                    .OfType<Finding>()
+                    .Select(FindingsCodec.Encode)
             );
         }
     }
+
+    private Finding? FindOverload() =>
+        overload.Read(settings.Clock.Now) is var (reads, writes, wait)
+            ? Finding.Degraded(
+                $"The silo {settings.Silo} is overloaded: its requests arrive faster than the cluster can do them. "
+                    + (wait > TimeSpan.Zero ? $"They have waited in line for up to {wait.TotalSeconds:0} s. " : "")
+                    + $"Rejected so far: {reads} reads and {writes} writes.",
+                Remedies.Overloaded()
+            )
+            : null;
 }

@@ -8,7 +8,8 @@ namespace Orleans.Raft.Cluster;
 /// <para>
 /// Twice a second, it waits for a timer and then for a thread of the pool. If that takes an election timeout too long,
 /// the silo has <em>stalled</em>. The <see cref="Platform"/> knows whether the whole process stood still meanwhile. If it
-/// did not, the pool was starved. A single stall only explains what else is seen. Stalls that recur are a finding.
+/// did not, the pool had more work than the processors could do, or its threads were blocked. A single stall only explains
+/// what else is seen. Stalls that recur are a finding.
 /// </para>
 /// </summary>
 /// <param name="settings">This silo.</param>
@@ -27,8 +28,20 @@ internal sealed partial class StallWatch(RaftSiloSettings settings)
     private readonly TimeProvider _time = Platform.Current.Time;
     private volatile Stall[] _stalls = [];
 
+    // The timestamp at which the present measurement began; 0 before the first.
+    private long _began;
+
     /// <summary>How long the timer and the pool have taken beyond their time, on average over a few seconds.</summary>
     public TimeSpan Delay { get; private set; }
+
+    /// <summary>True while the silo's code runs late for lack of processor time, which also delays its writes.</summary>
+    public bool IsOverworked =>
+        Volatile.Read(ref _began) is not 0 and var began
+        && (
+            Delay > settings.ElectionTimeout / 50
+            || _time.GetElapsedTime(began) - Interval > settings.ElectionTimeout / 10
+        )
+        && Platform.Current.LacksProcessors;
 
     /// <summary>The last stall, as the rest of a sentence about the silo; null if there was none lately.</summary>
     public string? Recent =>
@@ -44,7 +57,7 @@ internal sealed partial class StallWatch(RaftSiloSettings settings)
             ? Finding.Degraded(
                 $"Calls through {settings.Silo} are slow or fail, because it keeps stalling: {all.Length} times within "
                     + $"{Memory.TotalSeconds} s, last for {last.Length.TotalSeconds:0.0} s, because {last.Cause}.",
-                last.IsPause ? Remedies.ProcessStalls(settings.Silo) : Remedies.PoolStarved(settings.Silo)
+                last.Remedy
             )
             : null;
 
@@ -62,6 +75,7 @@ internal sealed partial class StallWatch(RaftSiloSettings settings)
         // The first question starts the platform's measuring thread, which must precede a pause or a lack of descriptors.
         _ = Platform.Current.LastPause;
         var began = _time.GetTimestamp();
+        Volatile.Write(ref _began, began);
         await Task.Delay(Interval, _time, stopping);
 
         // Timers run before other work, so they alone would hardly show a starved pool.
@@ -77,14 +91,15 @@ internal sealed partial class StallWatch(RaftSiloSettings settings)
     private void Note(TimeSpan late, ProcessPause pause)
     {
         var isPause = pause.Within(late + Interval) >= late / 2;
-        var cause =
-            !isPause ? "its thread pool had no free thread"
-            : pause.IsCollection ? "the garbage collector stopped its process"
-            : "its whole process did not run";
+        var paused = pause.IsCollection ? "the garbage collector stopped its process" : "its whole process did not run";
+        var (cause, remedy) =
+            isPause ? (paused, Remedies.ProcessStalls(settings.Silo))
+            : Platform.Current.LacksProcessors ? ("its processors are overloaded", Remedies.Overloaded())
+            : ("its thread pool had no free thread", Remedies.PoolStarved(settings.Silo));
         _stalls =
         [
             .. _stalls.Where(one => _time.GetElapsedTime(one.End) < Memory),
-            new(_time.GetTimestamp(), late, isPause, cause),
+            new(_time.GetTimestamp(), late, cause, remedy),
         ];
         var level = Problem is null ? LogLevel.Information : LogLevel.Warning;
         LogStalled(settings.Logger, level, settings.Silo, late.TotalMilliseconds, cause);
@@ -102,5 +117,5 @@ internal sealed partial class StallWatch(RaftSiloSettings settings)
         string cause
     );
 
-    private sealed record Stall(long End, TimeSpan Length, bool IsPause, string Cause);
+    private sealed record Stall(long End, TimeSpan Length, string Cause, Remedy Remedy);
 }

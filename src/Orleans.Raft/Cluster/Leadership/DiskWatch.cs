@@ -10,20 +10,22 @@ namespace Orleans.Raft.Cluster;
 /// neither acknowledge nor apply; while it is full, they accept no commands. In both cases they hand leadership over
 /// before followers or callers have waited for long. When the disk has failed, every replica of the silo stops for
 /// good, and leaders announce that first. A disk that is as slow as those of all other silos is busy and not faulty:
-/// leaders then stay, since a change would only add a pause.
+/// leaders then stay, since a change would only add a pause. Nor is the disk blamed while the silo lacks processor time.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="store">The log on the disk.</param>
 /// <param name="groups">The silo's groups.</param>
 /// <param name="successors">Take leadership over.</param>
+/// <param name="stalls">Knows whether the silo lacks processor time.</param>
 internal sealed partial class DiskWatch(
     RaftSiloSettings settings,
     ILogStore store,
     GroupRegistry groups,
-    Successors successors
+    Successors successors,
+    StallWatch stalls
 )
 {
-    /// <summary>Election timeouts after which a disk is reported even if all others are as slow.</summary>
+    /// <summary>Election timeouts after which a disk is reported even if it seems merely busy.</summary>
     public const int LongestBusy = 5;
 
     // A successor's disk must be this many times as quick.
@@ -56,8 +58,8 @@ internal sealed partial class DiskWatch(
     /// </summary>
     public bool IsStalled => Status.OldestPendingAge >= settings.ElectionTimeout / 2;
 
-    /// <summary>True while it is stalled, unless it is merely as busy as those of all other silos.</summary>
-    public bool IsHanging => IsStalled && !IsBusyLikeOthers(Status.OldestPendingAge);
+    /// <summary>True while it is stalled, unless it is merely as busy as all others, or the processors are.</summary>
+    public bool IsHanging => IsStalled && !IsMerelyBusy(Status.OldestPendingAge);
 
     /// <summary>Looks at the disk. Called with each tick.</summary>
     public void Watch(LogStoreStatus status)
@@ -75,7 +77,7 @@ internal sealed partial class DiskWatch(
             return;
         }
 
-        if (_fullSince is null && IsBusyLikeOthers(status.OldestPendingAge))
+        if (_fullSince is null && IsMerelyBusy(status.OldestPendingAge))
         {
             return;
         }
@@ -109,8 +111,9 @@ internal sealed partial class DiskWatch(
     private static Func<SiloLoad, bool> QuickerThan(TimeSpan wait) =>
         load => load.DiskWait < wait.TotalMilliseconds / Quicker;
 
-    private bool IsBusyLikeOthers(TimeSpan wait) =>
-        wait < LongestBusy * settings.ElectionTimeout && successors.AreAllAsLoaded(QuickerThan(wait));
+    private bool IsMerelyBusy(TimeSpan wait) =>
+        wait < LongestBusy * settings.ElectionTimeout
+        && (stalls.IsOverworked || successors.AreAllAsLoaded(QuickerThan(wait)));
 
     private void HandOver(Func<SiloLoad, bool> isBetter, TimeSpan now)
     {

@@ -61,6 +61,12 @@ internal sealed partial class LoadWatch(
         : channels.Find(silo) is { } channel ? channel.PeerLoad?.Debt
         : 0;
 
+    /// <inheritdoc cref="Admission.SilenceOf"/>
+    public TimeSpan SilenceOf(string silo) =>
+        silo == settings.Silo ? TimeSpan.Zero
+        : channels.Find(silo) is { } channel ? (settings.Clock.Now - channel.SilentSince).GetValueOrDefault()
+        : TimeSpan.MaxValue;
+
     /// <summary>Measures, and hands leadership over if the state store stalls. Called with each tick.</summary>
     public void Watch(LogStoreStatus status)
     {

@@ -220,10 +220,10 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
         public bool IsDriving => silo.Groups.ReplicaOf(source) is { IsLeader: true, Fault: null };
 
         public Task<ReadOnlyMemory<byte>> ReadAsync(int group, ReadOnlyMemory<byte> query) =>
-            ClientOf(group).ReadAsync(query, stopping);
+            ClientOf(group).ReadAtOnceAsync(query, stopping);
 
         public Task<ReadOnlyMemory<byte>> ProposeAsync(int group, ReadOnlyMemory<byte> command) =>
-            ClientOf(group).ProposeAsync(command, stopping);
+            ClientOf(group).ProposeAsync(command, skipsLine: true, stopping);
 
         public bool WasBusy() => _calls.WasBusy();
 

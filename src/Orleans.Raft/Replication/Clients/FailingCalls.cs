@@ -6,7 +6,7 @@ namespace Orleans.Raft.Replication;
 /// <summary>
 /// Knows the groups in which this silo's reads or writes keep failing, so that the verdict rests on what callers get.
 /// <para>
-/// A call counts as failed if it found no leader, has an unknown outcome, was rejected in an overload, or was
+/// A call counts as failed if it found no leader, has an unknown outcome, was rejected behind a silent group, or was
 /// cancelled after a long wait. An answer of the state machine is a success, even if it reports a conflict, and an
 /// invalid request is neither. Failures that follow each other closely form a <em>streak</em>. A streak is reported
 /// once it has lasted for some seconds, and until shortly after its last failure.

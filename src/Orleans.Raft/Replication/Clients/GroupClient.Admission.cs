@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Replication;
 
-/// <content>Which requests are accepted, and when commands may leave (<see cref="Admission"/>).</content>
+/// <content>Which requests are accepted, and how they leave their <see cref="RequestLine"/>.</content>
 internal sealed partial class GroupClient
 {
     private const string OverloadAdvice =
@@ -14,87 +14,164 @@ internal sealed partial class GroupClient
     /// <summary>The error with which a request would be rejected now; null if it would be admitted.</summary>
     public Exception? Reject(RequestKind kind)
     {
+        var caller = FindCaller();
         lock (_gate)
         {
-            return kind is RequestKind.Write
-                ? RejectCommand_NeedsGate(_clock.Now)
-                : RejectRead_NeedsGate(mayYield: true, precedesWrite: kind is RequestKind.ReadBeforeWrite);
+            return Reject_NeedsGate(kind, caller, skipsLine: false);
         }
     }
 
-    // Returns the time from which the command may be sent.
-    private TimeSpan AdmitCommand_NeedsGate(int bytes, TimeSpan now) =>
-        RejectCommand_NeedsGate(now) is { } busy
-            ? throw busy
-            : _settings.Admission?.Admit(_routes.Members, bytes, now, _settings.Budget) ?? default;
+    // Never under the gate: the host takes a lock of Orleans for it, under which Orleans also cancels requests.
+    private Caller FindCaller() => _settings.Admission is { IsFilling: true } silo ? silo.FindCaller() : default;
 
-    // The pages of a series are exempt from the backlog: they are few, and a rejected one would end its export.
-    private void AdmitRead_NeedsGate(OpenRead read)
+    private RequestLine LineOf_NeedsGate(bool isWrite) => isWrite ? Tasks.CommandLine : Tasks.ReadLine;
+
+    // Returns true if the request is under way, and false if it waits in line.
+    private bool Admit_NeedsGate(LinedRequest request, Caller caller)
     {
-        if (RejectRead_NeedsGate(mayYield: !read.IsPage) is { } busy)
+        RefuseIfGivenUp_NeedsGate();
+        var isWrite = request is PendingCommand;
+        if (Reject_NeedsGate(isWrite ? RequestKind.Write : RequestKind.Read, caller, request.SkipsLine) is { } busy)
         {
             throw busy;
         }
 
-        _settings.Admission?.Count(1, 0);
+        var isUnderWay = LineOf_NeedsGate(isWrite).Enter(request, caller);
+        _routes.NeedTicks();
+        return isUnderWay;
     }
 
-    private Exception? RejectCommand_NeedsGate(TimeSpan now)
+    private Exception? Reject_NeedsGate(RequestKind kind, Caller caller, bool skipsLine)
     {
-        var reason =
-            _waiting >= _settings.MaxWaiting
-                ? $"{_waiting} commands of this silo wait already; the limit is {_settings.MaxWaiting}. "
-                    + "Nothing was done; try later."
-            : _settings.Admission is not { IsCrowded: true } admission ? null
-            : _waiting >= _tasks?.CommandBacklog.Limit
-                ? $"commands arrive faster than the group can do them. {OverloadAdvice}"
-            : admission.WhoCannotKeepUp(_routes.Members, now, _settings.Budget) is { } silo
-                ? $"commands arrive faster than the state store of silo {silo} can write them. {OverloadAdvice}"
-            : null;
-        if (reason is null)
+        if (_tasks is null)
         {
             return null;
         }
 
-        _settings.Metrics.Proposed(_group.Name, "busy", TimeSpan.Zero);
-        return Failed_NeedsGate(isWrite: true, TimeSpan.Zero, Busy(reason));
-    }
+        var isWrite = kind is RequestKind.Write;
+        var (line, writes, what) = (LineOf_NeedsGate(isWrite), Tasks.CommandLine, isWrite ? "commands" : "reads");
+        if (line.Count >= _settings.MaxWaiting)
+        {
+            return Busy(line, $"{line.Count} {what} of this silo wait already; the limit is {_settings.MaxWaiting}.");
+        }
 
-    private Exception? RejectRead_NeedsGate(bool mayYield, bool precedesWrite = false)
-    {
-        var waiting = _tasks?.Reads.Count ?? 0;
-        var reason =
-            waiting >= _settings.MaxWaiting
-                ? $"{waiting} reads of this silo wait already; the limit is {_settings.MaxWaiting}. Try later."
-            : mayYield && waiting >= _tasks?.ReadBacklog.Limit && IsCrowded
-                ? $"reads arrive faster than the group can answer them. {OverloadAdvice}"
-            : precedesWrite && _tasks?.CommandBacklog.IsFilledBy(waiting + _waiting) is true
-                ? $"reads and the writes that follow them arrive faster than the group can do them. {OverloadAdvice}"
-            : null;
-        if (reason is null)
+        if (skipsLine || _settings.Admission is not { IsCrowded: true } admission)
         {
             return null;
         }
 
-        _settings.Metrics.Read(_group.Name, "busy", TimeSpan.Zero);
-        return Failed_NeedsGate(isWrite: false, TimeSpan.Zero, Busy(reason));
+        // A group without a line is not to suffer for one that has filled the memory.
+        if (line.Length > 0 && admission.IsFullFor(caller))
+        {
+            return Busy(line, $"{what} arrive faster than they are done, and the silo has no memory for more to wait.");
+        }
+
+        var (now, most) = (_clock.Now, writes.Backlog.Limit);
+        return caller.IsUnrepeated ? null
+            : line.Length >= line.Backlog.Limit && line.IsMoving(now)
+                ? Busy(line, $"{what} arrive faster than the group can do them.")
+            : kind is RequestKind.ReadBeforeWrite
+            && line.Length + writes.Length >= most - (most / 4)
+            && writes.IsMoving(now)
+                ? Busy(writes, "reads and the writes that follow them arrive faster than the group can do them.")
+            : null;
+
+        Exception Busy(RequestLine full, string reason)
+        {
+            Measure(isWrite, "busy", TimeSpan.Zero);
+            return Busy_NeedsGate(full, isWrite, reason);
+        }
     }
 
-    private void MeasureCommands_NeedsGate(TimeSpan now) =>
-        Tasks.CommandBacklog.OnTick(
-            now,
-            Tasks.ByDeadline.TryPeek(out var oldest) ? AgeOf(oldest.Deadline, now) : TimeSpan.Zero,
-            _settings.Budget,
-            IsOverloaded(now)
-        );
+    // Requests also pile up behind a group that answers nothing, which is no overload.
+    private Exception Busy_NeedsGate(RequestLine full, bool isWrite, string reason)
+    {
+        var (now, error) = (_clock.Now, _settings.Errors.Busy($"{_group}: {reason} {OverloadAdvice}"));
+        if (!IsCrowded || !full.IsMoving(now))
+        {
+            return Failed_NeedsGate(isWrite, TimeSpan.Zero, error);
+        }
+
+        full.Backlog.OnRejected(now);
+        _settings.Admission?.Overload.Note(now, reads: isWrite ? 0 : 1, writes: isWrite ? 1 : 0);
+        return error;
+    }
+
+    private void AdvanceLines_NeedsGate(TimeSpan now)
+    {
+        while (Tasks.CommandLine.TakeNext(now) is PendingCommand command)
+        {
+            Start_NeedsGate(command, now);
+        }
+
+        while (Tasks.ReadLine.TakeNext(now) is OpenRead read)
+        {
+            Start_NeedsGate(read);
+        }
+    }
+
+    // A channel notices silence a little late, and a full disk is no matter of load.
+    private void DecideGrace_NeedsGate(TimeSpan now)
+    {
+        Tasks.CrowdedAt = IsCrowded ? now : Tasks.CrowdedAt;
+        var isGranted =
+            now - Tasks.CrowdedAt < _settings.Budget
+            && _settings.Admission!.HearsMajority(_routes.Members, _settings.Budget * 0.9);
+        Tasks.ReadLine.SetGrace(isGranted);
+        Tasks.CommandLine.SetGrace(isGranted && _shortage is null);
+    }
+
+    private void WatchLine_NeedsGate(bool isWrite, TimeSpan now)
+    {
+        var line = LineOf_NeedsGate(isWrite);
+        while (line.First is { } first && line.HasExpired(first, now))
+        {
+            var error = first is OpenRead read
+                ? Expired_NeedsGate(read)
+                : Expired_NeedsGate((PendingCommand)first, now);
+            FailInLine_NeedsGate(first, "unavailable", Failed_NeedsGate(isWrite, _settings.Budget, error));
+        }
+
+        foreach (var request in line.FindOverdue(now))
+        {
+            var reason =
+                "requests arrive faster than the group can do them. This one has waited in line for "
+                + $"{(now - request.CameAt).TotalSeconds:0.0} s, and its caller's time is nearly up.";
+            FailInLine_NeedsGate(request, "busy", Busy_NeedsGate(line, isWrite, reason));
+        }
+
+        line.Backlog.OnTick(now, hasLine: line.Length > 0);
+        if (now - line.First?.CameAt is { } wait && wait >= _settings.CallerTimeout / 6 && line.IsMoving(now))
+        {
+            _settings.Admission?.Overload.Note(now, wait: wait);
+        }
+    }
+
+    private void FailInLine_NeedsGate(LinedRequest request, string outcome, Exception error)
+    {
+        if (request is OpenRead read)
+        {
+            End_NeedsGate(read, outcome);
+        }
+        else
+        {
+            Finish_NeedsGate((PendingCommand)request, outcome);
+        }
+
+        request.Answer.TrySetException(error);
+    }
+
+    private void Measure(bool isWrite, string outcome, TimeSpan took)
+    {
+        if (isWrite)
+        {
+            _settings.Metrics.Proposed(_group.Name, outcome, took);
+        }
+        else
+        {
+            _settings.Metrics.Read(_group.Name, outcome, took);
+        }
+    }
 
     private TimeSpan AgeOf(TimeSpan deadline, TimeSpan now) => now - deadline + _settings.Budget;
-
-    private bool IsOverloaded(TimeSpan now) => _settings.Admission?.IsOverloaded(now) is true;
-
-    private Exception Busy(string reason)
-    {
-        _settings.Admission?.OnRejected(_clock.Now);
-        return _settings.Errors.Busy($"{_group}: {reason}");
-    }
 }

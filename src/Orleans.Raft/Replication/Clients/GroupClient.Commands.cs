@@ -6,6 +6,14 @@ namespace Orleans.Raft.Replication;
 /// <content>Sending commands, repeating them, and failing those that get no answer.</content>
 internal sealed partial class GroupClient
 {
+    private void Start_NeedsGate(PendingCommand command, TimeSpan now)
+    {
+        var left = command.Deadline - now;
+        command.NotBefore = _settings.Admission?.Pace(_routes.Members, command.Data.Length, now, left) ?? default;
+        Tasks.ByDeadline.Enqueue(command);
+        Tasks.Queue.AddLast(command);
+    }
+
     private void Flush()
     {
         lock (_gate)
@@ -20,8 +28,9 @@ internal sealed partial class GroupClient
 
     private void Flush_NeedsGate()
     {
-        FlushReads_NeedsGate();
         var now = _clock.Now;
+        AdvanceLines_NeedsGate(now);
+        FlushReads_NeedsGate();
         if (Tasks.Queue.Count == 0 || now < _notBefore)
         {
             return;
@@ -210,7 +219,7 @@ internal sealed partial class GroupClient
                 Tasks.Batches.Remove(batch);
             }
         }
-        else
+        else if (command.Place is null)
         {
             // Answered while it waited to be sent again.
             Tasks.Queue.Remove(command);
@@ -221,8 +230,8 @@ internal sealed partial class GroupClient
     {
         command.IsFinished = true;
         _waiting--;
-        _settings.Admission?.Count(-1, -command.Data.Length);
-        _settings.Metrics.Proposed(_group.Name, outcome, _clock.Now - command.Deadline + _settings.Budget);
+        Tasks.CommandLine.Leave(command);
+        Measure(isWrite: true, outcome, _clock.Now - command.CameAt);
     }
 
     private void OnExpired_NeedsGate(PendingCommand command)
@@ -269,7 +278,10 @@ internal sealed partial class GroupClient
 
     private void ExpireCommands_NeedsGate(TimeSpan now)
     {
-        while (Tasks.ByDeadline.TryPeek(out var command) && (command.IsFinished || now >= command.Deadline))
+        while (
+            Tasks.ByDeadline.TryPeek(out var command)
+            && (command.IsFinished || Tasks.CommandLine.HasExpired(command, now))
+        )
         {
             Tasks.ByDeadline.Dequeue();
             if (command.IsFinished)
@@ -346,25 +358,20 @@ internal sealed partial class GroupClient
                 return;
             }
 
+            OnCancelled_NeedsGate(isWrite: true, command);
             Abandon_NeedsGate(command, "cancelled");
-            OnCancelled_NeedsGate(isWrite: true, command.Deadline);
         }
 
         // Like any cancelled write: if it was sent already it may be done all the same.
         command.Answer.TrySetCanceled(token);
     }
 
-    private sealed class PendingCommand(ReadOnlyMemory<byte> data, TimeSpan deadline)
+    private sealed class PendingCommand(ReadOnlyMemory<byte> data, TimeSpan cameAt) : LinedRequest(data.Length, cameAt)
     {
         public ReadOnlyMemory<byte> Data { get; } = data;
 
-        public TimeSpan Deadline { get; } = deadline;
-
         /// <summary>Until then <see cref="Admission"/> holds it back.</summary>
         public TimeSpan NotBefore { get; set; }
-
-        public TaskCompletionSource<ReadOnlyMemory<byte>> Answer { get; } =
-            new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         /// <summary>Number within the session; 0 before it was first sent.</summary>
         public long Sequence { get; set; }

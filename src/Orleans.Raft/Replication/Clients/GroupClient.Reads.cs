@@ -22,7 +22,7 @@ internal sealed partial class GroupClient
         CancellationToken cancellationToken
     )
     {
-        var read = new OpenRead(query, _clock.Now + _settings.Budget);
+        var read = new OpenRead(query, _clock.Now);
         if (isElsewhere)
         {
             read.Lost.Add(_routes.Local);
@@ -30,6 +30,12 @@ internal sealed partial class GroupClient
 
         return AnswerAsync(read, cancellationToken);
     }
+
+    /// <summary>Answers a query that may <see cref="LinedRequest.SkipsLine">skip the line</see>.</summary>
+    public Task<ReadOnlyMemory<byte>> ReadAtOnceAsync(
+        ReadOnlyMemory<byte> query,
+        CancellationToken cancellationToken
+    ) => AnswerAsync(new OpenRead(query, _clock.Now) { SkipsLine = true }, cancellationToken);
 
     /// <summary>Answers a query on the named replica, or on any; the result names the replica.</summary>
     /// <exception cref="RaftException">The named replica can't answer it; no other one is tried.</exception>
@@ -39,7 +45,7 @@ internal sealed partial class GroupClient
         CancellationToken cancellationToken
     )
     {
-        var read = new OpenRead(query, _clock.Now + _settings.Budget) { Only = replica, IsPage = true };
+        var read = new OpenRead(query, _clock.Now) { Only = replica, SkipsLine = true };
         var answer = await AnswerAsync(read, cancellationToken);
         return new ReplicaAnswer(read.By, answer);
     }
@@ -65,16 +71,23 @@ internal sealed partial class GroupClient
     private void Begin(OpenRead read)
     {
         RefuseIfTooLarge(read.Query);
+        var caller = FindCaller();
         lock (_gate)
         {
-            RefuseIfGivenUp_NeedsGate();
-            AdmitRead_NeedsGate(read);
-            read.Request = _nextRead++;
-            Tasks.Reads.Add(read.Request, read);
-            Tasks.ReadsToSend.Enqueue(read);
-            _routes.NeedTicks();
-            FlushOrGather_NeedsGate(isAlone: Tasks.Reads.Count == 1);
+            if (Admit_NeedsGate(read, caller))
+            {
+                Start_NeedsGate(read);
+                FlushOrGather_NeedsGate(isAlone: Tasks.Reads.Count == 1);
+            }
         }
+    }
+
+    private void Start_NeedsGate(OpenRead read)
+    {
+        read.Request = _nextRead++;
+        Tasks.ReadLine.Expect(read, Tasks.AnswerBytes);
+        Tasks.Reads.Add(read.Request, read);
+        Tasks.ReadsToSend.Enqueue(read);
     }
 
     private async Task<ReadOnlyMemory<byte>> WithCancellationAsync(OpenRead read, CancellationToken cancellationToken)
@@ -91,10 +104,9 @@ internal sealed partial class GroupClient
             {
                 if (!read.Answer.Task.IsCompleted)
                 {
-                    OnCancelled_NeedsGate(isWrite: false, read.Deadline);
+                    OnCancelled_NeedsGate(isWrite: false, read);
+                    Remove_NeedsGate(read);
                 }
-
-                Remove_NeedsGate(read);
             }
         }
     }
@@ -145,7 +157,8 @@ internal sealed partial class GroupClient
                 case RefusalKind.None:
                     End_NeedsGate(read, "done");
                     _settings.Calls?.OnDone(_group, isWrite: false);
-                    Tasks.ReadBacklog.OnAnswer();
+                    Tasks.ReadLine.OnAnswer(_clock.Now);
+                    Tasks.AnswerBytes += (answer.Length - Tasks.AnswerBytes) / 8;
                     _own.AnswerAt = by == _routes.Local ? _clock.Now : _own.AnswerAt;
                     read.By = by;
                     read.Answer.TrySetResult(answer);
@@ -187,16 +200,25 @@ internal sealed partial class GroupClient
     {
         Remove_NeedsGate(read);
         _done.Reads += outcome is "done" ? 1 : 0;
-        _settings.Metrics.Read(_group.Name, outcome, AgeOf(read.Deadline, _clock.Now));
+        Measure(isWrite: false, outcome, _clock.Now - read.CameAt);
     }
 
     private void Remove_NeedsGate(OpenRead read)
     {
-        if (_tasks?.Reads.Remove(read.Request) is true)
+        if (read.Place is null && Tasks.Reads.Remove(read.Request) && Tasks.ReadLine.Length > 0)
         {
-            _settings.Admission?.Count(-1, 0);
+            PostFlush_NeedsGate();
         }
+
+        Tasks.ReadLine.Leave(read);
     }
+
+    private Exception Expired_NeedsGate(OpenRead read) =>
+        _settings.Errors.Unavailable(
+            $"{_group}: no replica could answer the read within {_settings.Budget}. "
+                + $"{read.Cause ?? "Is a majority of the group's silos running? See Troubleshooting in the manual."} "
+                + DescribeTarget_NeedsGate()
+        );
 
     private void Refuse_NeedsGate(OpenRead read, string reason)
     {
@@ -219,7 +241,7 @@ internal sealed partial class GroupClient
     private void SendRead_NeedsGate(OpenRead read)
     {
         var mayUseLocal = read.Only.IsNone && _routes.ReadsLocally && !read.AvoidsLocal && !read.HasLost(_routes.Local);
-        read.IsDiverted = mayUseLocal && !read.IsPage && _routes.PrefersLeader && MayDivert_NeedsGate(read);
+        read.IsDiverted = mayUseLocal && !read.SkipsLine && _routes.PrefersLeader && MayDivert_NeedsGate(read);
         var useLocal = mayUseLocal && !read.IsDiverted;
         read.To =
             useLocal ? _routes.Local
@@ -279,21 +301,16 @@ internal sealed partial class GroupClient
 
     private void OnReadTick_NeedsGate(TimeSpan now)
     {
-        var (first, grace) = (now + _settings.Budget, ResendGrace);
+        var grace = ResendGrace;
 
         // The silo's own replica gets no grace once it has stopped answering: the leader may be well.
         var stalled = now - _own.AnswerAt > _settings.ResendAfter / 2 ? _routes.Local : ReplicaId.None;
         foreach (var read in Tasks.Reads.Values)
         {
-            first = read.Deadline < first ? read.Deadline : first;
-            if (now >= read.Deadline)
+            if (Tasks.ReadLine.HasExpired(read, now))
             {
                 End_NeedsGate(read, "unavailable");
-                var error = _settings.Errors.Unavailable(
-                    $"{_group}: no replica could answer the read within {_settings.Budget}. "
-                        + $"{read.Cause ?? "Is a majority of the group's silos running? See Troubleshooting in the manual."} "
-                        + DescribeTarget_NeedsGate()
-                );
+                var error = Expired_NeedsGate(read);
                 read.Answer.TrySetException(Failed_NeedsGate(isWrite: false, _settings.Budget, error));
             }
             else if ((read.To.IsNone || read.To == stalled ? now : now - grace) >= read.SendAgainAt)
@@ -307,8 +324,6 @@ internal sealed partial class GroupClient
                 Tasks.ReadsToSend.Enqueue(read);
             }
         }
-
-        Tasks.ReadBacklog.OnTick(now, AgeOf(first, now), _settings.Budget, IsOverloaded(now));
     }
 
     private void RetryReads_NeedsGate(ReplicaId refusedBy)
@@ -344,24 +359,16 @@ internal sealed partial class GroupClient
         }
     }
 
-    private sealed class OpenRead(ReadOnlyMemory<byte> query, TimeSpan deadline)
+    private sealed class OpenRead(ReadOnlyMemory<byte> query, TimeSpan cameAt) : LinedRequest(query.Length, cameAt)
     {
         private HashSet<ReplicaId>? _lost;
 
         public ReadOnlyMemory<byte> Query { get; } = query;
 
-        public TimeSpan Deadline { get; } = deadline;
-
-        public TaskCompletionSource<ReadOnlyMemory<byte>> Answer { get; } =
-            new(TaskCreationOptions.RunContinuationsAsynchronously);
-
         public long Request { get; set; }
 
         /// <summary>The only replica that can answer the read; none where any can.</summary>
         public ReplicaId Only { get; init; }
-
-        /// <summary>True for a read of a series (<see cref="IReplicaReads"/>).</summary>
-        public bool IsPage { get; init; }
 
         /// <summary>The replica that has answered it.</summary>
         public ReplicaId By { get; set; }

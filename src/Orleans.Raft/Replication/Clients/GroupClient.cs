@@ -28,9 +28,6 @@ internal sealed partial class GroupClient : IGroupClientPort
     private ReplicaId _leader;
     private long _leaderTerm;
 
-    // The last term of which a leader was known.
-    private long _electedTerm;
-
     // The leader that was given up last, and of which term it was.
     private ReplicaId _givenUp;
     private long _givenUpTerm;
@@ -99,24 +96,31 @@ internal sealed partial class GroupClient : IGroupClientPort
     /// <summary>Nothing waits, as in most groups at most times: no ticks are needed. Read from any thread.</summary>
     public bool IsIdle => _tasks is null;
 
-    private ClientTasks Tasks => _tasks ??= new ClientTasks();
+    private ClientTasks Tasks => _tasks ??= new ClientTasks(_settings);
 
     /// <summary>Replicates a command and returns the state machine's answer.</summary>
-    public Task<ReadOnlyMemory<byte>> ProposeAsync(ReadOnlyMemory<byte> command, CancellationToken cancellationToken)
+    public Task<ReadOnlyMemory<byte>> ProposeAsync(ReadOnlyMemory<byte> command, CancellationToken cancellationToken) =>
+        ProposeAsync(command, skipsLine: false, cancellationToken);
+
+    /// <summary>The same, for a command that may <see cref="LinedRequest.SkipsLine">skip the line</see>.</summary>
+    public Task<ReadOnlyMemory<byte>> ProposeAsync(
+        ReadOnlyMemory<byte> command,
+        bool skipsLine,
+        CancellationToken cancellationToken
+    )
     {
         cancellationToken.ThrowIfCancellationRequested();
         RefuseIfTooLarge(command);
-        var now = _clock.Now;
-        var pending = new PendingCommand(command, now + _settings.Budget);
+        var (pending, caller) = (new PendingCommand(command, _clock.Now) { SkipsLine = skipsLine }, FindCaller());
         lock (_gate)
         {
-            RefuseIfGivenUp_NeedsGate();
-            pending.NotBefore = AdmitCommand_NeedsGate(command.Length, now);
+            var isUnderWay = Admit_NeedsGate(pending, caller);
             _waiting++;
-            Tasks.ByDeadline.Enqueue(pending);
-            Tasks.Queue.AddLast(pending);
-            _routes.NeedTicks();
-            FlushOrGather_NeedsGate(isAlone: Tasks.Batches.Count == 0 && Tasks.Queue.Count == 1);
+            if (isUnderWay)
+            {
+                Start_NeedsGate(pending, pending.CameAt);
+                FlushOrGather_NeedsGate(isAlone: Tasks.Batches.Count == 0 && Tasks.Queue.Count == 1);
+            }
         }
 
         return cancellationToken.CanBeCanceled
@@ -148,10 +152,13 @@ internal sealed partial class GroupClient : IGroupClientPort
         lock (_gate)
         {
             var now = _clock.Now;
+            DecideGrace_NeedsGate(now);
             ExpireCommands_NeedsGate(now);
-            MeasureCommands_NeedsGate(now);
             WatchBatches_NeedsGate(now);
             OnReadTick_NeedsGate(now);
+            WatchLine_NeedsGate(isWrite: true, now);
+            WatchLine_NeedsGate(isWrite: false, now);
+            AdvanceLines_NeedsGate(now);
             if (Tasks.IsEmpty)
             {
                 // Only a tick clears it, so the ticks that were requested for these tasks keep coming until then.
@@ -205,7 +212,7 @@ internal sealed partial class GroupClient : IGroupClientPort
                 Finish_NeedsGate(command, "done");
                 _done.Writes++;
                 _settings.Calls?.OnDone(_group, isWrite: true);
-                Tasks.CommandBacklog.OnAnswer();
+                Tasks.CommandLine.OnAnswer(_clock.Now);
                 command.Answer.TrySetResult(answer);
                 while (Tasks.ByDeadline.TryPeek(out var oldest) && oldest.IsFinished)
                 {
@@ -218,7 +225,7 @@ internal sealed partial class GroupClient : IGroupClientPort
                 OnExpired_NeedsGate(command);
             }
 
-            if (Tasks.Queue.Count > 0)
+            if (Tasks.Queue.Count > 0 || Tasks.CommandLine.Length > 0)
             {
                 PostFlush_NeedsGate();
             }
@@ -307,6 +314,11 @@ internal sealed partial class GroupClient : IGroupClientPort
                 return;
             }
 
+            while ((Tasks.CommandLine.First ?? Tasks.ReadLine.First) is { } request)
+            {
+                FailInLine_NeedsGate(request, "unavailable", GivenUp(reason));
+            }
+
             while (Tasks.ByDeadline.TryDequeue(out var command))
             {
                 if (!command.IsFinished)
@@ -340,7 +352,7 @@ internal sealed partial class GroupClient : IGroupClientPort
             reroute();
             RenewSession_NeedsGate();
             (_leader, _leaderTerm, _givenUp, _givenUpTerm) = (ReplicaId.None, 0, ReplicaId.None, 0);
-            (_registerAgainAt, _electedTerm) = (default, 0);
+            _registerAgainAt = default;
             _routes.NeedTicks();
         }
     }
@@ -413,13 +425,6 @@ internal sealed partial class GroupClient : IGroupClientPort
             // A replica may still name a deposed leader, and commands would bounce between the two as fast as the
             // network allows. The same leader in a new term is accepted at once.
             return;
-        }
-
-        if (term > _electedTerm)
-        {
-            _electedTerm = term;
-            _tasks?.CommandBacklog.OnElected(_clock.Now, _settings.Budget);
-            _tasks?.ReadBacklog.OnElected(_clock.Now, _settings.Budget);
         }
 
         _leader = leader;
@@ -515,8 +520,9 @@ internal sealed partial class GroupClient : IGroupClientPort
     }
 
     // A caller whose own time limit is shorter than the budget sees no other failure.
-    private void OnCancelled_NeedsGate(bool isWrite, TimeSpan deadline)
+    private void OnCancelled_NeedsGate(bool isWrite, LinedRequest request)
     {
+        var deadline = LineOf_NeedsGate(isWrite).DeadlineOf(request);
         if (AgeOf(deadline, _clock.Now) is var waited && waited >= _settings.ResendAfter / 2)
         {
             var error = $"{_group}: the caller cancelled it after {waited.TotalMilliseconds:0} ms without an answer.";
@@ -529,33 +535,44 @@ internal sealed partial class GroupClient : IGroupClientPort
     /// <summary>
     /// Commands and reads that wait for an answer. A separate object, because a silo holds thousands of idle clients.
     /// </summary>
-    private sealed class ClientTasks
+    private sealed class ClientTasks(GroupClientSettings settings)
     {
         /// <summary>
-        /// Commands not under way, in the order in which they came; what is sent again goes before them.
+        /// Commands that have left the line and are to be sent, in order; what is sent again goes before them.
         /// </summary>
         public LinkedList<PendingCommand> Queue { get; } = new();
 
         /// <summary>Commands with a number, answered by number. Their lowest is the low-water mark.</summary>
         public Dictionary<long, PendingCommand> Numbered { get; } = [];
 
-        /// <summary>All commands in order of their deadline, which is the order in which they came.</summary>
+        /// <summary>The commands that have left the line, in that order, which is that of their deadlines.</summary>
         public Queue<PendingCommand> ByDeadline { get; } = new();
 
-        /// <summary>Commands that are under way.</summary>
+        /// <summary>Commands that have been sent.</summary>
         public List<SentBatch> Batches { get; } = [];
 
-        /// <summary>Reads without an answer, by number.</summary>
+        /// <summary>Reads that have left the line, by number.</summary>
         public Dictionary<long, OpenRead> Reads { get; } = [];
 
         /// <summary>Those of them that are to be sent, for the first time or again.</summary>
         public Queue<OpenRead> ReadsToSend { get; } = new();
 
-        public Backlog CommandBacklog { get; } = new();
+        public RequestLine CommandLine { get; } = new(settings);
 
-        public Backlog ReadBacklog { get; } = new();
+        public RequestLine ReadLine { get; } = new(settings);
+
+        /// <summary>The last tick at which the silo was crowded.</summary>
+        public TimeSpan? CrowdedAt { get; set; }
+
+        /// <summary>The usual size of an answer to a read. It begins high, since the first reads may be many.</summary>
+        public int AnswerBytes { get; set; } = 64 << 10;
 
         public bool IsEmpty =>
-            ByDeadline.Count == 0 && Queue.Count == 0 && Numbered.Count == 0 && Batches.Count == 0 && Reads.Count == 0;
+            ByDeadline.Count == 0
+            && Queue.Count == 0
+            && Numbered.Count == 0
+            && Batches.Count == 0
+            && CommandLine.IsIdle
+            && ReadLine.IsIdle;
     }
 }

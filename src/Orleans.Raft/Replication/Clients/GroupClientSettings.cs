@@ -12,6 +12,9 @@ internal sealed record GroupClientSettings
     /// <summary>How long a write or a read may take before it fails with a timeout.</summary>
     public TimeSpan Budget { get; init; } = TimeSpan.FromSeconds(10);
 
+    /// <summary>How long callers usually wait for their own answers, which limits the time in line.</summary>
+    public TimeSpan CallerTimeout { get; init; } = TimeSpan.FromSeconds(30);
+
     /// <summary>
     /// A batch or read without an answer is sent again after this long; the wait doubles with each repeat.
     /// </summary>
@@ -56,7 +59,7 @@ internal sealed record GroupClientSettings
     /// <summary>Commands waiting at once; more are refused.</summary>
     public int MaxWaiting { get; init; } = 100_000;
 
-    /// <summary>Holds commands back and rejects requests in an overload; null for a group that is exempt.</summary>
+    /// <summary>Gives requests their places, and paces commands; null for a group that is exempt.</summary>
     public Admission? Admission { get; init; }
 
     /// <summary>Is told how calls end; null for a group that has no callers in the application.</summary>

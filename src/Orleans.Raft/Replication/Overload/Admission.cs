@@ -6,7 +6,12 @@ namespace Orleans.Raft.Replication;
 /// </summary>
 /// <remarks>
 /// <para>
-/// <b>Why it exists.</b> A state store accepts writes faster than it can compact them, until it stops accepting any.
+/// <b>Places.</b> A silo is <em>crowded</em> while it has more requests than keep the cluster busy. It then divides that
+/// number among its <see cref="RequestLine"/>s, and further requests wait in them. Each line has its own share, so a group
+/// that answers nothing holds up no other. All lines together may take only a part of the silo's memory.
+/// </para>
+/// <para>
+/// <b>Debt.</b> A state store accepts writes faster than it can compact them, until it stops accepting any.
 /// Commands that are committed by then time out with an unknown outcome. So each silo announces its <em>debt</em>, a
 /// number from 0 to 100 that says how near it is to that stop, and commands are held back before they are sent.
 /// </para>
@@ -15,30 +20,30 @@ namespace Orleans.Raft.Replication;
 /// second that this silo sends to the groups with that slowest silo. No capacity has to be estimated: the debt rises
 /// until the rate matches what the store can compact, and stays there.
 /// </para>
-/// <para>
-/// <b>Rejecting.</b> Callers that wait for each answer need nothing else, since their number limits the queue. Only a
-/// silo that is <em>crowded</em> with requests rejects new ones: those that pacing would hold for too long, and those
-/// beyond a group's <see cref="Backlog"/>. A held command has not been sent, so its outcome is never unknown.
-/// </para>
 /// </remarks>
 /// <param name="debtOf">The debt that a silo has announced last; null for a silo that does not answer.</param>
 internal sealed class Admission(Func<string, int?> debtOf)
 {
-    /// <summary>Waiting requests up to which a silo is not crowded, unless the commands are large.</summary>
-    public const int UncrowdedRequests = 1024;
+    private const int UncrowdedRequests = 1024;
+    private const int UncrowdedBytes = 16 << 20;
 
-    /// <summary>Waiting requests up to which a silo is not crowded, whatever their size.</summary>
-    public const int UncrowdedLargeRequests = 256;
+    // A line has these places however many lines there are, unless its requests are large.
+    private const int LeastPlaces = 16;
 
-    private const long LargeBytes = 32 << 20;
+    // So many requests are accepted whatever their size.
+    private const int AlwaysAccepted = 256;
+
+    // What a waiting call keeps alive beside its payload: its tasks, its message, and often a new activation.
+    private const int BytesOfCall = 4 << 10;
+
     private const double FirstBytesPerSecond = 128 << 20;
     private const double PointsPerHalving = 10;
 
     // Held commands leave with a tick, so the allowance of a tick may be used at once.
     private static readonly TimeSpan Burst = TimeSpan.FromMilliseconds(50);
 
-    private static readonly TimeSpan OverloadMemory = TimeSpan.FromSeconds(2);
-
+    private readonly int _places = Platform.Current.Limit(UncrowdedRequests);
+    private readonly int _leastPlaces = Math.Max(1, Platform.Current.Limit(LeastPlaces));
     private readonly Lock _gate = new();
 
     // By silo in debt: when the commands that were admitted so far have used up their allowance.
@@ -46,22 +51,64 @@ internal sealed class Admission(Func<string, int?> debtOf)
     private volatile bool _hasDebt;
     private long _requests;
     private long _bytes;
-    private long _overloadedUntil;
+    private int _lines;
 
-    /// <summary>True while so many requests wait that new ones may be rejected.</summary>
-    public bool IsCrowded =>
-        Volatile.Read(ref _requests)
-        > (Volatile.Read(ref _bytes) > LargeBytes ? UncrowdedLargeRequests : UncrowdedRequests);
+    /// <summary>The memory that the silo may use.</summary>
+    public long MemoryBytes { get; init; } = Platform.Current.MemoryBytes;
+
+    /// <summary>Describes the work that runs on the calling thread.</summary>
+    public Func<Caller> FindCaller { get; init; } = static () => default;
+
+    /// <summary>For how long a silo has not answered on its channel.</summary>
+    public Func<string, TimeSpan> SilenceOf { get; init; } = static _ => TimeSpan.MaxValue;
+
+    /// <summary>What the status says of an overload.</summary>
+    public OverloadMeter Overload { get; } = new();
+
+    /// <summary>True while there are so many requests that new ones may have to wait in line.</summary>
+    public bool IsCrowded => Exceeds(_places, UncrowdedBytes);
+
+    /// <summary>True while the silo is crowded, or the next requests may make it so.</summary>
+    public bool IsFilling => Exceeds(_places / 2, UncrowdedBytes / 2);
 
     /// <summary>The bytes per second that one silo may send to groups with this debt.</summary>
     public static double RateOf(int debt) => FirstBytesPerSecond * Math.Pow(2, -debt / PointsPerHalving);
 
-    /// <summary>Counts requests that begin to wait or, with negative numbers, that have ended.</summary>
-    public void Count(int requests, long bytes)
+    /// <summary>Counts requests that begin and lines that get their first or, with negative numbers, the reverse.</summary>
+    public void Count(int requests, long bytes, int lines)
     {
         Interlocked.Add(ref _requests, requests);
         Interlocked.Add(ref _bytes, bytes);
+        if (lines != 0)
+        {
+            Interlocked.Add(ref _lines, lines);
+        }
     }
+
+    /// <summary>Whether a line with so many requests and bytes under way may start another request.</summary>
+    public bool HasPlace(int requests, long bytes)
+    {
+        if (!IsCrowded)
+        {
+            return true;
+        }
+
+        var lines = Math.Max(1, Volatile.Read(ref _lines));
+        return requests < Math.Max(_leastPlaces, _places / lines) && bytes <= UncrowdedBytes / lines;
+    }
+
+    /// <summary>Whether the requests take all the memory that such a caller may count on.</summary>
+    public bool IsFullFor(Caller caller)
+    {
+        // The caller still holds the bytes from which it has made its command.
+        var requests = Volatile.Read(ref _requests);
+        var used = (requests * BytesOfCall) + (2 * Volatile.Read(ref _bytes));
+        return requests >= AlwaysAccepted && used >= MemoryBytes / (caller.IsUnrepeated ? 2 : 4);
+    }
+
+    /// <summary>Whether a majority of a group's silos has answered within some time.</summary>
+    public bool HearsMajority(IReadOnlyList<GroupMember> members, TimeSpan within) =>
+        members.Count(member => SilenceOf(member.Silo) < within) > members.Count / 2;
 
     /// <summary>Notes whether any silo is in debt. Without one, commands pass without a look at their group.</summary>
     public void OnTick(bool hasDebt)
@@ -77,37 +124,13 @@ internal sealed class Admission(Func<string, int?> debtOf)
         _hasDebt = hasDebt;
     }
 
-    /// <summary>True while requests have been rejected lately.</summary>
-    public bool IsOverloaded(TimeSpan now) => now.Ticks < Volatile.Read(ref _overloadedUntil);
-
-    /// <summary>A request was rejected.</summary>
-    public void OnRejected(TimeSpan now) => Volatile.Write(ref _overloadedUntil, (now + OverloadMemory).Ticks);
-
-    /// <summary>The silo whose debt would hold a command for longer than a crowded silo allows; null if none.</summary>
-    /// <param name="members">The replicas of the command's group.</param>
-    /// <param name="now">The present time.</param>
-    /// <param name="budget">How long its caller waits at most.</param>
-    public string? WhoCannotKeepUp(IReadOnlyList<GroupMember> members, TimeSpan now, TimeSpan budget)
-    {
-        if (!_hasDebt || SlowestOfMajority(members) is not (Silo: { } silo, Debt: > 0))
-        {
-            return null;
-        }
-
-        lock (_gate)
-        {
-            return _paidAt.GetValueOrDefault(silo) - now > Backlog.TargetOf(budget) ? silo : null;
-        }
-    }
-
-    /// <summary>Counts a command as waiting, and returns the time from which it may be sent.</summary>
+    /// <summary>Returns the time from which a command that has got a place may be sent.</summary>
     /// <param name="members">The replicas of its group.</param>
     /// <param name="bytes">Its size.</param>
     /// <param name="now">The present time.</param>
-    /// <param name="budget">How long its caller waits at most.</param>
-    public TimeSpan Admit(IReadOnlyList<GroupMember> members, int bytes, TimeSpan now, TimeSpan budget)
+    /// <param name="budget">The time that is left until it fails.</param>
+    public TimeSpan Pace(IReadOnlyList<GroupMember> members, int bytes, TimeSpan now, TimeSpan budget)
     {
-        Count(1, bytes);
         if (!_hasDebt || SlowestOfMajority(members) is not (Silo: { } silo, Debt: > 0 and var debt))
         {
             return default;
@@ -128,6 +151,9 @@ internal sealed class Admission(Func<string, int?> debtOf)
             return start;
         }
     }
+
+    private bool Exceeds(int requests, int bytes) =>
+        Volatile.Read(ref _requests) > requests || Volatile.Read(ref _bytes) > bytes;
 
     private (string? Silo, int Debt) SlowestOfMajority(IReadOnlyList<GroupMember> members) =>
         members

@@ -1,77 +1,74 @@
 namespace Orleans.Raft.Replication;
 
-/// <summary>
-/// Limits the commands, or the reads, that one silo has waiting for one group (docs/overload.md). Requests that arrive
-/// faster than they are answered would all time out in the end, after the work for them was done. So once a queue has
-/// stood for a while, it may hold only as many requests as the group answers within a target time. The limit does not
-/// depend on what is scarce: processors, a disk or the network. A burst passes, since its queue has not stood yet.
-/// Once the silo rejects requests, the overload is certain. A long queue then only costs time and memory, so the limit
-/// falls to a quarter.
-/// </summary>
-internal sealed class Backlog
+/// <summary>Tells a lasting overload from a burst, and limits the length of a <see cref="RequestLine"/> in it.</summary>
+/// <remarks>
+/// <para>
+/// The two look alike at first, so a line has no limit until it has stood for half of the callers' timeout. A burst that
+/// can be done in time needs at most the other half from then on. So a line that would take two thirds of the timeout,
+/// at the rate at which the group answers, is no such burst, and further requests are rejected. This does not depend on
+/// what is scarce: processors, a disk or the network. Callers that wait for their answers keep a line standing too, but
+/// it stays short.
+/// </para>
+/// <para>
+/// In a lasting overload a long line only costs time and memory. So while requests are rejected, the time that the line
+/// may take falls by half a second each second. If it fell at once, no request would be admitted until the line is gone.
+/// </para>
+/// </remarks>
+/// <param name="timeout">How long callers usually wait.</param>
+internal sealed class Backlog(TimeSpan timeout)
 {
-    // While a group elects a leader it answers nothing, and catches up quickly afterwards.
-    private const int OutageFactor = 3;
-
     // Enough to keep a group busy, so that a low limit can't lower the rate from which the next limit is computed.
-    private const int LeastLimit = 64;
+    private const int LeastLimit = 16;
+
+    private static readonly TimeSpan LeastWait = TimeSpan.FromMilliseconds(500);
+
+    // How long answers count for the rate, and how long an overload outlasts its last rejection.
+    private static readonly TimeSpan Memory = TimeSpan.FromSeconds(4);
+
+    // A longer time without an answer is an election or a pause, and says nothing about the rate.
+    private static readonly TimeSpan LongestGap = TimeSpan.FromSeconds(1);
 
     private int _answers;
-    private bool _isAnswering;
     private TimeSpan? _measuredAt;
-    private TimeSpan _outageUntil;
+    private TimeSpan? _standingSince;
+    private (TimeSpan First, TimeSpan Last)? _rejections;
 
     // Answers, and the seconds in which they came. Both fade alike, so their ratio is the recent rate.
     private double _answered;
     private double _seconds;
 
-    /// <summary>How many requests may wait, as of the last tick.</summary>
+    /// <summary>How many requests may wait in line, as of the last tick.</summary>
     public int Limit { get; private set; } = int.MaxValue;
 
-    /// <summary>How long an admitted request should wait at most, given the time after which it fails.</summary>
-    public static TimeSpan TargetOf(TimeSpan budget) => budget / 5;
-
-    /// <summary>
-    /// Whether so many requests would nearly reach the limit of a group that answers. One that has stopped answering says
-    /// nothing about its load.
-    /// </summary>
-    public bool IsFilledBy(int requests) => _isAnswering && requests >= Limit - (Limit / 4);
+    /// <summary>True while requests have been rejected lately.</summary>
+    public bool IsShedding => _rejections is not null;
 
     /// <summary>A request was answered.</summary>
     public void OnAnswer() => _answers++;
 
-    /// <summary>The group has a new leader. The time without one says nothing about its rate.</summary>
-    public void OnElected(TimeSpan now, TimeSpan budget) =>
-        (_outageUntil, _measuredAt, _answers) = (now + TargetOf(budget), now, 0);
+    /// <summary>A request was rejected.</summary>
+    public void OnRejected(TimeSpan now) => _rejections = (_rejections?.First ?? now, now);
 
     /// <summary>Computes <see cref="Limit"/>.</summary>
     /// <param name="now">The present time.</param>
-    /// <param name="oldest">How long the oldest request has waited.</param>
-    /// <param name="budget">The time after which a request fails.</param>
-    /// <param name="isOverloaded">Whether the silo has rejected requests lately.</param>
-    public void OnTick(TimeSpan now, TimeSpan oldest, TimeSpan budget, bool isOverloaded)
+    /// <param name="hasLine">Whether any request waits in line.</param>
+    public void OnTick(TimeSpan now, bool hasLine)
     {
-        var target = TargetOf(budget);
-        var elapsed = now - (_measuredAt ??= now - oldest);
-        if (_answers > 0 && elapsed > TimeSpan.Zero)
+        var elapsed = Math.Min((now - (_measuredAt ??= now)).TotalSeconds, LongestGap.TotalSeconds);
+        if (_answers > 0 && elapsed > 0)
         {
-            var kept = Math.Exp(-(elapsed / target));
-            (_answered, _seconds) = ((_answered * kept) + _answers, (_seconds * kept) + elapsed.TotalSeconds);
-            (_answers, _measuredAt, elapsed) = (0, now, TimeSpan.Zero);
+            var kept = Math.Exp(-elapsed / Memory.TotalSeconds);
+            (_answered, _seconds) = ((_answered * kept) + _answers, (_seconds * kept) + elapsed);
+            (_answers, _measuredAt) = (0, now);
         }
 
-        _isAnswering = _seconds > 0 && elapsed < target / 2;
-        var time =
-            isOverloaded ? target / 4
-            : now < _outageUntil || elapsed > target * 0.75 ? target * OutageFactor
-            : target;
-
-        // Without any answer so far there is no rate, and the group gets the time for an election.
-        var unlimited =
-            _seconds == 0 ? (isOverloaded ? target / 4 : 2 * target)
-            : isOverloaded ? TimeSpan.Zero
-            : target / 4;
-        var rate = _seconds == 0 ? 0 : _answered / _seconds;
-        Limit = oldest < unlimited ? int.MaxValue : (int)Math.Clamp(rate * time.TotalSeconds, LeastLimit, int.MaxValue);
+        _rejections = now - _rejections?.Last < Memory ? _rejections : null;
+        _standingSince = hasLine || IsShedding ? _standingSince ?? now : null;
+        var wait = (timeout * 2 / 3) - (_rejections is var (first, last) ? (last - first) / 2 : TimeSpan.Zero);
+        var seconds = Math.Max(wait.TotalSeconds, LeastWait.TotalSeconds);
+        Limit =
+            now - _standingSince >= timeout / 2 && _seconds > 0
+                ? (int)Math.Clamp(_answered / _seconds * seconds, LeastLimit, int.MaxValue)
+                : int.MaxValue;
     }
 }

@@ -14,6 +14,7 @@ public sealed class OverloadTests : IGroupRoutes
 
     private static readonly ReplicaId[] Ids = [new(1), new(2), new(3)];
     private static readonly byte[] Payload = new byte[1024];
+    private static readonly byte[] Large = new byte[1 << 20];
 
     private readonly ManualClock _clock = new();
     private readonly ManualScheduler _scheduler = new();
@@ -24,10 +25,12 @@ public sealed class OverloadTests : IGroupRoutes
         ["s3"] = 0,
     };
     private readonly Queue<Action> _work = new();
-    private readonly List<(Task Call, TimeSpan Began)> _open = [];
+    private readonly Queue<(Task Call, TimeSpan Began)> _open = [];
     private readonly Admission _admission;
     private readonly GroupClient _client;
 
+    private Caller _caller;
+    private int _answerBytes;
     private bool _hasLeader = true;
     private long _term = 1;
     private int _done;
@@ -36,7 +39,12 @@ public sealed class OverloadTests : IGroupRoutes
 
     public OverloadTests()
     {
-        _admission = new Admission(silo => _debts[silo]);
+        _admission = new Admission(silo => _debts[silo])
+        {
+            FindCaller = () => _caller,
+            SilenceOf = silo => _debts[silo] is null ? TimeSpan.MaxValue : TimeSpan.Zero,
+            MemoryBytes = 4L << 30,
+        };
         var settings = new GroupClientSettings
         {
             Silo = "s4",
@@ -58,28 +66,32 @@ public sealed class OverloadTests : IGroupRoutes
 
     [Theory]
     [InlineData(2, false)]
-    [InlineData(5, false)]
+    [InlineData(4, false)]
     [InlineData(2, true)]
-    public void Requests_beyond_the_capacity_are_rejected_at_once_and_the_others_keep_the_group_busy(
-        int load,
-        bool reads
-    )
+    public void A_lasting_overload_is_shed_before_callers_time_out_and_the_group_stays_busy(int load, bool reads)
     {
-        Run(seconds: 30, () => load * Capacity / TicksPerSecond, reads);
+        Run(seconds: 70, () => load * Capacity / TicksPerSecond, reads);
+        Assert.InRange(_done, 0.95 * 70 * Capacity, 70 * Capacity);
+        Assert.InRange(_longest.TotalSeconds, 15, 29.5);
+        var (rejectedReads, rejectedWrites, _) = _admission.Overload.Read(_clock.Now)!.Value;
+        Assert.Equal(reads ? (_busy, 0L) : (0L, _busy), (rejectedReads, rejectedWrites));
 
-        Assert.InRange(_done, 0.95 * 30 * Capacity, 30 * Capacity);
-        Assert.InRange(_busy, (load - 1.2) * 30 * Capacity, (load - 0.9) * 30 * Capacity);
-        Assert.InRange(_longest.TotalSeconds, 1, 4);
-        Assert.InRange(_open.Count, 1, 3 * Capacity);
+        // By now the admitted requests are quick again.
+        (_done, _longest) = (0, default);
+        Run(seconds: 5, () => load * Capacity / TicksPerSecond, reads);
+        Assert.InRange(_done, 0.95 * 5 * Capacity, 5 * Capacity);
+        Assert.InRange(_longest.TotalSeconds, 0.5, 1.5);
 
-        Run(seconds: 5, static () => 0);
-        Assert.False(_admission.IsCrowded);
+        Run(seconds: 6, static () => 0);
+        Assert.True(_client.IsIdle);
+        Assert.False(_admission.IsFilling);
+        Assert.Null(_admission.Overload.Read(_clock.Now));
     }
 
     [Fact]
     public void A_read_is_rejected_for_too_many_writes_only_if_one_follows_it_and_the_group_still_does_them()
     {
-        Run(seconds: 10, static () => 2 * Capacity / TicksPerSecond);
+        Run(seconds: 25, static () => 2 * Capacity / TicksPerSecond);
         Assert.IsType<RaftBusyException>(_client.Reject(RequestKind.ReadBeforeWrite));
         Assert.Null(_client.Reject(RequestKind.Read));
 
@@ -90,12 +102,151 @@ public sealed class OverloadTests : IGroupRoutes
         Assert.Null(_client.Reject(RequestKind.ReadBeforeWrite));
     }
 
-    [Fact]
-    public void A_burst_that_can_be_done_in_time_is_not_rejected()
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(1, true)]
+    [InlineData(18, false)]
+    public void A_burst_that_can_be_done_within_the_callers_timeout_is_done_entirely(int arrivalSeconds, bool reads)
     {
-        Run(seconds: 10, () => _clock.Now.TotalSeconds % 10 < 0.2 ? Capacity : 0);
+        Run(arrivalSeconds, () => 27 * Capacity / arrivalSeconds / TicksPerSecond, reads);
+        Assert.InRange(_work.Count, 1, 1024);
+        Run(28 - arrivalSeconds, static () => 0);
+        Assert.Equal((27 * Capacity, 0), (_done, _busy));
+    }
+
+    [Fact]
+    public void Many_callers_that_wait_for_their_answers_are_never_rejected()
+    {
+        Run(seconds: 60, () => (10 * Capacity) - _open.Count);
         Assert.Equal(0, _busy);
-        Assert.InRange(_done, 4 * Capacity, 5 * Capacity);
+        Assert.InRange(_done, 0.95 * 60 * Capacity, 60 * Capacity);
+    }
+
+    [Fact]
+    public void Unrepeated_work_is_admitted_in_an_overload_and_waits_beyond_the_callers_timeout()
+    {
+        Run(seconds: 25, static () => 2 * Capacity / TicksPerSecond);
+        Assert.NotEqual(0, _busy);
+        _caller = Caller.Unrepeated;
+        var calls = Begin(20 * Capacity);
+        Run(seconds: 42, static () => 0);
+        Assert.All(calls, static call => Assert.True(call.IsCompletedSuccessfully));
+    }
+
+    [Fact]
+    public void A_caller_with_little_time_is_rejected_before_it_ends_and_the_rest_of_the_burst_is_done()
+    {
+        var burst = Begin(10 * Capacity);
+        _caller = new Caller(TimeLeft: TimeSpan.FromSeconds(3));
+        var hurried = Begin(1)[0];
+        Run(seconds: 2, static () => 0);
+        Assert.IsType<RaftBusyException>(hurried.Exception?.InnerException);
+        Run(seconds: 9, static () => 0);
+        Assert.All(burst, static call => Assert.True(call.IsCompletedSuccessfully));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Without_a_majority_the_requests_in_line_fail_after_the_budget_and_were_not_done(bool reads)
+    {
+        Run(seconds: 1, static () => 1);
+        (_hasLeader, _caller, _debts["s1"], _debts["s2"]) = (false, Caller.Unrepeated, null, null);
+        var calls = Begin(5_000, reads);
+        Run(seconds: 9, static () => 0);
+        Assert.DoesNotContain(calls, static call => call.IsCompleted);
+        Run(seconds: 1, static () => 0);
+        Assert.All(calls, static call => Assert.True(call.IsFaulted));
+        Assert.All(calls[1024..], static call =>
+            Assert.IsType<RaftUnavailableException>(call.Exception!.InnerException)
+        );
+        Assert.Null(_admission.Overload.Read(_clock.Now));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Requests_in_line_end_with_their_cancellation_or_the_silo(bool reads)
+    {
+        using var cancel = new CancellationTokenSource();
+        var (kept, cancelled) = (Begin(2_000, reads), Begin(10, reads, cancel.Token));
+        await cancel.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(cancelled));
+        Run(seconds: 2, static () => 0);
+        await Task.WhenAll(kept);
+        Assert.Equal(2_000, _client.Done.Reads + _client.Done.Writes);
+
+        var last = Begin(2_000, reads)[^1];
+        _client.GiveUp("the silo stops");
+        Assert.IsType<RaftUnavailableException>(last.Exception?.InnerException);
+        Run(seconds: 1, static () => 0);
+        Assert.True(_client.IsIdle);
+        Assert.False(_admission.IsFilling);
+    }
+
+    [Theory]
+    [InlineData(5_000, false, 20, true)]
+    [InlineData(5_000, true, 20, true)]
+    [InlineData(5_000, false, 29, false)]
+    [InlineData(100, false, 11, false)]
+    public void Only_a_crowded_silo_waits_beyond_the_budget_for_silos_that_run(
+        int count,
+        bool reads,
+        int seconds,
+        bool isDone
+    )
+    {
+        _hasLeader = false;
+        var calls = Begin(count, reads);
+        Run(seconds, static () => 0);
+
+        // The late answers come all at once, with those to the repeats.
+        _hasLeader = true;
+        while (_work.TryDequeue(out var answer))
+        {
+            answer();
+        }
+
+        Run(seconds: 3, static () => 0);
+        Assert.Equal(count, calls.Count(call => isDone ? call.IsCompletedSuccessfully : call.IsFaulted));
+    }
+
+    [Fact]
+    public void The_line_takes_a_bounded_part_of_the_memory_and_unrepeated_work_has_a_reserve()
+    {
+        _hasLeader = false;
+        Run(seconds: 1, static () => 100, payload: Large);
+        Assert.InRange(_open.Count, 500, 512);
+        _caller = Caller.Unrepeated;
+        Run(seconds: 1, static () => 100, payload: Large);
+        Assert.InRange(_open.Count, 1_000, 1_024);
+    }
+
+    [Fact]
+    public void Few_reads_with_large_answers_are_under_way_at_once()
+    {
+        _answerBytes = Large.Length;
+        _ = Begin(2 * Capacity, reads: true);
+        Run(seconds: 1, static () => 0);
+        Assert.InRange(_work.Count, 1, 20);
+    }
+
+    [Fact]
+    public void The_steps_of_a_series_skip_the_line()
+    {
+        _ = Begin(10 * Capacity);
+        var step = _client.ProposeAsync(Payload, skipsLine: true, default);
+        Run(seconds: 2, static () => 0);
+        Assert.True(step.IsCompletedSuccessfully);
+    }
+
+    [Fact]
+    public void A_group_that_answers_nothing_holds_up_no_other()
+    {
+        _admission.Count(100_000, 8L << 30, lines: 1);
+        Run(seconds: 5, () => 200 - _open.Count);
+        Assert.Equal(0, _busy);
+        Assert.InRange(_done, 0.95 * 5 * Capacity, 5 * Capacity);
     }
 
     [Fact]
@@ -136,7 +287,6 @@ public sealed class OverloadTests : IGroupRoutes
         Run(seconds: 30, static () => 2 * Capacity / TicksPerSecond);
 
         Assert.InRange(_done / 30.0, 0.85 * 1024, 1.05 * 1024);
-        Assert.InRange(_longest.TotalSeconds, 1, 3);
         var error = Assert.Throws<RaftBusyException>(() => Run(1, static () => Capacity, mayBeBusy: false));
         Assert.Contains("Nothing was done", error.Message, StringComparison.Ordinal);
     }
@@ -146,17 +296,26 @@ public sealed class OverloadTests : IGroupRoutes
     {
         _debts["s1"] = _debts["s2"] = _debts["s3"] = 100;
         var large = new byte[200_000];
-        Run(seconds: 20, () => 256 - _open.Count, payload: large);
+        Run(seconds: 60, () => 256 - _open.Count, payload: large);
 
         Assert.Equal(0, _busy);
-        Assert.InRange(_longest.TotalSeconds, 4, 7);
+        Assert.InRange(_longest.TotalSeconds, 4, 25);
     }
 
     bool IGroupRoutes.TrySend(ReplicaId replica, ChannelItemKind kind, long request, ReadOnlyMemory<byte> body)
     {
         if (kind == ChannelItemKind.Read)
         {
-            _work.Enqueue(() => _client.OnReadAnswer(request, replica, RefusalKind.None, replica, _term, default));
+            _work.Enqueue(() =>
+                _client.OnReadAnswer(
+                    request,
+                    replica,
+                    RefusalKind.None,
+                    replica,
+                    _term,
+                    Large.AsMemory(0, _answerBytes)
+                )
+            );
             return true;
         }
 
@@ -181,7 +340,14 @@ public sealed class OverloadTests : IGroupRoutes
         // The test ticks.
     }
 
-    // No admitted request may fail.
+    private Task[] Begin(int count, bool reads = false, CancellationToken token = default) =>
+        [
+            .. Enumerable
+                .Range(0, count)
+                .Select(_ => reads ? _client.ReadAsync(Payload, token) : _client.ProposeAsync(Payload, token)),
+        ];
+
+    // A request may only be done or rejected.
     private void Run(int seconds, Func<int> arrivals, bool reads = false, bool mayBeBusy = true, byte[]? payload = null)
     {
         for (var tick = 0; tick < seconds * TicksPerSecond; tick++)
@@ -189,17 +355,17 @@ public sealed class OverloadTests : IGroupRoutes
             _admission.OnTick(_debts.Values.Any(static debt => debt > 0));
             for (var count = arrivals(); count > 0; count--)
             {
-                try
-                {
-                    var call = reads
-                        ? _client.ReadAsync(Payload, default)
-                        : _client.ProposeAsync(payload ?? Payload, default);
-                    _open.Add((call.IsFaulted ? throw call.Exception.InnerException! : call, _clock.Now));
-                }
-                catch (RaftBusyException) when (mayBeBusy)
+                // As the provider does, which spares the exception.
+                if (mayBeBusy && _client.Reject(reads ? RequestKind.Read : RequestKind.Write) is RaftBusyException)
                 {
                     _busy++;
+                    continue;
                 }
+
+                var call = reads
+                    ? _client.ReadAsync(Payload, default)
+                    : _client.ProposeAsync(payload ?? Payload, default);
+                _open.Enqueue((call, _clock.Now));
             }
 
             _clock.Advance(1000 / TicksPerSecond);
@@ -211,13 +377,13 @@ public sealed class OverloadTests : IGroupRoutes
                 _scheduler.Run();
             }
 
-            foreach (var (call, began) in _open.Where(static open => open.Call.IsCompleted))
+            while (_open.TryPeek(out var first) && first.Call.IsCompleted)
             {
-                Assert.Null(call.Exception);
-                (_done, _longest) = (_done + 1, _clock.Now - began > _longest ? _clock.Now - began : _longest);
+                var (call, began) = _open.Dequeue();
+                Assert.True(call.Exception?.InnerException is null or RaftBusyException, call.Exception?.Message);
+                (_done, _busy) = call.IsFaulted ? (_done, _busy + 1) : (_done + 1, _busy);
+                _longest = _clock.Now - began > _longest ? _clock.Now - began : _longest;
             }
-
-            _open.RemoveAll(static open => open.Call.IsCompleted);
         }
     }
 }

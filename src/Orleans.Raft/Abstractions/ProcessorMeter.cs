@@ -1,0 +1,58 @@
+using System.Globalization;
+
+namespace Orleans.Raft;
+
+/// <summary>Finds out whether the process wants more processor time than it gets. One thread calls it at intervals.</summary>
+/// <remarks>
+/// That is so if the process keeps its processors busy, or the garbage collector stops it for much of the time. But a
+/// process that shares its machine, or has a quota, can be short while it uses little. Linux shows that as the time for
+/// which its threads were ready and did not run. Threads that are blocked show in none of these figures.
+/// </remarks>
+internal sealed class ProcessorMeter
+{
+    private TimeSpan _used = Environment.CpuUsage.TotalTime;
+    private TimeSpan _collecting = GC.GetTotalPauseDuration();
+    private TimeSpan? _ready;
+
+    /// <summary>The decision. Each figure is a multiple of the time that has passed.</summary>
+    public static bool IsShort(double used, double collecting, double? ready, int processors) =>
+        used >= 0.8 * processors || collecting >= 0.25 || ready >= Math.Max(1, used);
+
+    /// <summary>Whether the process was short in the time since the last call.</summary>
+    public bool Measure(TimeSpan elapsed)
+    {
+        var (used, collecting, ready) = (_used, _collecting, _ready);
+        (_used, _collecting) = (Environment.CpuUsage.TotalTime, GC.GetTotalPauseDuration());
+
+        // An idle process is spared the reading of a file for each thread.
+        _ready = OperatingSystem.IsLinux() && ThreadPool.PendingWorkItemCount > 0 ? ReadReadyTime() : null;
+        return IsShort(
+            (_used - used) / elapsed,
+            (_collecting - collecting) / elapsed,
+            (_ready - ready) / elapsed,
+            Environment.ProcessorCount
+        );
+    }
+
+    private static TimeSpan? ReadReadyTime()
+    {
+        try
+        {
+            var nanoseconds = Directory
+                .EnumerateDirectories("/proc/self/task")
+                .Sum(static thread =>
+                    File.ReadAllText($"{thread}/schedstat").Split(' ') is [_, var ready, ..]
+                    && long.TryParse(ready, CultureInfo.InvariantCulture, out var time)
+                        ? time
+                        : 0
+                );
+            return TimeSpan.FromTicks(nanoseconds / TimeSpan.NanosecondsPerTick);
+        }
+        catch (Exception exception)
+            when (exception is IOException or UnauthorizedAccessException or OutOfMemoryException)
+        {
+            // A thread has just ended, the kernel keeps no such figures, or the process lacks descriptors or memory.
+            return null;
+        }
+    }
+}

@@ -1,0 +1,20 @@
+using Xunit;
+
+namespace Orleans.Raft.Tests.Hosting;
+
+public sealed class ProcessorMeterTests
+{
+    [Theory]
+    [InlineData("all processors are busy", 15, 0, null, true)]
+    [InlineData("the collector runs", 1, 0.4, null, true)]
+    [InlineData("the machine is shared", 0.3, 0, 6.0, true)]
+    [InlineData("threads are blocked", 0.1, 0, 0.2, false)]
+    [InlineData("half of the processors are busy", 8, 0.05, 2.0, false)]
+    public void A_process_is_short_only_if_its_threads_could_run(
+        string state,
+        double used,
+        double collecting,
+        double? ready,
+        bool isShort
+    ) => Assert.True(isShort == ProcessorMeter.IsShort(used, collecting, ready, processors: 16), state);
+}
