@@ -1,19 +1,13 @@
-using System.Net;
-using System.Text;
-using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
-using Orleans.Hosting;
 using Orleans.Storage;
 
 namespace ClusteringSilo;
 
 /// <summary>
-/// A silo that writes states as fast as it can: <c>loaded knownPort name siloPort gatewayPort data
-/// name=host:port,…</c>. Others dial it at the known port, where a cable is that leads to the silo's own; it says its
-/// name to each cable that it dials. Twice a second it prints <c>> written N failed N</c>. Ends with its input.
+/// A silo for the rig that writes states as fast as it can: <c>loaded</c>. It says its name to each cable that it
+/// dials. Twice a second it prints <c>> written N failed N</c>. Ends with its input.
 /// </summary>
 internal static class LoadedHost
 {
@@ -24,60 +18,22 @@ internal static class LoadedHost
     private static long _written;
     private static long _failed;
 
-    public static async Task RunAsync(string[] arguments)
+    public static async Task RunAsync()
     {
-        var known = int.Parse(arguments[1], System.Globalization.CultureInfo.InvariantCulture);
-        var silo = SiloArguments.Parse(arguments[2..]);
-        using var host = SiloHost.Build(
-            silo,
-            static logging =>
-                logging
-                    .SetMinimumLevel(LogLevel.Warning)
-                    .AddSimpleConsole(static console =>
-                        (console.SingleLine, console.TimestampFormat) = (true, "HH:mm:ss.fff ")
-                    ),
-            also: orleans =>
-                orleans
-                    .Configure<EndpointOptions>(endpoints =>
-                    {
-                        endpoints.SiloListeningEndpoint = new IPEndPoint(IPAddress.Loopback, endpoints.SiloPort);
-                        endpoints.SiloPort = known;
-                    })
-                    .Configure<SiloConnectionOptions>(connections =>
-                        connections.ConfigureSiloOutboundConnection(connection =>
-                            connection.Use(next =>
-                                async context =>
-                                {
-                                    await context.Transport.Output.WriteAsync(Encoding.UTF8.GetBytes($"{silo.Name}\n"));
-                                    await next(context);
-                                }
-                            )
-                        )
-                    )
-                    // Nobody is declared dead: else the connections that this is about would be closed.
-                    .Configure<ClusterMembershipOptions>(static membership => membership.NumMissedProbesLimit = 10_000)
-                    .AddRaft(raft =>
-                    {
-                        raft.InitialSilos = [.. silo.Voters.Keys.Order(StringComparer.Ordinal)];
-                        raft.DataDirectory = Path.Combine(silo.Data, "raft");
-                    })
-                    // Caches that are soon full, so that what grows afterwards is none.
-                    .AddRaftEngine(static engine =>
-                        (engine.CacheBytes, engine.StateMemoryBytes, engine.StateWriteBufferBytes) = (
-                            8 << 20,
-                            16 << 20,
-                            4 << 20
-                        )
-                    )
-                    .AddRaftGrainStorage("raft", static options => options.Groups = 4)
-        );
+        var builder = Host.CreateApplicationBuilder();
+        var name = builder.Configuration["Orleans:Name"]!;
+        builder.UseOrleans(silo => SiloHost.SayNameToCables(silo, name));
+        builder.Services.Configure<ClusterMembershipOptions>(SiloHost.DetectFailuresQuickly);
+
+        // No silo is declared dead: else the connections that this is about would be closed.
+        builder.Services.Configure<ClusterMembershipOptions>(static options => options.NumMissedProbesLimit = 10_000);
+        using var host = builder.Build();
         await host.StartAsync();
-        Print("active");
         using var stop = new CancellationTokenSource();
         var storage = host.Services.GetRequiredKeyedService<IGrainStorage>("raft");
         var writing = Enumerable
             .Range(0, Writers)
-            .Select(writer => Task.Run(() => WriteAsync(storage, $"{silo.Name}.{writer}", stop.Token)))
+            .Select(writer => Task.Run(() => WriteAsync(storage, $"{name}.{writer}", stop.Token)))
             .ToArray();
         using var pace = new Timer(static _ => Report(), null, TimeSpan.Zero, TimeSpan.FromSeconds(0.5));
         while (await Console.In.ReadLineAsync() is not null) { }

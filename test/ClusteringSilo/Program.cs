@@ -17,12 +17,12 @@ internal static class Program
         {
             "voter" => VoterHost.RunAsync(arguments),
             "provider" => ProviderHost.RunAsync(arguments),
-            "loaded" => LoadedHost.RunAsync(arguments),
+            "loaded" => LoadedHost.RunAsync(),
             "activation" => ActivationHost.RunAsync(arguments),
             "golden" => GoldenCluster.RunAsync(arguments[1]),
             "lone" => LoneHost.RunAsync(arguments),
             "stopped" => StoppedHost.RunAsync(arguments),
-            "settings" => SettingsHost.RunAsync(arguments[1]),
+            "settings" => SettingsHost.RunAsync(),
             "soak" => SoakHost.RunAsync(arguments[1]),
             _ => null,
         };

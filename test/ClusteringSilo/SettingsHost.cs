@@ -1,8 +1,6 @@
-using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Raft;
 using Orleans.Storage;
@@ -10,23 +8,15 @@ using Orleans.Storage;
 namespace ClusteringSilo;
 
 /// <summary>
-/// A silo that a settings file alone sets up, with a provider <c>raft</c>: <c>settings FILE</c>. The file is reloaded
-/// when it changes. Answers each line of its input with <c>> answer TEXT</c>: <c>voters</c>, <c>copies</c> (the fewest
-/// working replicas of a group), <c>count</c> (adds one to a state), <c>plan</c>, <c>events</c>, or the name of a health
-/// check. Ends with its input.
+/// A silo for the rig, which its settings file alone sets up: <c>settings</c>. Answers each line of its input:
+/// <c>voters</c>, <c>copies</c> (the fewest working replicas of a group), <c>count</c> (adds one to a state),
+/// <c>plan</c>, <c>events</c>, or the name of a health check. Ends with its input.
 /// </summary>
 internal static class SettingsHost
 {
-    public static async Task RunAsync(string file)
+    public static async Task RunAsync()
     {
-        var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Configuration.AddJsonFile(file, optional: false, reloadOnChange: true);
-        builder
-            .Logging.SetMinimumLevel(LogLevel.Warning)
-            .AddFilter("Orleans.Raft.Storage.Clustering", LogLevel.Information)
-            .AddSimpleConsole(static console =>
-                (console.SingleLine, console.TimestampFormat) = (true, "HH:mm:ss.fff ")
-            );
+        var builder = Host.CreateApplicationBuilder();
         builder.UseOrleans(static silo => silo.Configure<ClusterMembershipOptions>(SiloHost.DetectFailuresQuickly));
 
         // Nothing restarts these silos, and four that start on a busy machine miss a few probes of each other.
@@ -34,7 +24,6 @@ internal static class SettingsHost
         builder.Services.AddHealthChecks().AddRaft().AddRaftClustering().AddRaftMaintenance();
         using var host = builder.Build();
         await host.StartAsync();
-        await Console.Out.WriteLineAsync("> active ");
         while (await Console.In.ReadLineAsync() is { } line)
         {
             string answer;
@@ -48,7 +37,7 @@ internal static class SettingsHost
                 answer = $"failed {exception.Message}";
             }
 
-            await Console.Out.WriteLineAsync($"> answer {answer.ReplaceLineEndings(" | ")}");
+            await Console.Out.WriteLineAsync($"> {answer.ReplaceLineEndings(" | ")}");
         }
 
         await host.StopAsync();

@@ -14,7 +14,7 @@ namespace Orleans.Raft.Cluster.Tests.Admin;
 /// <summary>Silos on disk that each serve the console on a port of their own, and the tool to operate them.</summary>
 internal sealed class AdminScene : IAsyncDisposable
 {
-    public const string Token = "token-with-all-rights";
+    public const string Token = SiloRig.AdminToken;
     public const string ViewToken = "token-only-for-viewing";
 
     private readonly TemporaryDirectory _directory = new();

@@ -16,79 +16,87 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
     [Trait("Remedy", "requests-fail: status")]
     public async Task Two_of_three_silos_are_lost_and_return_empty()
     {
-        await using var silos = new WebSilos(output);
-        silos.Start("1", "123");
-        await silos['1'].FindAsync("start-silos", "Start s2, s3.");
+        await using var silos = AdviceRig.Create(output);
+        silos.Launch(1);
+        await silos.OperatorAt(1).FindAsync("start-silos", "Start s2, s3.");
 
         // The status answers before the start has come to the wait, and Orleans logs the interruption of its own stages.
-        await silos.LogsAsync('1', "Membership table waits for the clustering group");
-        var (code, log) = await silos.StopAsync('1');
+        await silos[1].Process.WaitForLineAsync("Membership table waits for the clustering group");
+        var (code, log) = await silos[1].StopAsync();
         Assert.Equal(0, code);
         Assert.DoesNotContain("   at Orleans.", log, StringComparison.Ordinal);
-        silos.Start("123", "123");
-        await silos['1'].BecomeHealthyAsync();
-        var count = await silos.ExpectAsync('1', Counter, HttpStatusCode.OK, HttpMethod.Post);
-        await silos['1'].ExpectAsync("group verify", 0, "identical");
-        await silos.ExpectAsync('1', "/traffic", HttpStatusCode.OK);
+        silos.Launch(1, 2, 3);
+        await silos.OperatorAt(1).BecomeHealthyAsync();
+        var count = await silos[1].ExpectAsync(Counter, HttpStatusCode.OK, HttpMethod.Post);
+        await silos.OperatorAt(1).ExpectAsync("group verify", 0, "identical");
+        await silos[1].ExpectAsync("/traffic", HttpStatusCode.OK);
 
-        await silos.KillAsync("23");
-        var lost = await silos['1'].FindAsync("catalog-lost", "in 3 groups");
+        await silos.KillAsync(2, 3);
+        var lost = await silos.OperatorAt(1).FindAsync("catalog-lost", "in 3 groups");
         var command = $"recover --from-survivor {silos.PathOf("s1")}";
         Assert.Equal(command, Operator.CommandIn(lost, "recover"));
-        await silos['1'].ExpectAsync(Operator.CommandIn(Remedies.RequestsFail().FindCommands(), "status"), 2, command);
-        await silos['1'].ExpectAsync("group recover", 1, command);
-        await silos['1'].ExpectAsync("silo remove s2", 1, command);
-        await silos.ExpectAsync('1', "/ready", HttpStatusCode.ServiceUnavailable);
-        await silos.ExpectAsync('1', "/traffic", HttpStatusCode.OK);
+        await silos
+            .OperatorAt(1)
+            .ExpectAsync(Operator.CommandIn(Remedies.RequestsFail().FindCommands(), "status"), 2, command);
+        await silos.OperatorAt(1).ExpectAsync("group recover", 1, command);
+        await silos.OperatorAt(1).ExpectAsync("silo remove s2", 1, command);
+        await silos[1].ExpectAsync("/ready", HttpStatusCode.ServiceUnavailable);
+        await silos[1].ExpectAsync("/traffic", HttpStatusCode.OK);
 
         // With their other data intact, a recovery would lose writes for nothing.
-        silos.Wipe("23", "clustering");
-        silos.Start("23", "123");
-        await silos['1'].AwaitAsync(status => KindsIn(status) is ["membership-lost", "silo-starting"]);
-        await silos['2'].FindAsync("membership-lost");
+        silos.Wipe([2, 3], "clustering");
+        silos.Launch(2, 3);
+        await silos.OperatorAt(1).AwaitAsync(status => KindsIn(status) is ["membership-lost", "silo-starting"]);
+        await silos.OperatorAt(2).FindAsync("membership-lost");
 
-        await silos.KillAsync("23");
-        silos.Wipe("23");
-        silos.Start("23", "123");
+        await silos.KillAsync(2, 3);
+        silos.Wipe([2, 3]);
+        silos.Launch(2, 3);
         await ExpectEmptiedAsync(silos, command);
-        Assert.Equal(command, Operator.CommandIn(await silos['2'].FindAsync("catalog-lost", "s2, s3"), "recover"));
-        await silos.KillAsync("1");
-        silos.Start("1", "123");
+        Assert.Equal(
+            command,
+            Operator.CommandIn(await silos.OperatorAt(2).FindAsync("catalog-lost", "s2, s3"), "recover")
+        );
+        await silos.KillAsync(1);
+        silos.Launch(1);
         lost = await ExpectEmptiedAsync(silos, command);
 
-        await silos.KillAsync("123");
-        await silos['1'].RecoverAsync(lost);
+        await silos.KillAsync(1, 2, 3);
+        await silos.OperatorAt(1).RecoverAsync(lost);
 
         // The other two are not emptied again, although they have heard of the former membership table.
-        silos.Start("123", "123");
-        await silos['1'].BecomeHealthyAsync();
-        Assert.Equal(count, await silos.ExpectAsync('2', Counter, HttpStatusCode.OK));
+        silos.Launch(1, 2, 3);
+        await silos.OperatorAt(1).BecomeHealthyAsync();
+        Assert.Equal(count, await silos[2].ExpectAsync(Counter, HttpStatusCode.OK));
     }
 
     [Fact]
     [Trait("Remedy", "catalog-lost: recover")]
     public async Task Two_of_three_silos_are_lost_for_good()
     {
-        await using var silos = new WebSilos(output);
-        silos.Start("123", "123");
-        await silos['2'].BecomeHealthyAsync();
-        var count = await silos.ExpectAsync('2', Counter, HttpStatusCode.OK, HttpMethod.Post);
-        await silos['2'].ExpectAsync("group verify", 0, "identical");
-        await silos.KillAsync("13");
-        var lost = await silos['2'].FindAsync("catalog-lost");
-        await silos.KillAsync("2");
-        await silos['2'].RecoverAsync(lost);
-        silos.Start("2", "123");
-        await silos['2'].FindAsync("start-silos", "Start s1, s3.");
-        await silos.KillAsync("2");
-        silos.Start("2", "2");
+        await using var silos = AdviceRig.Create(output);
+        silos.Launch(1, 2, 3);
+        await silos.OperatorAt(2).BecomeHealthyAsync();
+        var count = await silos[2].ExpectAsync(Counter, HttpStatusCode.OK, HttpMethod.Post);
+        await silos.OperatorAt(2).ExpectAsync("group verify", 0, "identical");
+        await silos.KillAsync(1, 3);
+        var lost = await silos.OperatorAt(2).FindAsync("catalog-lost");
+        await silos.KillAsync(2);
+        await silos.OperatorAt(2).RecoverAsync(lost);
+        silos.Launch(2);
+        await silos.OperatorAt(2).FindAsync("start-silos", "Start s1, s3.");
+        await silos.KillAsync(2);
+        silos.Voters = [2];
+        silos.Launch(2);
         foreach (var gone in (string[])["s1", "s3"])
         {
-            await silos['2'].FollowAsync(await silos['2'].FindAsync("silo-down", gone), "silo remove");
+            await silos
+                .OperatorAt(2)
+                .FollowAsync(await silos.OperatorAt(2).FindAsync("silo-down", gone), "silo remove");
         }
 
-        Assert.Single((await silos['2'].BecomeHealthyAsync()).Items("silos"));
-        Assert.Equal(count, await silos.ExpectAsync('2', Counter, HttpStatusCode.OK));
+        Assert.Single((await silos.OperatorAt(2).BecomeHealthyAsync()).Items("silos"));
+        Assert.Equal(count, await silos[2].ExpectAsync(Counter, HttpStatusCode.OK));
     }
 
     [Fact]
@@ -98,48 +106,50 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
     [Trait("Remedy", "restore: restore")]
     public async Task An_overdue_backup_is_taken_and_restored_when_only_a_worker_is_left()
     {
-        await using var silos = new WebSilos(output);
-        silos.Settings["Orleans__Raft__Backup__Directory"] = silos.PathOf("backups");
-        silos.Settings["Orleans__Raft__Backup__MaxAge"] = "00:00:08";
-        silos.Settings.Remove("Orleans__Raft__HoldsReplicas");
-        silos.Start("1", "1");
-        silos.Settings["Orleans__Raft__HoldsReplicas"] = "false";
-        silos.Start("2", "1");
-        var count = await silos.ExpectAsync('1', Counter, HttpStatusCode.OK, HttpMethod.Post);
-        await silos['1'].FollowAsync(await silos['1'].FindAsync("backup-overdue"), "backup create");
-        await silos['2'].BecomeHealthyAsync();
+        await using var silos = AdviceRig.Create(output);
+        silos.Settings["Orleans:Raft:Backup:Directory"] = silos.PathOf("backups");
+        silos.Settings["Orleans:Raft:Backup:MaxAge"] = "00:00:08";
+        silos.Settings.Remove("Orleans:Raft:HoldsReplicas");
+        silos.Voters = [1];
+        silos.Launch(1);
+        silos.Settings["Orleans:Raft:HoldsReplicas"] = "false";
+        silos.Launch(2);
+        var count = await silos[1].ExpectAsync(Counter, HttpStatusCode.OK, HttpMethod.Post);
+        await silos.OperatorAt(1).FollowAsync(await silos.OperatorAt(1).FindAsync("backup-overdue"), "backup create");
+        await silos.OperatorAt(2).BecomeHealthyAsync();
 
-        await silos.KillAsync("1");
-        var gone = await silos['2'].FindAsync("catalog-gone", "Only s1");
-        await silos.KillAsync("2");
-        silos.Wipe("12");
-        silos.Settings.Remove("Orleans__Raft__Backup__MaxAge");
-        silos.Settings.Remove("Orleans__Raft__HoldsReplicas");
-        silos.Settings["Orleans__Raft__Backup__WaitForRestore"] = "true";
-        silos.Start("1", "1");
-        await silos.ExpectAsync('1', "/live", HttpStatusCode.OK);
-        var waiting = await silos['1'].AwaitAsync(status => KindsIn(status) is ["restore"]);
-        await silos.ExpectAsync('1', "/ready", HttpStatusCode.ServiceUnavailable);
-        await silos.ExpectAsync('1', "/traffic", HttpStatusCode.ServiceUnavailable);
+        await silos.KillAsync(1);
+        var gone = await silos.OperatorAt(2).FindAsync("catalog-gone", "Only s1");
+        await silos.KillAsync(2);
+        silos.Wipe([1, 2]);
+        silos.Settings.Remove("Orleans:Raft:Backup:MaxAge");
+        silos.Settings.Remove("Orleans:Raft:HoldsReplicas");
+        silos.Settings["Orleans:Raft:Backup:WaitForRestore"] = "true";
+        silos.Launch(1);
+        await silos[1].ExpectAsync("/live", HttpStatusCode.OK);
+        var waiting = await silos.OperatorAt(1).AwaitAsync(status => KindsIn(status) is ["restore"]);
+        await silos[1].ExpectAsync("/ready", HttpStatusCode.ServiceUnavailable);
+        await silos[1].ExpectAsync("/traffic", HttpStatusCode.ServiceUnavailable);
 
         var (closed, name) = (
             waiting.Items("problems")[0],
             Path.GetFileName(Directory.GetDirectories(silos.PathOf("backups")).Single())
         );
-        Assert.Contains(name, await silos['1'].FollowAsync(closed, "backup list"), StringComparison.Ordinal);
+        Assert.Contains(name, await silos.OperatorAt(1).FollowAsync(closed, "backup list"), StringComparison.Ordinal);
         Assert.Equal(Operator.CommandIn(gone, "restore"), Operator.CommandIn(closed, "restore"));
-        await silos['1'].FollowAsync(closed, "restore", ("BACKUP", name));
-        await silos.ExpectAsync('1', "/ready", HttpStatusCode.OK);
-        await silos.ExpectAsync('1', "/traffic", HttpStatusCode.OK);
-        Assert.Equal(count, await silos.ExpectAsync('1', Counter, HttpStatusCode.OK));
+        await silos.OperatorAt(1).FollowAsync(closed, "restore", ("BACKUP", name));
+        await silos[1].ExpectAsync("/ready", HttpStatusCode.OK);
+        await silos[1].ExpectAsync("/traffic", HttpStatusCode.OK);
+        Assert.Equal(count, await silos[1].ExpectAsync(Counter, HttpStatusCode.OK));
     }
 
     private static string[] KindsIn(JsonNode status) =>
         [.. status.Items("problems").Select(one => one.Text("kind")).Distinct()];
 
-    private static async Task<JsonNode> ExpectEmptiedAsync(WebSilos silos, string command)
+    private static async Task<JsonNode> ExpectEmptiedAsync(SiloRig silos, string command)
     {
-        var status = await silos['1']
+        var status = await silos
+            .OperatorAt(1)
             .AwaitAsync(status =>
                 status.Items("problems").Count(one => one.Text("kind") == "directory-lost") == 2
                 && status["groups"].Number("unavailable") == 3

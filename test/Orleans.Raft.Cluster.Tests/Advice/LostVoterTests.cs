@@ -18,15 +18,15 @@ public sealed class LostVoterTests(ITestOutputHelper output)
     public async Task A_dead_voter_is_replaced_by_a_new_silo_by_a_holder_and_among_five_silos_by_a_spare()
     {
         const string Count = "Orleans__Clustering__VoterCount";
-        await using var silos = new WebSilos(output);
-        silos.Settings[Count] = Deployment.OfCompose().Containers[0].Variables[Count];
-        Assert.Equal(silos.Settings[Count], Deployment.OfKubernetes().Containers[0].Variables[Count]);
-        silos.Start("123", "123");
-        var first = silos['1'];
+        await using var silos = AdviceRig.Create(output);
+        silos.Variables[Count] = Deployment.OfCompose().Containers[0].Variables[Count];
+        Assert.Equal(silos.Variables[Count], Deployment.OfKubernetes().Containers[0].Variables[Count]);
+        silos.Launch(1, 2, 3);
+        var first = silos.OperatorAt(1);
         await first.BecomeHealthyAsync();
-        var count = await silos.ExpectAsync('1', "/counters/a", HttpStatusCode.OK, HttpMethod.Post);
+        var count = await silos[1].ExpectAsync("/counters/a", HttpStatusCode.OK, HttpMethod.Post);
 
-        await silos.StopAsync('3');
+        await silos[3].StopAsync();
         var problem = await first.FindAsync("voter-needs-new-silo");
         Assert.Matches(@"s2 +voter +127.*\ns3 +voter \(down\)", (await first.RunAsync("voter list")).Output);
         Assert.Contains(
@@ -34,14 +34,16 @@ public sealed class LostVoterTests(ITestOutputHelper output)
             await first.FollowAsync(await first.FindAsync("copies-lacking"), "autopilot plan"),
             StringComparison.Ordinal
         );
-        silos.Start("4", "1234");
+        silos.Voters = [1, 2, 3, 4];
+        silos.Launch(4);
         await first.FindAsync("silo-down");
         await first.FollowAsync(problem, "silo remove");
         await ExpectListsAsync(first, "s1 s2 s4");
 
-        silos.Start("5", "124");
-        await silos.ExpectAsync('5', "/ready", HttpStatusCode.OK);
-        await silos.StopAsync('2');
+        silos.Voters = [1, 2, 4];
+        silos.Launch(5);
+        await silos[5].ExpectAsync("/ready", HttpStatusCode.OK);
+        await silos[2].StopAsync();
         problem = await first.FindAsync("voter-needs-spare", "add s5");
         await first.ExpectAsync("silo remove s2", 1, problem.Text("remedy"));
         await first.ExpectAsync("silo remove s2 --successor s5", 1, "s5 is not a spare");
@@ -51,24 +53,26 @@ public sealed class LostVoterTests(ITestOutputHelper output)
             StringComparison.Ordinal
         );
         await first.FollowAsync(problem, "silo drain");
-        await silos.StopAsync('5');
-        silos.Start("5", "1245");
-        await silos.ExpectAsync('5', "/ready", HttpStatusCode.OK);
+        await silos[5].StopAsync();
+        silos.Voters = [1, 2, 4, 5];
+        silos.Launch(5);
+        await silos[5].ExpectAsync("/ready", HttpStatusCode.OK);
         await first.FollowAsync(problem, "silo remove");
         await ExpectListsAsync(first, "s1 s4 s5");
 
         // Grows as the deployment page says, and restarts no silo.
-        silos.Start("67", "14567");
-        await silos.ExpectAsync('6', "/ready", HttpStatusCode.OK);
-        await silos.ExpectAsync('7', "/ready", HttpStatusCode.OK);
-        await silos.StopAsync('4');
+        silos.Voters = [1, 4, 5, 6, 7];
+        silos.Launch(6, 7);
+        await silos[6].ExpectAsync("/ready", HttpStatusCode.OK);
+        await silos[7].ExpectAsync("/ready", HttpStatusCode.OK);
+        await silos[4].StopAsync();
         Assert.Contains(
             "will pass to s",
             await first.FollowAsync(await first.FindAsync("silo-down"), "silo remove"),
             StringComparison.Ordinal
         );
         await ExpectListsAsync(first, "s1 s5 s6 s7");
-        Assert.Equal(count, await silos.ExpectAsync('7', "/counters/a", HttpStatusCode.OK));
+        Assert.Equal(count, await silos[7].ExpectAsync("/counters/a", HttpStatusCode.OK));
     }
 
     private static async Task ExpectListsAsync(Operator person, string silos)

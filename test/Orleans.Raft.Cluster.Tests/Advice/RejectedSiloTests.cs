@@ -10,17 +10,16 @@ public sealed class RejectedSiloTests(ITestOutputHelper output)
     [Fact]
     public async Task Both_sides_name_the_rejection_and_neither_calls_the_other_down()
     {
-        await using var silos = new WebSilos(output);
-        silos.Start("123", "123");
-        await silos['3'].BecomeHealthyAsync();
-        await silos.StopAsync('3');
-        silos.Settings["Orleans__Clustering__Secret"] = "another-clustering-secret";
-        silos.Start("3", "123");
-        foreach (
-            var (silo, verdict, text) in new[] { ('3', "unavailable", "s1, s2 run,"), ('1', "degraded", "s3 runs,") }
-        )
+        await using var silos = AdviceRig.Create(output);
+        silos.Launch(1, 2, 3);
+        await silos.OperatorAt(3).BecomeHealthyAsync();
+        await silos[3].StopAsync();
+        silos.Settings["Orleans:Clustering:Secret"] = "another-clustering-secret";
+        silos.Launch(3);
+        foreach (var (silo, verdict, text) in new[] { (3, "unavailable", "s1, s2 run,"), (1, "degraded", "s3 runs,") })
         {
-            var status = await silos[silo]
+            var status = await silos
+                .OperatorAt(silo)
                 .AwaitAsync(now => now.Text("summary").Contains(text, StringComparison.Ordinal));
             Assert.Equal(verdict, status.Text("verdict"));
             Assert.Contains("secret", status.Text("summary"), StringComparison.Ordinal);

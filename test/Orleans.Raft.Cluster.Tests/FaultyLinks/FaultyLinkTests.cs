@@ -15,10 +15,12 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
 {
     private const int DefaultSeconds = 3;
     private const long MaxGrowth = 64 << 20;
-    private const int Affected = 2;
+    private const int Affected = 3;
 
     private const int WritesToWarmUp = 500;
 
+    private static readonly int[] Others = [1, 2];
+    private static readonly int[] All = [.. Others, Affected];
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Length = TimeSpan.FromSeconds(
         int.TryParse(
@@ -34,57 +36,94 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
     [Fact]
     public async Task With_a_silo_whose_links_swallow_hang_or_trickle_the_others_go_on_and_no_silo_grows()
     {
-        await using var silos = new LoadedSilos();
-        await silos.StartedAsync();
-        await WrittenAsync(silos, WritesToWarmUp, [0, 1, Affected]);
+        await using var cables = new CableNetwork(["s1", "s2", "s3"]);
+        await using var silos = CreateRig(cables);
+        await silos.StartAsync(All);
+        await WrittenAsync(silos, WritesToWarmUp, All);
 
         // What fills caches under load with whole links is nobody's fault.
         for (var begin = TimeProvider.System.GetTimestamp(); TimeProvider.System.GetElapsedTime(begin) < Length; )
         {
-            await silos.LoadAsync();
+            await LoadAsync(silos);
         }
 
         foreach (var state in new[] { CableState.Swallows, CableState.Hangs, CableState.Trickles })
         {
-            var before = Enumerable.Range(0, LoadedSilos.Count).Select(silo => silos[silo].WorkingSet).ToArray();
-            silos.Treat(Affected, state);
+            var before = All.ToDictionary(static silo => silo, silo => silos[silo].Process.WorkingSet);
+            Array.ForEach(Others, other => cables.Between($"s{Affected}", $"s{other}").Become(state));
             var start = TimeProvider.System.GetTimestamp();
             while (TimeProvider.System.GetElapsedTime(start) is var elapsed && elapsed < Length)
             {
-                var loads = await silos.LoadAsync();
-                for (var silo = 0; silo < LoadedSilos.Count; silo++)
+                var loads = await LoadAsync(silos);
+                foreach (var silo in All)
                 {
-                    var growth = silos[silo].WorkingSet - before[silo];
+                    var growth = silos[silo].Process.WorkingSet - before[silo];
                     output.WriteLine(
-                        $"{state} {elapsed.TotalSeconds:f1} s: s{silo + 1} {loads[silo]} grew from "
+                        $"{state} {elapsed.TotalSeconds:f1} s: s{silo} {loads[silo]} grew from "
                             + $"{before[silo] >> 20} by {growth >> 20} MiB"
                     );
                     Assert.True(
                         growth < MaxGrowth,
-                        $"s{silo + 1} has grown from {before[silo] >> 20} by {growth >> 20} MiB while the links of "
-                            + $"s{Affected + 1} are as {state}\n{silos[silo].Output}"
+                        $"s{silo} has grown from {before[silo] >> 20} by {growth >> 20} MiB while the links of "
+                            + $"s{Affected} are as {state}"
                     );
                 }
             }
 
-            await WrittenAsync(silos, 1, [0, 1]);
+            await WrittenAsync(silos, 1, Others);
         }
 
-        silos.Treat(Affected, CableState.Whole);
-        await WrittenAsync(silos, 1, [0, 1, Affected]);
+        cables.Mend();
+        await WrittenAsync(silos, 1, All);
+    }
+
+    /// <summary>What each silo says next of its load: states written, and writes that failed.</summary>
+    private static async Task<Dictionary<int, (long Written, long Failed)>> LoadAsync(SiloRig silos)
+    {
+        Array.ForEach(All, silo => silos[silo].Process.ForgetLines());
+        Dictionary<int, (long, long)> loads = [];
+        foreach (var silo in All)
+        {
+            var words = (await silos[silo].Process.WaitForLineAsync("> written ")).Split(' ');
+            loads[silo] = (
+                long.Parse(words[2], CultureInfo.InvariantCulture),
+                long.Parse(words[4], CultureInfo.InvariantCulture)
+            );
+        }
+
+        return loads;
+    }
+
+    private SiloRig CreateRig(CableNetwork cables)
+    {
+        var rig = new SiloRig(output.WriteLine)
+        {
+            Program = SiloPrograms.Clustering,
+            Arguments = "loaded",
+
+            // Little garbage (16 MiB) and caches that are soon full, so that the working set shows what else is held.
+            Variables = { ["DOTNET_GCgen0size"] = "0x1000000" },
+            Settings =
+            {
+                ["Orleans:Raft:Engine:CacheBytes"] = $"{8 << 20}",
+                ["Orleans:Raft:Engine:StateMemoryBytes"] = $"{16 << 20}",
+                ["Orleans:Raft:Engine:StateWriteBufferBytes"] = $"{4 << 20}",
+                ["Orleans:GrainStorage:raft:Groups"] = "4",
+            },
+        };
+        Array.ForEach(All, silo => rig[silo].Settings = cables.Connect(rig[silo].Name));
+        return rig;
     }
 
     /// <summary>Waits until each of these silos has written more.</summary>
-    private async Task WrittenAsync(LoadedSilos silos, int more, int[] who)
+    private async Task WrittenAsync(SiloRig silos, int more, int[] who)
     {
-        var (start, watch) = (await silos.LoadAsync(), TimeProvider.System.GetTimestamp());
-        while (
-            await silos.LoadAsync() is var loads && who.Any(silo => loads[silo].Written < start[silo].Written + more)
-        )
+        var (start, watch) = (await LoadAsync(silos), TimeProvider.System.GetTimestamp());
+        while (await LoadAsync(silos) is var loads && who.Any(silo => loads[silo].Written < start[silo].Written + more))
         {
             Assert.True(
                 TimeProvider.System.GetElapsedTime(watch) < Patience,
-                $"not every silo writes {more} states in a minute: {string.Join(", ", loads)}\n{silos[Affected].Output}"
+                $"not every silo writes {more} states in a minute: {string.Join(", ", loads)}"
             );
         }
 

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Diagnostics;
 using ClusteringSilo;
+using Orleans.Raft.Cluster.Tests.Clustering;
 using Orleans.Raft.Cluster.Tests.History;
 
 namespace Orleans.Raft.Cluster.Tests.Soak;
@@ -52,7 +53,7 @@ internal sealed class SoakCluster(Action<string> say) : IStorageTarget, IAsyncDi
     private ImmutableList<SoakSilo> _all = [];
     private int _failedCalls;
 
-    public SoakNetwork Network { get; } = new(Candidates);
+    public CableNetwork Network { get; } = new(Candidates);
 
     /// <summary>Every silo that the cluster has ever had.</summary>
     public IReadOnlyList<SoakSilo> All => _all;

@@ -1,11 +1,9 @@
 using System.Collections.Concurrent;
-using ClusteringSilo;
-using Orleans.Raft.Cluster.Tests.Clustering;
 
-namespace Orleans.Raft.Cluster.Tests.Soak;
+namespace Orleans.Raft.Cluster.Tests.Clustering;
 
 /// <summary>One cable between each two silos, which carries Orleans' calls and the voters' messages.</summary>
-internal sealed class SoakNetwork(IEnumerable<string> candidates) : IAsyncDisposable
+internal sealed class CableNetwork(IEnumerable<string> candidates) : IAsyncDisposable
 {
     private readonly Dictionary<string, int> _voterPorts = candidates.ToDictionary(
         static name => name,
