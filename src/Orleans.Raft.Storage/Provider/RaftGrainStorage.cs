@@ -169,6 +169,7 @@ internal sealed partial class RaftGrainStorage(
         Ledger?.RequireOpen();
         var expectation = Expectation.Parse(grainState.ETag);
         var found = await router.ReadAsync(location, options.ReadMode, cancellationToken);
+        router.OnRead(grainId);
         if (
             staged is { FollowsLostEvents: true }
             || (

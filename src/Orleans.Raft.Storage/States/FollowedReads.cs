@@ -2,8 +2,8 @@ namespace Orleans.Raft.Storage.States;
 
 /// <summary>Estimates whether most reads are soon followed by a write of the same grain (docs/overload.md).</summary>
 /// <remarks>
-/// A grain that is activated to change its state reads it first. If an overloaded silo admits that read and rejects the
-/// write, the read was wasted, and the grain has been activated in vain. It is cheaper to reject the read. But callers that
+/// A grain that is activated to change its state reads it first. If an overloaded silo serves that read and rejects the
+/// write, the grain has been activated in vain. It is cheaper to let the read wait, or to reject it. But callers that
 /// only read must not suffer for the writers, so the silo does that only while most of its reads are of the first kind.
 /// Threads use this class without a lock, since a lost count does no harm.
 /// </remarks>
@@ -19,7 +19,7 @@ internal sealed class FollowedReads
     /// <summary>True if more than half of the recent reads were followed by a write.</summary>
     public bool AreMost => 2 * _followed > _reads;
 
-    /// <summary>A read was admitted.</summary>
+    /// <summary>A read was answered.</summary>
     public void OnRead(GrainId grain)
     {
         var hash = grain.GetUniformHashCode();

@@ -76,18 +76,11 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
             : followed.AreMost ? RequestKind.ReadBeforeWrite
             : RequestKind.Read;
         var group = family.Owners[GrainSlot.Of(family.Rule, serviceId, providerName, grainId, stateName)];
-        if (_catalog.Reject(group, kind) is { } busy)
-        {
-            return Task.FromException(busy);
-        }
-
-        if (isRead)
-        {
-            followed.OnRead(grainId);
-        }
-
-        return null;
+        return _catalog.Reject(group, kind) is { } busy ? Task.FromException(busy) : null;
     }
+
+    /// <summary>Notes that a grain has got its state.</summary>
+    public void OnRead(GrainId grainId) => _followed?.OnRead(grainId);
 
     /// <summary>Reads a record, from the group that owns its slot by now.</summary>
     /// <exception cref="RaftException">No group owns the slot, or the answer has an unexpected verdict.</exception>

@@ -11,13 +11,18 @@ internal sealed partial class GroupClient
     // In a crowded silo an answer is more likely late than lost, and repeats would make it later.
     private TimeSpan ResendGrace => IsCrowded ? 2 * _settings.ResendAfter : TimeSpan.Zero;
 
-    /// <summary>The error with which a request would be rejected now; null if it would be admitted.</summary>
+    /// <summary>Announces a request. Returns the error with which it would be rejected now, or null.</summary>
     public Exception? Reject(RequestKind kind)
     {
         var caller = FindCaller();
         lock (_gate)
         {
-            return Reject_NeedsGate(kind, caller, skipsLine: false);
+            if (kind is not RequestKind.Write)
+            {
+                _tasks?.ReadLine.YieldsTo = kind is RequestKind.ReadBeforeWrite ? Tasks.CommandLine : null;
+            }
+
+            return Reject_NeedsGate(isWrite: kind is RequestKind.Write, caller, skipsLine: false);
         }
     }
 
@@ -31,7 +36,7 @@ internal sealed partial class GroupClient
     {
         RefuseIfGivenUp_NeedsGate();
         var isWrite = request is PendingCommand;
-        if (Reject_NeedsGate(isWrite ? RequestKind.Write : RequestKind.Read, caller, request.SkipsLine) is { } busy)
+        if (Reject_NeedsGate(isWrite, caller, request.SkipsLine) is { } busy)
         {
             throw busy;
         }
@@ -41,46 +46,32 @@ internal sealed partial class GroupClient
         return isUnderWay;
     }
 
-    private Exception? Reject_NeedsGate(RequestKind kind, Caller caller, bool skipsLine)
+    private Exception? Reject_NeedsGate(bool isWrite, Caller caller, bool skipsLine)
     {
         if (_tasks is null)
         {
             return null;
         }
 
-        var isWrite = kind is RequestKind.Write;
-        var (line, writes, what) = (LineOf_NeedsGate(isWrite), Tasks.CommandLine, isWrite ? "commands" : "reads");
-        if (line.Count >= _settings.MaxWaiting)
-        {
-            return Busy(line, $"{line.Count} {what} of this silo wait already; the limit is {_settings.MaxWaiting}.");
-        }
+        var (line, what) = (LineOf_NeedsGate(isWrite), isWrite ? "commands" : "reads");
 
-        if (skipsLine || _settings.Admission is not { IsCrowded: true } admission)
+        // A group without a line is not to suffer for one that has filled the memory.
+        var reason =
+            line.Count >= _settings.MaxWaiting
+                ? $"{line.Count} {what} of this silo wait already; the limit is {_settings.MaxWaiting}."
+            : skipsLine || line.Length == 0 || _settings.Admission is not { IsCrowded: true } admission ? null
+            : admission.IsFullFor(caller)
+                ? $"{what} arrive faster than they are done, and the silo has no memory for more to wait."
+            : !caller.IsUnrepeated && line.Length >= line.Backlog.Limit && line.IsMoving(_clock.Now)
+                ? $"{what} arrive faster than the group can do them."
+            : null;
+        if (reason is null)
         {
             return null;
         }
 
-        // A group without a line is not to suffer for one that has filled the memory.
-        if (line.Length > 0 && admission.IsFullFor(caller))
-        {
-            return Busy(line, $"{what} arrive faster than they are done, and the silo has no memory for more to wait.");
-        }
-
-        var (now, most) = (_clock.Now, writes.Backlog.Limit);
-        return caller.IsUnrepeated ? null
-            : line.Length >= line.Backlog.Limit && line.IsMoving(now)
-                ? Busy(line, $"{what} arrive faster than the group can do them.")
-            : kind is RequestKind.ReadBeforeWrite
-            && line.Length + writes.Length >= most - (most / 4)
-            && writes.IsMoving(now)
-                ? Busy(writes, "reads and the writes that follow them arrive faster than the group can do them.")
-            : null;
-
-        Exception Busy(RequestLine full, string reason)
-        {
-            Measure(isWrite, "busy", TimeSpan.Zero);
-            return Busy_NeedsGate(full, isWrite, reason);
-        }
+        Measure(isWrite, "busy", TimeSpan.Zero);
+        return Busy_NeedsGate(line, isWrite, reason);
     }
 
     // Requests also pile up behind a group that answers nothing, which is no overload.

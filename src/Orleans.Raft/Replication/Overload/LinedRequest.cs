@@ -15,6 +15,9 @@ internal abstract class LinedRequest(int bytes, TimeSpan cameAt)
     /// </summary>
     public bool SkipsLine { get; init; }
 
+    /// <inheritdoc cref="Caller.IsUnrepeated"/>
+    public bool IsUnrepeated { get; set; }
+
     /// <summary>Its size, and that of its expected answer.</summary>
     public int Bytes { get; set; } = bytes;
 

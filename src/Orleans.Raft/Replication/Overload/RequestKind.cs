@@ -6,6 +6,6 @@ internal enum RequestKind
     Read,
     Write,
 
-    /// <summary>A read that is of no use if the write after it is rejected.</summary>
+    /// <summary>A read that will likely be followed by a write.</summary>
     ReadBeforeWrite,
 }

@@ -29,6 +29,9 @@ internal sealed class RequestLine(GroupClientSettings settings)
     // Unrepeated work waits for so many of the callers' timeouts.
     private const int UnrepeatedTimeouts = 10;
 
+    // A line that yields keeps these places, so that it still moves.
+    private const int YieldingPlaces = 4;
+
     // A search for overdue requests walks the whole line.
     private static readonly TimeSpan SearchPause = TimeSpan.FromMilliseconds(250);
 
@@ -55,7 +58,12 @@ internal sealed class RequestLine(GroupClientSettings settings)
     /// <summary>True if it has neither requests nor an overload to remember.</summary>
     public bool IsIdle => Count == 0 && !Backlog.IsShedding;
 
-    private bool HasPlace => settings.Admission?.HasPlace(_underWay, _bytesUnderWay) ?? true;
+    /// <summary>
+    /// For reads that are followed by writes, the line of those writes. While that is long, more reads would only begin work
+    /// that can't be finished, and take processors and memory from the work that can. Unrepeated reads don't yield: Orleans
+    /// limits the time of an activation, but not that of a reminder's tick.
+    /// </summary>
+    public RequestLine? YieldsTo { get; set; }
 
     /// <summary>Whether the group has answered lately. A line that does not move says nothing about the load.</summary>
     public bool IsMoving(TimeSpan now) => now - _answeredAt < settings.Budget / 5;
@@ -77,8 +85,8 @@ internal sealed class RequestLine(GroupClientSettings settings)
     public bool Enter(LinedRequest request, Caller caller)
     {
         settings.Admission?.Count(1, request.Bytes, lines: Count == 0 ? 1 : 0);
-        request.Deadline = request.CameAt + settings.Budget;
-        if (request.SkipsLine || (Length == 0 && HasPlace))
+        (request.Deadline, request.IsUnrepeated) = (request.CameAt + settings.Budget, caller.IsUnrepeated);
+        if (request.SkipsLine || (Length == 0 && HasPlace(request, request.CameAt)))
         {
             CountUnderWay(1, request.Bytes);
             return true;
@@ -93,7 +101,7 @@ internal sealed class RequestLine(GroupClientSettings settings)
     /// <summary>Takes the first request out of the line, if it may be under way now.</summary>
     public LinedRequest? TakeNext(TimeSpan now)
     {
-        if (First is not { } request || !HasPlace || HasExpired(request, now))
+        if (First is not { } request || !HasPlace(request, now) || HasExpired(request, now))
         {
             return null;
         }
@@ -158,6 +166,14 @@ internal sealed class RequestLine(GroupClientSettings settings)
         }
 
         return overdue;
+    }
+
+    private bool HasPlace(LinedRequest request, TimeSpan now)
+    {
+        var yields =
+            YieldsTo is { } other && other.Length > other._underWay && other.IsMoving(now) && !request.IsUnrepeated;
+        return (!yields || _underWay < YieldingPlaces)
+            && (settings.Admission?.HasPlace(_underWay, _bytesUnderWay) ?? true);
     }
 
     // The rest of the caller's time is for the request itself, or for the rejection's way back.

@@ -88,18 +88,28 @@ public sealed class OverloadTests : IGroupRoutes
         Assert.Null(_admission.Overload.Read(_clock.Now));
     }
 
-    [Fact]
-    public void A_read_is_rejected_for_too_many_writes_only_if_one_follows_it_and_the_group_still_does_them()
+    [Theory]
+    [InlineData(true, false, true, 4)]
+    [InlineData(false, false, true, 100)]
+    [InlineData(true, true, true, 100)]
+    [InlineData(true, false, false, 100)]
+    public void Reads_yield_to_a_moving_line_of_writes_only_if_writes_follow_them_and_a_caller_waits(
+        bool precedesWrite,
+        bool isUnrepeated,
+        bool isMoving,
+        int sent
+    )
     {
-        Run(seconds: 25, static () => 2 * Capacity / TicksPerSecond);
-        Assert.IsType<RaftBusyException>(_client.Reject(RequestKind.ReadBeforeWrite));
-        Assert.Null(_client.Reject(RequestKind.Read));
-
-        _hasLeader = false;
+        _ = Begin(10 * Capacity);
+        Run(seconds: 1, static () => 0);
+        (_hasLeader, _caller) = (isMoving, new Caller(isUnrepeated));
+        Run(seconds: 3, static () => 0);
         _work.Clear();
-        Run(seconds: 2, static () => 0);
-        Assert.True(_client.WaitingCount > 0);
-        Assert.Null(_client.Reject(RequestKind.ReadBeforeWrite));
+
+        Assert.Null(_client.Reject(precedesWrite ? RequestKind.ReadBeforeWrite : RequestKind.Read));
+        _ = Begin(100, reads: true);
+        _scheduler.Run();
+        Assert.Equal(sent, _work.Count);
     }
 
     [Theory]
