@@ -247,6 +247,22 @@ tests:
         eval_time: 25m
         exp_samples: []
 
+  - name: A stalled queue fires at once, and until it continues
+    interval: 1m
+    input_series:
+      - series: up{job="orleans-raft", instance="s1"}
+        values: 1x10
+      - series: orleans_raft_stream_stalled{job="orleans-raft", instance="s1", silo="s1", provider="events", queue="0", stream="orders/1"}
+        values: 300+60x3 stale
+    promql_expr_test:
+      - expr: count by (alertname, stream) (ALERTS{alertstate="firing"})
+        eval_time: 1m
+        exp_samples:
+          - { labels: '{alertname="RaftStreamQueueStalled", stream="orders/1"}', value: 1 }
+      - expr: ALERTS
+        eval_time: 6m
+        exp_samples: []
+
   - name: A stuck delivery fires at once, and its lag, its full queue and the outbox behind it follow
     interval: 1m
     input_series:

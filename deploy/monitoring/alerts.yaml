@@ -356,6 +356,18 @@ groups:
             'orleans-raft stream failing' lists the deliveries with their errors. Fix the subscribers, or skip or park the
             events that they cannot handle.
 
+      - alert: RaftStreamQueueStalled
+        # The series exists once a queue has made no progress for RaftStreamOptions.StuckAfter.
+        expr: orleans_raft_stream_stalled > 0
+        labels: { severity: critical }
+        annotations:
+          runbook: troubleshooting.html#events-do-not-arrive
+          summary: The queue {{ $labels.queue }} of {{ $labels.provider }} makes no progress at the stream {{ $labels.stream }}.
+          remedy: >-
+            'orleans-raft status' names the stream and the cause. If the storage of subscriptions fails, repair it,
+            or raise its MaxStateSize if the stream's subscriptions have outgrown that. Delivery then continues.
+            For any other cause, restart the silo that leads the queue.
+
       - alert: RaftStreamLags
         expr: max by (job, provider, queue) (orleans_raft_stream_lag_age) > 600
         for: 5m

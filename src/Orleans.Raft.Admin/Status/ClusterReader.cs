@@ -323,6 +323,7 @@ internal sealed class ClusterReader(AdminSilo silo)
                 $"The silo {one.Name} did not report its condition in time, so it may have faults that are not shown.",
                 Remedies.SiloSlow(one.Name)
             ),
+            .. figures.Values.SelectMany(one => one.StalledQueues).Select(one => one.Describe()),
             .. StreamFindings.Of(figures.Values.SelectMany(one => one.StuckDeliveries)),
             .. StreamFindings.OfFullQueues([.. figures.Values.SelectMany(one => one.FullQueues).Distinct()]),
             .. BackupRoutes.Diagnose(silo),

@@ -93,7 +93,7 @@ internal static class SiloDiagnostics
         using var exporter = new RaftPrometheusExporter();
         exporter.Watch(silo.Local.Silo, silo.Services.GetRequiredService<IMeterFactory>());
 
-        // The series of stuck deliveries have the keys of streams and grains.
+        // The series of stuck deliveries and stalled queues have the keys of streams and grains.
         return
         [
             .. exporter
@@ -102,6 +102,7 @@ internal static class SiloDiagnostics
                 .Where(line =>
                     line is not ("" or ['#', ..])
                     && !line.StartsWith("orleans_raft_stream_stuck", StringComparison.Ordinal)
+                    && !line.StartsWith("orleans_raft_stream_stalled", StringComparison.Ordinal)
                 ),
         ];
     }

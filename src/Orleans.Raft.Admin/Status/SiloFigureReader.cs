@@ -22,6 +22,9 @@ internal sealed record SiloFigures(string Version, DateTimeOffset Started, long?
     /// <summary>The oldest stuck deliveries of those that it leads.</summary>
     public StuckDelivery[] StuckDeliveries { get; init; } = [];
 
+    /// <summary>Those that it leads, and that make no progress.</summary>
+    public StalledQueue[] StalledQueues { get; init; } = [];
+
     /// <summary>The troubles with their remedies; null from a silo of an earlier release.</summary>
     public Finding[]? Findings { get; init; }
 
@@ -64,6 +67,7 @@ internal sealed class SiloFigureReader(IServiceProvider services, LocalRaft raft
         return new SiloFigures(Version, _started, DataBytes, [.. findings.Select(one => one.Message)])
         {
             FullQueues = streams?.FindFullQueues() ?? [],
+            StalledQueues = streams?.FindStalled() ?? [],
             StuckDeliveries = StreamFindings.Read(streams),
             Findings = findings,
         };

@@ -49,6 +49,8 @@ internal sealed partial class SiloStreamAdapter
         services.GetRequiredService<StreamMetrics>().Add(queues);
         var (abandoned, stopping) = (new AbandonedRegistrations(services, queues, _logger), _stopping.Token);
         Task.Run(() => abandoned.RunAsync(stopping), stopping).Ignore();
+        var stalls = new QueueWatch(queues, queue => _agents.GetValueOrDefault(queue), _logger);
+        Task.Run(() => stalls.RunAsync(stopping), stopping).Ignore();
     }
 
     /// <inheritdoc/>

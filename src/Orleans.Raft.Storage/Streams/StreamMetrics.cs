@@ -60,6 +60,16 @@ internal sealed class StreamMetrics
             "s",
             "For how long a delivery has been failing, for the oldest stuck ones of a queue."
         );
+        meter.CreateObservableGauge(
+            "orleans-raft-stream-stalled",
+            () =>
+                ObserveAll<double>(
+                    static (_, queue) =>
+                        queue.Stall is { } stall ? [(stall.Seconds, [new("stream", stall.Stream)])] : []
+                ),
+            "s",
+            "For how long a stalled queue has made no progress."
+        );
     }
 
     public void Add(StreamQueues provider) => _providers.Enqueue(provider);

@@ -36,6 +36,9 @@ internal sealed class StreamQueue
 
     public bool IsLedHere => Replica is { IsLeader: true };
 
+    /// <summary>Set by the <see cref="QueueWatch"/> while this silo leads the queue and that makes no progress.</summary>
+    public StalledQueue? Stall { get; set; }
+
     /// <summary>Whether all silos know the commands that hold, skip and park events.</summary>
     public bool CanSetAside => _featureLevel() >= FeatureLevels.StuckEvents;
 

@@ -2,6 +2,8 @@ using System.Collections.Concurrent;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Admin;
 using Orleans.Raft.Cluster.Tests.Deploy;
@@ -19,6 +21,9 @@ public sealed class StreamOperatorTests(StreamOperatorTests.Scene fixture) : ICl
 {
     private const string Enter = "\uE007";
     private const string Markup = "<img src=x onerror=\"document.title='run'\">";
+
+    private static (string Query, string Text) StallAlert =>
+        Queries.OfStreams.Single(one => one.Query.Contains("stalled", StringComparison.Ordinal));
 
     private AdminScene Admin => fixture.Admin;
 
@@ -129,12 +134,50 @@ public sealed class StreamOperatorTests(StreamOperatorTests.Scene fixture) : ICl
         await Until.AsyncTrue(ScrapeAsync, text => Regex.IsMatch(text, @"outbox_pending\{.*""shop""\} 1\n"));
         await Admin.ExpectAsync("stream list", 0, "ledger/full");
         var queries = new Queries("orleans-raft", await ScrapeAsync());
-        Assert.Equal(5, Queries.OfStreams.Length);
-        Assert.Empty(Queries.OfStreams.SelectMany(one => queries.FindUnknown(one.Query, one.Text)));
+        Assert.Equal(6, Queries.OfStreams.Length);
+        Assert.Empty(
+            Queries.OfStreams.Except([StallAlert]).SelectMany(one => queries.FindUnknown(one.Query, one.Text))
+        );
 
         fixture.Ledgers.Tolerant["full"] = true;
         await Until.AsyncTrue(() => Task.FromResult(fixture.Ledgers.Of("full").Count), count => count == 15);
         await BecomeHealthyAsync();
+    }
+
+    [Fact]
+    [Trait("Remedy", "queue-stalled: status")]
+    public async Task A_queue_that_cannot_register_for_a_stream_is_named_once_with_that_stream_and_the_error()
+    {
+        LimitSubscriptions(1);
+        try
+        {
+            await PublishAsync("ledger", "stalled", "one");
+            await ProblemAsync("queue-stalled", "MaxStateSize = 1.");
+            Assert.Single(await ProblemsAsync(), one => one.Text("kind") == "queue-stalled");
+            Assert.Contains("ledger/stalled", (await Admin.RunAsync(["status"])).Output, StringComparison.Ordinal);
+            var metrics = await ScrapeAsync();
+            Assert.Matches(@"stream_stalled\{.*stream=""ledger/stalled""", metrics);
+            Assert.Empty(new Queries("orleans-raft", metrics).FindUnknown(StallAlert.Query, StallAlert.Text));
+            var viewed = await GetAsync(0, "status") + await GetAsync(0, "diagnostics");
+            Assert.Contains("makes no progress", viewed, StringComparison.Ordinal);
+            Assert.DoesNotContain("ledger/", viewed, StringComparison.Ordinal);
+        }
+        finally
+        {
+            LimitSubscriptions(new RaftGrainStorageOptions().MaxStateSize);
+        }
+
+        await ExpectAsync("stalled", "one");
+        await BecomeHealthyAsync();
+
+        void LimitSubscriptions(int bytes)
+        {
+            for (var silo = 0; silo < 3; silo++)
+            {
+                var options = Admin.Silos[silo].GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>();
+                options.Get("PubSubStore").MaxStateSize = bytes;
+            }
+        }
     }
 
     [SkippableFact]

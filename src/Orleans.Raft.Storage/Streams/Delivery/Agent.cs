@@ -16,6 +16,8 @@ internal sealed record Agent(
     ForgottenStreams Forgotten
 )
 {
+    public PendingRegistrations Registrations { get; } = new();
+
     /// <summary>A subscription has ended.</summary>
     public void OnLeft(StreamId stream, Guid subscription)
     {
@@ -29,6 +31,7 @@ internal sealed record Agent(
     /// <summary>The agent has forgotten a stream that has been silent.</summary>
     public void OnForgotten(StreamId stream)
     {
+        Registrations.Remove(stream);
         Cache.OnForgotten(stream).ForEach(subscription => Failures.Remove(stream, subscription));
         Forgotten.Add(Id, stream);
     }

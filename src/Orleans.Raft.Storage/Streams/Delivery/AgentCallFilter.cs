@@ -49,11 +49,14 @@ internal sealed class AgentCallFilter(TimeProvider time, CallWatch watch) : IOut
                 _ => context.Invoke(),
             };
 
-    private static async Task RegisterAsync(IOutgoingGrainCallContext call, Agent agent)
+    private static Task RegisterAsync(IOutgoingGrainCallContext call, Agent agent)
     {
         var stream = ((QualifiedStreamId)call.Request.GetArgument(0)!).StreamId;
-        await agent.Forgotten.KeepAsync(agent.Id, stream).WaitAsync(agent.Cache.Stopping.Token);
-        await call.Invoke();
+        return agent.Registrations.FollowAsync(stream, async () =>
+        {
+            await agent.Forgotten.KeepAsync(agent.Id, stream).WaitAsync(agent.Cache.Stopping.Token);
+            await call.Invoke();
+        });
     }
 
     private static Guid SubscriptionOf(IOutgoingGrainCallContext call) => ((GuidId)call.Request.GetArgument(0)!).Guid;

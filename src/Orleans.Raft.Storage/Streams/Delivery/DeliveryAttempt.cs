@@ -80,7 +80,8 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
         return HasLeft ? null : Pass(FindSkip().Count);
     }
 
-    private static string Describe(Exception error)
+    /// <summary>An error as one line of limited length.</summary>
+    public static string Describe(Exception error)
     {
         var cause = error.GetBaseException();
         var text = $"{error.GetType().Name}: {error.Message}";

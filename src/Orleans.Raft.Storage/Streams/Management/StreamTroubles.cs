@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Streams;
 /// <summary>What is wrong with the queues on this silo, for the health check and the cluster's status.</summary>
 internal sealed class StreamTroubles(IEnumerable<StreamQueues> providers) : IHealthFindings
 {
-    /// <summary>The most stuck deliveries that a report names.</summary>
+    /// <summary>The most stuck deliveries, or stalled queues, that a report names.</summary>
     public const int MaxNamed = 5;
 
     /// <summary>The stuck deliveries of a queue as this silo's replica has them, the oldest first.</summary>
@@ -47,9 +47,27 @@ internal sealed class StreamTroubles(IEnumerable<StreamQueues> providers) : IHea
                 .OrderBy(static one => one.Since),
         ];
 
+    /// <summary>The queues that this silo leads, and that have made no progress for longest.</summary>
+    public StalledQueue[] FindStalled() =>
+        [
+            .. providers
+                .SelectMany(static provider => provider.Found, static (_, queue) => queue.Stall)
+                .OfType<StalledQueue>()
+                .OrderByDescending(static one => one.Seconds)
+                .Take(MaxNamed),
+        ];
+
+    /// <inheritdoc/>
+    public IEnumerable<Finding> Report() => FindStalled().Select(static one => one.Summarize());
+
     /// <inheritdoc/>
     public IEnumerable<Finding> Find()
     {
+        foreach (var one in FindStalled())
+        {
+            yield return one.Describe();
+        }
+
         var stuck = FindStuck();
         foreach (var one in stuck.Take(MaxNamed))
         {

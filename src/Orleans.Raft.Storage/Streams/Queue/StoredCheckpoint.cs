@@ -62,6 +62,13 @@ internal sealed class StoredCheckpoint
             : throw new StateElsewhereException("its checkpoint has changed during the read");
     }
 
+    /// <summary>Up to a number of open streams, the oldest first. They may be those of a later checkpoint.</summary>
+    public IEnumerable<OpenStream> ReadOldestOpen(int most) =>
+        Head is { } head
+            ? _scan(_keys.OpenFrom(head.OpenFrom), most)
+                .Select(static row => CheckpointRows.DecodeOpen(row.Key, row.Value))
+            : _whole.Open.Take(most);
+
     /// <summary>The held streams whose oldest entry is delivered, the oldest first.</summary>
     public IEnumerable<HeldStream> ReadReleased() =>
         Head switch

@@ -25,7 +25,8 @@ internal static class Diagnosis
             .. situation.Rejections.Count > 0
                 ? [OfRejections(situation.Rejections, situation.IsShutOut)]
                 : Array.Empty<Finding>(),
-            .. copies.Problems,
+            // Reports name no keys of the application. The same finding with its keys takes their place.
+            .. copies.Problems.Where(reported => !situation.Others.Any(one => one.WithoutKeys == reported.Message)),
             .. OfDamage(copies),
             .. situation.Silos.Select(silo => OfSilo(silo, situation)).OfType<Finding>(),
             .. OfGroups(situation),

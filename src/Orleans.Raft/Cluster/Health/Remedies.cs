@@ -565,6 +565,15 @@ internal static class Remedies
                 + "the events that they cannot handle."
         );
 
+    /// <summary>A queue makes no progress, and no failing delivery explains that.</summary>
+    public static Remedy QueueStalled() =>
+        new(
+            "queue-stalled",
+            "'orleans-raft status' names the stream and the cause. If the storage of subscriptions fails, repair it, "
+                + "or raise its MaxStateSize if the stream's subscriptions have outgrown that. Delivery then continues. "
+                + "For any other cause, restart the silo that leads the queue."
+        );
+
     /// <summary>A queue's oldest undelivered event is old.</summary>
     public static Remedy SubscribersLag() =>
         new(
