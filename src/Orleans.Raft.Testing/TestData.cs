@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Reminders;
 using Orleans.Raft.Storage.Rows;
@@ -20,8 +19,8 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
     /// <summary>The storage and the name of a state. What the caller leaves out comes from the grain's class.</summary>
     public (IGrainStorage Storage, string Name) Locate<T>(GrainId grain, string? stateName, string? provider)
     {
-        IndexedState.Shown[] all = silos.ClassOf(grain) is { } grainClass
-            ? [.. IndexedState.StatesOf(grainClass).Distinct()]
+        DeclaredStates.Shown[] all = silos.ClassOf(grain) is { } grainClass
+            ? [.. DeclaredStates.StatesOf(grainClass).Distinct()]
             : [];
         var named = Array.FindAll(all, one =>
             (stateName ?? one.Name) == one.Name && (provider ?? one.Provider) == one.Provider

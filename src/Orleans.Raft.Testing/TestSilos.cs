@@ -5,7 +5,6 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Metadata;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
@@ -91,12 +90,19 @@ internal sealed class TestSilos
     public bool HasState(GrainId grain) =>
         IsOfApplication(grain)
         && ClassOf(grain) is { } type
-        && (IndexedState.StatesOf(type).Any() || IsEventSourced(type) || HasJournal(type));
+        && (
+            DeclaredStates.StatesOf(type).Any()
+            || DeclaredStates.IsEventSourced(type)
+            || DeclaredStates.HasJournal(type)
+        );
 
     /// <summary>Whether Orleans writes a grain's changes in batches, whose number differs from run to run.</summary>
     public bool WritesInBatches(GrainId grain) =>
         ClassOf(grain) is { } type
-        && (IsEventSourced(type) || IndexedState.StatesOf(type).Any(static state => state.IsTransactional));
+        && (
+            DeclaredStates.IsEventSourced(type)
+            || DeclaredStates.StatesOf(type).Any(static state => state.IsTransactional)
+        );
 
     public Type? ClassOf(GrainId grain) =>
         Services.GetRequiredService<GrainClassMap>().TryGetGrainClass(grain.Type, out var found) ? found : null;
@@ -190,17 +196,6 @@ internal sealed class TestSilos
                 )
             )
         );
-
-    // By name, because this package depends neither on Orleans' event sourcing nor on its journaling.
-    private static bool IsEventSourced(Type grain) =>
-        grain.GetInterface("Orleans.EventSourcing.ILogConsistencyProtocolParticipant") is not null;
-
-    private static bool HasJournal(Type grain) =>
-        grain
-            .GetConstructors()
-            .SelectMany(static constructor => constructor.GetParameters(), static (_, one) => one.ParameterType)
-            .Append(grain.BaseType)
-            .Any(static type => type?.Namespace == "Orleans.Journaling");
 
     private static string? ProductOf(Assembly assembly) =>
         assembly.GetCustomAttribute<AssemblyProductAttribute>()?.Product;

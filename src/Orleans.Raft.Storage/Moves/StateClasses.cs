@@ -6,7 +6,7 @@ using Orleans.Configuration;
 using Orleans.Metadata;
 using Orleans.Providers;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Moves;
 
@@ -83,7 +83,7 @@ internal sealed class StateClasses(string provider, RaftMove move, IServiceProvi
 
     private IEnumerable<(string Name, Type Type, string Provider)> StatesOf(Type grain)
     {
-        foreach (var state in IndexedState.StatesOf(grain).Where(static one => !one.IsTransactional))
+        foreach (var state in DeclaredStates.StatesOf(grain).Where(static one => !one.IsTransactional))
         {
             yield return (state.Name, state.Type, state.Provider!);
         }

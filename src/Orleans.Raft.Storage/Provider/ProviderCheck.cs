@@ -5,7 +5,6 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Providers;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
@@ -81,7 +80,7 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
     // An event-sourced grain stores its state or its events. Those usually have an abstract base class.
     private IEnumerable<Type> ClassesOf(Type grain)
     {
-        var shown = IndexedState.StatesOf(grain).Where(one => one.Provider == name).Select(static one => one.Type);
+        var shown = DeclaredStates.StatesOf(grain).Where(one => one.Provider == name).Select(static one => one.Type);
         var provider = grain.GetCustomAttribute<StorageProviderAttribute>()?.ProviderName;
         return
             (provider ?? ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME) == name
