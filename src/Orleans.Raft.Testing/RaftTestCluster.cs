@@ -141,7 +141,7 @@ public sealed class RaftTestCluster : IAsyncDisposable
     /// <param name="stateName">Needed only if the grain has several states of this class.</param>
     /// <param name="provider">Needed only if the grain's class does not declare the state.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="ArgumentException">The grain has no such state, or it is transactional or event-sourced.</exception>
+    /// <exception cref="ArgumentException">The grain has no such state, or it is transactional, event-sourced or in a journal.</exception>
     public async Task SeedStateAsync<T>(
         IAddressable grain,
         T state,

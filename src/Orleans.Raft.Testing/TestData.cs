@@ -19,19 +19,21 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
     /// <summary>The storage and the name of a state. What the caller leaves out comes from the grain's class.</summary>
     public (IGrainStorage Storage, string Name) Locate<T>(GrainId grain, string? stateName, string? provider)
     {
-        DeclaredStates.Shown[] all = silos.ClassOf(grain) is { } grainClass
-            ? [.. DeclaredStates.StatesOf(grainClass).Distinct()]
-            : [];
+        var grainClass = silos.ClassOf(grain);
+        DeclaredStates.Shown[] all = grainClass is null ? [] : [.. DeclaredStates.StatesOf(grainClass).Distinct()];
         var named = Array.FindAll(all, one =>
             (stateName ?? one.Name) == one.Name && (provider ?? one.Provider) == one.Provider
         );
         (stateName, provider) = Array.FindAll(named, static one => one.Type == typeof(T)) switch
         {
             [{ IsTransactional: false } only] => (only.Name, only.Provider!),
-            [var only] => throw new ArgumentException(
-                $"The state '{only.Name}' of {grain} is transactional, so Orleans stores it inside a "
-                    + "record of its own. Call the grain instead."
-            ),
+            [_] => throw Refuse(StateKind.Transactional),
+            []
+                when named is []
+                    && grainClass is not null
+                    && DeclaredStates.KindOfStored(typeof(T)) is StateKind.Persistent
+                    && DeclaredStates.KindOf(grainClass, stateName ?? "") is not StateKind.Persistent and var kind =>
+                throw Refuse(kind),
             [] when named is [] && stateName is not null && provider is not null => (stateName, provider),
             _ => throw new ArgumentException(
                 $"The grain {grain} does not declare exactly one such state of the type {typeof(T).Name}. It declares "
@@ -42,6 +44,11 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
         return Services.GetKeyedService<IGrainStorage>(provider) is { } storage
             ? (storage, stateName)
             : throw new ArgumentException($"The silos have no grain storage '{provider}'.", nameof(provider));
+
+        ArgumentException Refuse(StateKind kind) =>
+            new(
+                $"The state of {grain} is {kind.Describe()}, so Orleans stores it inside a record of its own. Call the grain instead."
+            );
     }
 
     /// <summary>Waits until no event is in an outbox, in a queue or with a handler.</summary>

@@ -67,22 +67,28 @@ public sealed class RaftStateChange : IOnDeserialized
     [Id(5)]
     public ReadOnlyMemory<byte> Payload { get; }
 
+    /// <summary>Null if the state has none, or if the publishing silo did not know its grain's class.</summary>
+    [Id(7)]
+    internal StateWrapper? Wrapper { get; init; }
+
     /// <summary>The stream that gets the changes of a grain type by default. Its key is <c>all</c>.</summary>
     /// <param name="grainType">The type, such as <c>GrainType.Create("order")</c> for a class <c>OrderGrain</c>.</param>
     public static StreamId StreamOf(GrainType grainType) => StreamId.Create($"{NamespacePrefix}{grainType}", "all");
 
     /// <summary>The written state; the default value after a clear.</summary>
-    /// <typeparam name="T">The type that the grain declares.</typeparam>
+    /// <typeparam name="T">The type that the grain declares. For a transactional or event-sourced state that is refused:
+    /// use the class in which Orleans stores it, such as <c>TransactionalStateRecord&lt;TState&gt;</c>.</typeparam>
     /// <exception cref="InvalidOperationException">This process is a client, or lacks the storage provider, and the state
     /// is not in Orleans' binary format. Use the overload that takes a serializer.</exception>
     public T? GetState<T>() => Kind is RaftStateChangeKind.Cleared ? default : GetState<T>(FindSerializer());
 
     /// <summary>The written state, read with a given serializer; the default value after a clear.</summary>
-    /// <typeparam name="T">The type that the grain declares.</typeparam>
+    /// <typeparam name="T">As for <see cref="GetState{T}()"/>.</typeparam>
     /// <param name="serializer">A serializer like the one of the storage provider.</param>
     public T? GetState<T>(IGrainStorageSerializer serializer)
     {
         ArgumentNullException.ThrowIfNull(serializer);
+        Wrapper?.RequireReadableAs(typeof(T), GrainId, StateName);
         return Kind is RaftStateChangeKind.Cleared ? default : serializer.Deserialize<T>(new BinaryData(Payload));
     }
 

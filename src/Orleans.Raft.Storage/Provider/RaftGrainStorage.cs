@@ -108,6 +108,8 @@ internal sealed partial class RaftGrainStorage(
         CancellationToken cancellationToken
     )
     {
+        // A grain's class need not show the kind of its state.
+        ProviderOutbox.RequirePersistent(DeclaredStates.KindOfStored(typeof(T)), grainId.Type, staged.StateName);
         staged.OnReading(true);
         try
         {

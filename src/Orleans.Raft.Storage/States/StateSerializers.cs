@@ -39,6 +39,7 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
     private readonly IServiceProvider _services;
     private readonly ILogger _logger;
     private readonly FamilyNotes _notes;
+    private readonly StateWrappers _wrappers;
     private readonly StateSerializer _own;
     private readonly StateSerializer? _silo;
     private readonly Lazy<StateSerializer[]> _registered;
@@ -58,6 +59,7 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
     {
         (_provider, _services, _logger) = (provider, services, logger);
         _notes = new FamilyNotes(router);
+        _wrappers = new StateWrappers(services);
         _own = new StateSerializer(configured.Own)
         {
             Binary = configured.IsDefault ? services.GetRequiredService<Serializer>() : null,
@@ -130,10 +132,16 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
     }
 
     /// <inheritdoc/>
-    public IGrainStorageSerializer SerializerOf(SerializerMark mark) => Of(mark).Serializer;
+    public T? Read<T>(RaftStateRecord record)
+    {
+        _wrappers
+            .Find(_provider, record.GrainId.Type, record.StateName)
+            ?.RequireReadableAs(typeof(T), record.GrainId, record.StateName);
+        return Of(record.Mark).Serializer.Deserialize<T>(new BinaryData(record.Payload));
+    }
 
     /// <inheritdoc/>
-    public IGrainStorageSerializer SerializerOf(uint mark) => SerializerOf(new SerializerMark(mark));
+    public IGrainStorageSerializer SerializerOf(uint mark) => Of(new SerializerMark(mark)).Serializer;
 
     /// <summary>The serializer that wrote a state.</summary>
     /// <exception cref="RaftException">It is not registered in this silo.</exception>

@@ -57,12 +57,13 @@ public sealed class RaftStateRecord
     internal bool IsDeleted { get; private init; }
 
     /// <summary>The state, read with the serializer that wrote it.</summary>
-    /// <typeparam name="T">The type that the grain declares.</typeparam>
+    /// <typeparam name="T">The type that the grain declares. For a transactional or event-sourced state that is refused:
+    /// use the class in which Orleans stores it, such as <c>TransactionalStateRecord&lt;TState&gt;</c>.</typeparam>
     /// <exception cref="InvalidOperationException">The record was made from parts, and knows no serializer.</exception>
     public T? GetState<T>() =>
         _serializers is null
             ? throw new InvalidOperationException($"{this} comes from no provider; read its {nameof(Payload)}.")
-            : _serializers.SerializerOf(Mark).Deserialize<T>(new BinaryData(Payload));
+            : _serializers.Read<T>(this);
 
     /// <summary>The record by which an increment says that a state no longer exists.</summary>
     internal static RaftStateRecord Deletion(GrainId grainId, string stateName) =>

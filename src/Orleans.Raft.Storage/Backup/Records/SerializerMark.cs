@@ -56,5 +56,5 @@ internal readonly record struct SerializerMark(uint Value)
 /// <summary>The serializers with which a provider reads its records.</summary>
 internal interface IRecordSerializers
 {
-    IGrainStorageSerializer SerializerOf(SerializerMark mark);
+    T? Read<T>(RaftStateRecord record);
 }

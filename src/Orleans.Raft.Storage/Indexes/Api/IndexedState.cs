@@ -34,10 +34,9 @@ internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, strin
     public string? FindMismatch(Type grainClass)
     {
         var found = DeclaredStates.StatesOf(grainClass).FirstOrDefault(state => state.Name == StateName);
-        var hasFactory = grainClass
-            .GetConstructors()
-            .SelectMany(static constructor => constructor.GetParameters())
-            .Any(static parameter => parameter.ParameterType == typeof(IPersistentStateFactory));
+        var hasFactory =
+            DeclaredStates.HasStateFactory(grainClass)
+            && DeclaredStates.KindOf(grainClass, StateName) is StateKind.Persistent;
         var stateType = found is not null && found.Type.IsAssignableTo(StateType) ? found.Type : StateType;
         return found is null && hasFactory ? null : FindMismatch(grainClass, StateName, stateType);
     }
@@ -58,17 +57,16 @@ internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, strin
     {
         var states = DeclaredStates.StatesOf(grainClass).ToList();
         var found = states.Find(state => state.Name == stateName);
-        if (found is null && DeclaredStates.IsEventSourced(grainClass))
-        {
-            return $"{grainClass.Name} is event-sourced, and such states cannot be indexed";
-        }
-
+        var kind = DeclaredStates.KindOf(grainClass, stateName);
         var problem = found switch
         {
+            _ when kind is not StateKind.Persistent =>
+                $"is {kind.Describe()}, and such states cannot be indexed or expire. Remove the declaration, or "
+                    + "keep the data in a [PersistentState]",
+
             // A class that shows no state may get one from IPersistentStateFactory.
             null when states.Count == 0 => null,
             null => $"does not exist. The class has {string.Join(", ", states.Select(state => $"'{state.Name}'"))}",
-            { IsTransactional: true } => "is transactional, and such states cannot be indexed",
             _ when found.Type != stateType => $"has the type {found.Type.Name}, not {stateType.Name}",
             _ => null,
         };

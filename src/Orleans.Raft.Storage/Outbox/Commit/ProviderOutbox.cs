@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Outbox;
@@ -50,6 +51,26 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
     /// <summary>The staged events of an activation's state; null if it has no outbox.</summary>
     public static StagedEvents? Of(IGrainContext context, string provider, string stateName) =>
         context.GetComponent<Attached>()?.GetValueOrDefault((provider, stateName));
+
+    /// <summary>Refuses an outbox for a state that its grain does not write itself (docs/internals/safety.md#outbox-kinds).</summary>
+    /// <exception cref="OrleansConfigurationException">It is such a state.</exception>
+    public static void RequirePersistent(StateKind kind, GrainType grain, string stateName)
+    {
+        if (kind is not StateKind.Persistent)
+        {
+            throw new OrleansConfigurationException(
+                $"The grain type {grain} has an outbox for the state '{stateName}', which is {kind.Describe()}. Its "
+                    + "changes can't commit together with the outbox's events, so the grain is not activated. "
+                    + (
+                        kind is StateKind.Durable
+                            ? ""
+                            : "Remove the outbox, keep the events in the state, and set RaftGrainStorageOptions."
+                                + $"{nameof(IOutboxOptions.ChangeFeedProvider)}, which publishes each stored state. "
+                    )
+                    + "To use an outbox, keep the data in a [PersistentState], and give [RaftOutbox] the same names."
+            );
+        }
+    }
 
     /// <summary>Gives an activation's state an outbox, and returns its staged events.</summary>
     public StagedEvents Attach(IGrainContext context, string stateName)

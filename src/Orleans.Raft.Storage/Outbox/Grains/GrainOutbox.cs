@@ -97,7 +97,7 @@ internal sealed class GrainOutbox(
             var state = staged.FindState()
                 ?? throw new InvalidOperationException(
                     $"The outbox can't write the state '{staged.StateName}', because that is neither the state of a Grain<TState> "
-                        + "nor a [PersistentState] parameter of the same constructor. Make it one of them, or use Add."
+                        + "nor a [PersistentState] parameter of the same constructor. Make it one of them. Nothing was written."
                 );
             await staged.CommitAsync(state, [.. events.Select(Encode)], isClear).WaitAsync(cancellationToken);
         }

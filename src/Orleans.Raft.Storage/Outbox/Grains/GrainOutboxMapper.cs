@@ -3,6 +3,8 @@ using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Concurrency;
+using Orleans.Providers;
+using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
 using Orleans.Storage;
 
@@ -28,7 +30,15 @@ internal sealed partial class GrainOutboxMapper(OutboxCallFilter calls, ILogger<
 
         calls.IsNeeded = true;
         var interleaves = Interleaves(parameter.Member.DeclaringType!);
-        return context => Create(context, metadata, interleaves);
+        var provider = string.IsNullOrWhiteSpace(metadata.StorageName)
+            ? ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME
+            : metadata.StorageName;
+        var kind = DeclaredStates.KindOf(parameter.Member.DeclaringType!, metadata.StateName, provider);
+        return context =>
+        {
+            ProviderOutbox.RequirePersistent(kind, context.GrainId.Type, metadata.StateName);
+            return Create(context, metadata, interleaves);
+        };
     }
 
     // Timers and call chains interleave without an attribute. The outbox notices that when it happens.

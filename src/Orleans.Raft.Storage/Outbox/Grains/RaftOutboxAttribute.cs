@@ -2,7 +2,7 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// Injects the <see cref="IRaftOutbox"/> of one state into a grain's constructor. The activation fails if the state's
-/// storage is not a Raft grain storage.
+/// storage is not a Raft grain storage, or if the state is transactional, event-sourced or in a journal.
 /// </summary>
 /// <param name="stateName">The state's name, as in <c>[PersistentState]</c>. That of a <c>Grain&lt;TState&gt;</c> is
 /// <c>state</c>.</param>

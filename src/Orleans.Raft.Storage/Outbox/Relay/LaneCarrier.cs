@@ -34,6 +34,9 @@ internal enum Carried
 /// </summary>
 internal sealed class LaneCarrier(Serializer serializer, TimeProvider time)
 {
+    /// <summary>Tells subscribers of the change feed which states are wrapped; null outside a silo.</summary>
+    public StateWrappers? Wrappers { get; init; }
+
     /// <summary>Carries one page.</summary>
     /// <param name="group">The group that has the lane.</param>
     /// <param name="lane">The lane.</param>
@@ -100,7 +103,10 @@ internal sealed class LaneCarrier(Serializer serializer, TimeProvider time)
             kind is GrainCommandKind.Delete ? null : version.ToString(),
             state,
             mark.Value
-        );
+        )
+        {
+            Wrapper = Wrappers?.Find(storage, grain.Type, stateName),
+        };
         return EventPayload.Encode(serializer, [change], requestContext: null);
     }
 }

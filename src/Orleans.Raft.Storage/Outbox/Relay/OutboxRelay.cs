@@ -45,7 +45,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
     public OutboxRelay(IServiceProvider services, LocalRaft raft, ClusterLedger ledger, IMeterFactory meters)
     {
         (_services, _raft, _ledger, _work) = (services, raft, ledger, new BackgroundWork(raft.Time));
-        _carrier = new LaneCarrier(services.GetRequiredService<Serializer>(), raft.Time);
+        _carrier = new LaneCarrier(services.GetRequiredService<Serializer>(), raft.Time) { Wrappers = new(services) };
         _logger = services.GetSummarizedLog<OutboxRelay>();
         meters
             .Create(RaftMetrics.Name)

@@ -55,7 +55,14 @@ internal sealed partial class ForeignStates(
 
         async Task<ImportOutcome> CopyAsync(GrainId grain, CancellationToken stopping)
         {
-            doubts.GetOrAdd(grain.Type, CheckName, stateName);
+            if (!doubts.ContainsKey(grain.Type))
+            {
+                DeclaredStates
+                    .WrapperOf(classOf(grain.Type), stateName, provider)
+                    ?.RequireReadableAs(typeof(T), grain, stateName);
+                doubts[grain.Type] = CheckName(grain.Type, stateName);
+            }
+
             var state = new GrainState<T>();
             await source.Storage.ReadStateAsync(stateName, grain, state, stopping);
             if (!state.RecordExists)

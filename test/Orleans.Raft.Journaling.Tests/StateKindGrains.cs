@@ -1,0 +1,238 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Concurrency;
+using Orleans.EventSourcing;
+using Orleans.Journaling;
+using Orleans.Providers;
+using Orleans.Streams;
+using Orleans.Streams.Core;
+using Orleans.Transactions.Abstractions;
+
+namespace Orleans.Raft.Journaling.Tests;
+
+/// <summary>A list of numbers. Each kind of state has a grain type, and another one with an outbox.</summary>
+public interface ITallyGrain : IGrainWithStringKey
+{
+    Task AddAsync(int number);
+
+    Task<int[]> ListAsync();
+}
+
+public interface IJointTallyGrain : ITallyGrain
+{
+    /// <summary>Adds a number here and in another grain. A negative one then aborts the transaction.</summary>
+    [Transaction(TransactionOption.CreateOrJoin)]
+    Task AddJointlyAsync(int number, IJointTallyGrain? other);
+}
+
+[GenerateSerializer]
+public sealed record Counted(int Number);
+
+[GenerateSerializer]
+public sealed class Tally
+{
+    [Id(0)]
+    public List<int> Numbers { get; set; } = [];
+
+    public void Apply(Counted counted) => Numbers.Add(counted.Number);
+}
+
+public abstract class PlainTally(IPersistentState<Tally> tally, IRaftOutbox? outbox) : Grain, ITallyGrain
+{
+    public Task AddAsync(int number)
+    {
+        tally.State.Numbers.Add(number);
+        outbox?.Add(HearingGrain.StreamOf(this), number);
+        return tally.WriteStateAsync();
+    }
+
+    public Task<int[]> ListAsync() => Task.FromResult(tally.State.Numbers.ToArray());
+}
+
+[GrainType("persistent")]
+public sealed class PersistentTally([PersistentState("state")] IPersistentState<Tally> tally) : PlainTally(tally, null);
+
+[GrainType("persistent-outbox")]
+public sealed class PersistentSender(
+    [PersistentState("state")] IPersistentState<Tally> tally,
+    [RaftOutbox("state")] IRaftOutbox outbox
+) : PlainTally(tally, outbox);
+
+[GrainType("made")]
+public sealed class MadeTally(IPersistentStateFactory factory, IGrainContext context)
+    : PlainTally(factory.Create<Tally>(context, new PersistentStateAttribute("state")), null);
+
+[GrainType("made-outbox")]
+public sealed class MadeSender(
+    IPersistentStateFactory factory,
+    IGrainContext context,
+    [RaftOutbox("state")] IRaftOutbox outbox
+) : PlainTally(factory.Create<Tally>(context, new PersistentStateAttribute("state")), outbox);
+
+[GrainType("made-commit")]
+public sealed class MadeCommitter(
+    IPersistentStateFactory factory,
+    IGrainContext context,
+    [RaftOutbox("state")] IRaftOutbox outbox
+) : PlainTally(factory.Create<Tally>(context, new PersistentStateAttribute("state")), null), ITallyGrain
+{
+    Task ITallyGrain.AddAsync(int number) => outbox.WriteAsync(HearingGrain.StreamOf(this), number);
+}
+
+[GrainType("own")]
+public class OwnTally : Grain<Tally>, ITallyGrain
+{
+    public Task AddAsync(int number)
+    {
+        State.Numbers.Add(number);
+        return StoreAsync(number);
+    }
+
+    public Task<int[]> ListAsync() => Task.FromResult(State.Numbers.ToArray());
+
+    protected virtual Task StoreAsync(int number) => WriteStateAsync();
+}
+
+[GrainType("own-outbox")]
+public sealed class OwnSender([RaftOutbox("state")] IRaftOutbox outbox) : OwnTally
+{
+    protected override Task StoreAsync(int number) => outbox.WriteAsync(HearingGrain.StreamOf(this), number);
+}
+
+[GrainType("transactional"), Reentrant]
+public class TransactionalTally([TransactionalState("state", "Default")] ITransactionalState<Tally> tally)
+    : Grain,
+        IJointTallyGrain
+{
+    public Task AddAsync(int number) => TransactAsync(() => AddJointlyAsync(number, null));
+
+    public async Task AddJointlyAsync(int number, IJointTallyGrain? other)
+    {
+        await tally.PerformUpdate(state => state.Numbers.Add(number));
+        await (other?.AddJointlyAsync(number, null) ?? Task.CompletedTask);
+        ArgumentOutOfRangeException.ThrowIfNegative(number);
+    }
+
+    public async Task<int[]> ListAsync()
+    {
+        int[] numbers = [];
+        await TransactAsync(async () => numbers = await tally.PerformRead(static state => state.Numbers.ToArray()));
+        return numbers;
+    }
+
+    private Task TransactAsync(Func<Task> work) =>
+        ServiceProvider.GetRequiredService<ITransactionClient>().RunTransaction(TransactionOption.Create, work);
+}
+
+[GrainType("transactional-outbox")]
+public sealed class TransactionalSender(
+    [TransactionalState("state", "Default")] ITransactionalState<Tally> tally,
+    [RaftOutbox("state")] IRaftOutbox outbox
+) : TransactionalTally(tally)
+{
+    public IRaftOutbox Outbox => outbox;
+}
+
+/// <summary>Its class does not show that its state is transactional.</summary>
+[GrainType("hidden-outbox")]
+public sealed class HiddenSender(IServiceProvider services, [RaftOutbox("state")] IRaftOutbox outbox)
+    : TransactionalTally(
+        services
+            .GetRequiredService<ITransactionalStateFactory>()
+            .Create<Tally>(new(new TransactionalStateAttribute("state", "Default")))
+    )
+{
+    public IRaftOutbox Outbox => outbox;
+}
+
+public abstract class SourcedTally : JournaledGrain<Tally, Counted>, ITallyGrain
+{
+    public Task AddAsync(int number)
+    {
+        RaiseEvent(new Counted(number));
+        return ConfirmEvents();
+    }
+
+    public async Task<int[]> ListAsync()
+    {
+        await RefreshNow();
+        return [.. State.Numbers];
+    }
+}
+
+[GrainType("view"), LogConsistencyProvider(ProviderName = "StateStorage")]
+public sealed class ViewTally : SourcedTally;
+
+[GrainType("view-outbox"), LogConsistencyProvider(ProviderName = "StateStorage")]
+public sealed class ViewSender([RaftOutbox("Orleans.Raft.Journaling.Tests.ViewSender")] IRaftOutbox outbox)
+    : SourcedTally
+{
+    public IRaftOutbox Outbox => outbox;
+}
+
+[GrainType("log"), LogConsistencyProvider(ProviderName = "LogStorage")]
+public sealed class LogTally : SourcedTally;
+
+[GrainType("log-outbox"), LogConsistencyProvider(ProviderName = "LogStorage")]
+public sealed class LogSender([RaftOutbox("state")] IRaftOutbox outbox) : SourcedTally
+{
+    public IRaftOutbox Outbox => outbox;
+}
+
+/// <summary>An event-sourced grain whose outbox is for another state.</summary>
+[GrainType("mixed-outbox"), LogConsistencyProvider(ProviderName = "StateStorage")]
+public sealed class MixedSender(
+    [PersistentState("state")] IPersistentState<Tally> tally,
+    [RaftOutbox("state")] IRaftOutbox outbox
+) : JournaledGrain<Tally, Counted>, ITallyGrain
+{
+    public Task AddAsync(int number)
+    {
+        tally.State.Numbers.Add(number);
+        return outbox.WriteAsync(HearingGrain.StreamOf(this), number);
+    }
+
+    public Task<int[]> ListAsync() => Task.FromResult(tally.State.Numbers.ToArray());
+}
+
+[GrainType("durable")]
+public class DurableTally([FromKeyedServices("state")] IDurableList<int> numbers) : DurableGrain, ITallyGrain
+{
+    public async Task AddAsync(int number)
+    {
+        numbers.Add(number);
+        await WriteStateAsync();
+    }
+
+    public Task<int[]> ListAsync() => Task.FromResult(numbers.ToArray());
+}
+
+[GrainType("durable-outbox")]
+public sealed class DurableSender(
+    [FromKeyedServices("state")] IDurableList<int> numbers,
+    [RaftOutbox("state")] IRaftOutbox outbox
+) : DurableTally(numbers)
+{
+    public IRaftOutbox Outbox => outbox;
+}
+
+/// <summary>Collects the events of the outboxes and of the change feed.</summary>
+[ImplicitStreamSubscription("tallies")]
+public sealed class HearingGrain(ConcurrentQueue<object> heard)
+    : Grain,
+        IGrainWithStringKey,
+        IStreamSubscriptionObserver
+{
+    public static StreamId Stream => StreamId.Create("tallies", "all");
+
+    public static IAsyncStream<int> StreamOf(Grain sender) => sender.GetStreamProvider("events").GetStream<int>(Stream);
+
+    public Task OnSubscribed(IStreamSubscriptionHandleFactory handleFactory) =>
+        handleFactory.Create<object>().ResumeAsync(OnNextAsync);
+
+    private Task OnNextAsync(object item, StreamSequenceToken? token)
+    {
+        heard.Enqueue(item);
+        return Task.CompletedTask;
+    }
+}

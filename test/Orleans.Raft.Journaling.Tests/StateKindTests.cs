@@ -1,0 +1,342 @@
+using System.Collections.Concurrent;
+using System.Text.Json.Serialization.Metadata;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Configuration;
+using Orleans.EventSourcing.LogStorage;
+using Orleans.EventSourcing.StateStorage;
+using Orleans.Hosting;
+using Orleans.Journaling;
+using Orleans.Journaling.Json;
+using Orleans.Storage;
+using Orleans.Transactions;
+using Xunit;
+
+namespace Orleans.Raft.Journaling.Tests;
+
+/// <summary>
+/// Every kind of state with every feature: the table in docs/orleans-features.md. Only this project has the packages of
+/// all kinds.
+/// </summary>
+public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture<StateKindTests.Shared>, IAsyncLifetime
+{
+    private const string Provider = "Default";
+    private const int Overdue = 99;
+
+    private static readonly CancellationToken None = CancellationToken.None;
+    private static readonly string[] Plain = ["persistent", "own", "made"];
+    private static readonly string[] Wrapped = ["transactional", "view", "log"];
+    private static readonly string[] All = [.. Plain, .. Wrapped, "durable"];
+
+    public static TheoryData<string> PlainKinds => new(Plain);
+
+    public static TheoryData<string> WrappedKinds => new(Wrapped);
+
+    private RaftTestCluster Test => shared.Test;
+
+    private ConcurrentQueue<object> Heard => Test.Services.GetRequiredService<ConcurrentQueue<object>>();
+
+    private IRaftStorageCatalog Catalog => Test.Services.GetRequiredKeyedService<IRaftStorageCatalog>(Provider);
+
+    public async Task InitializeAsync()
+    {
+        await Test.ResetAsync();
+        Heard.Clear();
+    }
+
+    public Task DisposeAsync() => Task.CompletedTask;
+
+    [Theory]
+    [MemberData(nameof(PlainKinds))]
+    public async Task A_persistent_state_is_seeded_read_indexed_published_and_expires(string kind)
+    {
+        var grain = GrainOf(Test, kind);
+        await Test.SeedStateAsync(grain, new Tally { Numbers = [1] }, "state", Provider);
+        await grain.AddAsync(2);
+        Assert.Equal([1, 2], (await Test.ReadStateAsync<Tally>(grain, "state", Provider))!.Numbers);
+        Assert.Equal([1, 2], (await RecordAsync(kind)).GetState<Tally>()!.Numbers);
+        Assert.Equal(1, await Catalog.Query(IndexOf(kind)).Equal(2).CountAsync());
+        await Test.DrainAsync();
+        Assert.Equal([1, 2], Announced(grain));
+
+        await grain.AddAsync(Overdue);
+        await Test.DeactivateAsync(grain);
+        Assert.Empty(await grain.ListAsync());
+    }
+
+    [Fact]
+    public async Task Indexes_and_expiry_are_refused_for_the_other_kinds()
+    {
+        Refuse<TransactionalTally>("state", "is transactional");
+        Refuse<ViewTally>(NameOf("view"), "is event-sourced");
+        Refuse<LogTally>("state", "is event-sourced");
+        Refuse<DurableTally>("state", "is in a journal");
+        foreach (var kind in All.Except(Plain))
+        {
+            await RefuseAsync("cannot be indexed or expire", () =>
+                StartAsync(options => options.Indexes.Add(ExpiryOf(kind)))
+            );
+        }
+
+        static void Refuse<TGrain>(string state, string words)
+            where TGrain : IAddressable =>
+            Assert.Contains(
+                words,
+                Assert.Throws<ArgumentException>(() => RaftIndex.For<TGrain, Tally>(state)).Message,
+                StringComparison.Ordinal
+            );
+    }
+
+    [Theory]
+    [MemberData(nameof(PlainKinds))]
+    [InlineData("mixed")]
+    public async Task The_outbox_of_a_persistent_state_is_atomic_under_each_fault(string kind)
+    {
+        var grain = GrainOf(Test, $"{kind}-outbox");
+        await UnderEachFaultAsync(grain, async () => Assert.Equal(await grain.ListAsync(), Heard.OfType<int>()));
+    }
+
+    [Theory]
+    [InlineData("transactional-outbox", "is transactional.*ChangeFeedProvider")]
+    [InlineData("hidden-outbox", "is transactional.*ChangeFeedProvider")]
+    [InlineData("view-outbox", "is event-sourced.*ChangeFeedProvider")]
+    [InlineData("log-outbox", "is event-sourced.*ChangeFeedProvider")]
+    [InlineData("durable-outbox", "is in a journal.*PersistentState")]
+    [InlineData("made-commit", "can't write the state.*PersistentState")]
+    public async Task Any_other_outbox_is_refused_before_anything_is_written(string type, string pattern)
+    {
+        await RefuseAsync(pattern, () => GrainOf(Test, type).AddAsync(1));
+        await Test.DrainAsync();
+        Assert.Empty(Heard);
+        Assert.Empty(await Catalog.ExportAsync().ToListAsync());
+        Assert.Empty(await Test.Services.GetRequiredService<IJournalStorageCatalog>().ListAsync().ToListAsync());
+    }
+
+    [Theory]
+    [MemberData(nameof(WrappedKinds))]
+    public async Task The_change_feed_has_exactly_the_committed_events_under_each_fault(string kind)
+    {
+        var grain = GrainOf(Test, kind);
+        await UnderEachFaultAsync(grain, async () => Assert.Equal(await grain.ListAsync(), Announced(grain)));
+    }
+
+    [Fact]
+    public async Task The_change_feed_has_no_event_of_a_transaction_that_aborts_before_or_after_it_is_prepared()
+    {
+        var first = GrainOf(Test, "transactional").AsReference<IJointTallyGrain>();
+        var second = Test.Client.GetGrain<IJointTallyGrain>(GrainId.Create("transactional", "b"));
+        await Test.ReplayAsync(
+            "transactional/a write 1: Unavailable",
+            async () =>
+            {
+                await Assert.ThrowsAnyAsync<OrleansTransactionException>(() => first.AddJointlyAsync(-1, second));
+                await Assert.ThrowsAnyAsync<OrleansTransactionException>(() => first.AddJointlyAsync(1, second));
+                await RaftTestCluster.RetryAsync(() => first.AddJointlyAsync(2, second));
+                await Until.TrueAsync(() => Announced(second).Contains(2));
+            },
+            () => Task.Run(() => Assert.Equal([2, 2], Announced(first).Concat(Announced(second))))
+        );
+    }
+
+    [Theory]
+    [InlineData("transactional", "TransactionalStateRecord<Tally>")]
+    [InlineData("view", "GrainStateWithMetaData<Tally>")]
+    [InlineData("log", "LogStateWithMetaData<Counted>")]
+    public async Task A_wrapped_state_is_not_read_or_written_as_the_class_inside_it(string kind, string stored)
+    {
+        var grain = GrainOf(Test, kind);
+        await grain.AddAsync(1);
+        await Test.DrainAsync();
+        var (record, other) = (await RecordAsync(kind), Test.Services.GetRequiredKeyedService<IGrainStorage>("other"));
+        await RefuseAsync(stored, () => Task.FromResult(record.GetState<Tally>()));
+        await RefuseAsync(stored, () => Task.FromResult(Heard.OfType<RaftStateChange>().First().GetState<Tally>()));
+        await RefuseAsync(stored, () =>
+            Catalog.ImportAsync<Tally>(other, NameOf(kind), AsyncEnumerable.Repeat(record.GrainId, 1))
+        );
+        var number = kind switch
+        {
+            "transactional" => record.GetState<TransactionalStateRecord<Tally>>()!.CommittedState.Numbers.Single(),
+            "view" => record.GetState<GrainStateWithMetaData<Tally>>()!.State.Numbers.Single(),
+            _ => record.GetState<LogStateWithMetaData<Counted>>()!.Log.Single().Number,
+        };
+        Assert.Equal(1, number);
+    }
+
+    [Fact]
+    public async Task The_test_cluster_resets_every_kind_and_seeds_and_reads_only_persistent_states()
+    {
+        await AddToAllAsync(Test, 1);
+        foreach (var kind in All.Except(Plain))
+        {
+            var grain = GrainOf(Test, kind);
+            await RefuseAsync("Call the grain", () => Test.SeedStateAsync(grain, new Tally(), NameOf(kind), Provider));
+            await RefuseAsync("Call the grain", () => Test.ReadStateAsync<Tally>(grain));
+        }
+
+        await Test.DrainAsync();
+        Assert.Empty(Announced(GrainOf(Test, "durable")));
+        Test.Faults.FailNextWrite(GrainOf(Test, "durable"), RaftWriteFault.Busy);
+        await AddToAllAsync(Test, 2);
+        await Assert.ThrowsAsync<InvalidOperationException>(() => Test.ResetAsync());
+        await AddToAllAsync(Test, 1);
+    }
+
+    [Fact]
+    public async Task Every_kind_is_restored_from_a_backup_and_continues_on_a_backing_storage()
+    {
+        using var folder = new TemporaryDirectory();
+        var sink = new RaftBackupDirectory(folder.Path);
+        await AddToAllAsync(Test, 1);
+        await Test.DrainAsync();
+        await Test.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
+        await using var target = await StartAsync(static options => options.BackingStorageName = "other");
+        await target.Services.GetRequiredService<IRaftBackups>().RestoreAsync("b", sink);
+        await AddToAllAsync(target, 2);
+        var backing = target.Services.GetRequiredService<OtherStorage>();
+        await Until.TrueAsync(() => backing.States.Count >= Plain.Length + Wrapped.Length);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    [Trait("Suite", "Slow")]
+    public async Task Every_kind_of_a_grain_storage_moves_while_its_grain_is_active(bool isOutward)
+    {
+        OtherStorage other = null!;
+        await using var test = await StartAsync(options =>
+            (isOutward ? options.MoveTo("other", List) : options.MoveFrom("other", List)).WithState<Tally>(
+                "made",
+                "state"
+            )
+        );
+        other = test.Services.GetRequiredService<OtherStorage>();
+        var move = test.Services.GetRequiredKeyedService<IRaftMoveManagement>(Provider);
+        await AddToAllAsync(test, 1);
+        var rehearsal = await move.RehearseAsync();
+        Assert.Empty(rehearsal.Problems);
+        Assert.Equal(Plain.Length + Wrapped.Length, rehearsal.States);
+        await move.StartAsync();
+        await AddToAllAsync(test, 2);
+        await Until.AsyncTrue(() => move.GetStatusAsync(), static status => status is { IsSettled: true, Pending: 0 });
+        Assert.Empty((await move.CompareAsync()).Problems);
+        await move.FinishAsync();
+        await AddToAllAsync(test, 3);
+
+        IAsyncEnumerable<RaftStateId> List(RaftMoveContext context, CancellationToken cancellationToken) =>
+            other.States.Keys.Where(static id => All.Contains($"{id.GrainId.Type}")).ToAsyncEnumerable();
+    }
+
+    private static ITallyGrain GrainOf(RaftTestCluster test, string type) =>
+        test.Client.GetGrain<ITallyGrain>(GrainId.Create(type, "a"));
+
+    private static string NameOf(string kind) =>
+        kind switch
+        {
+            "view" => typeof(ViewTally).FullName!,
+            "log" => typeof(LogTally).FullName!,
+            _ => "state",
+        };
+
+    private static RaftIndex<Tally> IndexOf(string kind) =>
+        RaftIndex.For<Tally>(GrainType.Create(kind), NameOf(kind)).On(kind, static tally => tally.Numbers.Count);
+
+    private static RaftExpiry ExpiryOf(string kind) =>
+        RaftIndex
+            .For<Tally>(GrainType.Create(kind), NameOf(kind))
+            .ExpireAfter(TimeSpan.FromDays(1), static tally =>
+                tally.Numbers.Contains(Overdue) ? DateTimeOffset.UnixEpoch : default(DateTimeOffset?)
+            );
+
+    private static Task<RaftTestCluster> StartAsync(Action<RaftGrainStorageOptions> configure) =>
+        RaftTestCluster.StartAsync(1, silo =>
+            silo.AddRaftGrainStorage(Provider, configure + (static options => options.Groups = 1))
+                .AddRaftGrainStorage("PubSubStore", static options => options.Groups = 1)
+                .AddRaftStreams("events", static options => options.Groups = 1)
+                .AddRaftJournalStorage(static options => options.Groups = 1)
+                .UseJsonJournalFormat(new DefaultJsonTypeInfoResolver())
+                .UseTransactions()
+                .AddStateStorageBasedLogConsistencyProvider()
+                .AddLogStorageBasedLogConsistencyProvider()
+                .Services.AddSingleton(new ConcurrentQueue<object>())
+                .AddSingleton<OtherStorage>()
+                .AddKeyedSingleton<IGrainStorage>("other", static (services, _) =>
+                    services.GetRequiredService<OtherStorage>()
+                )
+        );
+
+    // Each grain must then load all numbers up to this one.
+    private static async Task AddToAllAsync(RaftTestCluster test, int number)
+    {
+        foreach (var kind in All)
+        {
+            var grain = GrainOf(test, kind);
+            await grain.AddAsync(number);
+            await test.DeactivateAsync(grain);
+            Assert.Equal(
+                (kind, string.Join(' ', Enumerable.Range(1, number))),
+                (kind, string.Join(' ', await grain.ListAsync()))
+            );
+        }
+    }
+
+    private static async Task RefuseAsync(string pattern, Func<Task> action) =>
+        Assert.Matches(pattern, $"{await Record.ExceptionAsync(action)}");
+
+    private async Task<RaftStateRecord> RecordAsync(string kind) =>
+        (await Catalog.ReadAsync(GrainId.Create(kind, "a"), NameOf(kind), RaftReadOptions.Linearizable, None))!;
+
+    // The second write would publish what the failed one has left behind.
+    private async Task UnderEachFaultAsync(ITallyGrain grain, Func<Task> check)
+    {
+        foreach (var fault in Enum.GetValues<RaftWriteFault>())
+        {
+            await Test.ReplayAsync($"{grain.GetGrainId()} write 1: {fault}", StoryAsync, check, () =>
+                Task.Run(Heard.Clear)
+            );
+            Assert.Contains(2, await grain.ListAsync());
+        }
+
+        async Task StoryAsync()
+        {
+            Assert.True(await Record.ExceptionAsync(() => grain.AddAsync(1)) is null or OrleansException);
+            await RaftTestCluster.RetryAsync(() => grain.AddAsync(2));
+        }
+    }
+
+    // What a subscriber of the change feed takes for a grain's events: those beyond the ones that it has seen.
+    private List<int> Announced(ITallyGrain grain)
+    {
+        var seen = new List<int>();
+        foreach (var change in Heard.OfType<RaftStateChange>().Where(one => one.GrainId == grain.GetGrainId()))
+        {
+            var events = $"{change.GrainId.Type}" switch
+            {
+                "transactional" => change.GetState<TransactionalStateRecord<Tally>>()!.CommittedState.Numbers,
+                "view" => change.GetState<GrainStateWithMetaData<Tally>>()!.State.Numbers,
+                "log" => change.GetState<LogStateWithMetaData<Counted>>()!.Log.ConvertAll(static one => one.Number),
+                _ => change.GetState<Tally>()!.Numbers,
+            };
+            seen.AddRange(events.Skip(seen.Count));
+        }
+
+        return seen;
+    }
+
+    public sealed class Shared : IAsyncLifetime
+    {
+        public RaftTestCluster Test { get; private set; } = null!;
+
+        public async Task InitializeAsync() =>
+            Test = await StartAsync(static options =>
+            {
+                options.ChangeFeedProvider = "events";
+                options.ChangeFeedStream = static (_, _) => HearingGrain.Stream;
+                foreach (var kind in Plain)
+                {
+                    options.Indexes.Add(IndexOf(kind));
+                    options.Indexes.Add(ExpiryOf(kind));
+                }
+            });
+
+        public async Task DisposeAsync() => await Test.DisposeAsync();
+    }
+}
