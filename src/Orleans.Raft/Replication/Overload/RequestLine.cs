@@ -59,9 +59,9 @@ internal sealed class RequestLine(GroupClientSettings settings)
     public bool IsIdle => Count == 0 && !Backlog.IsShedding;
 
     /// <summary>
-    /// For reads that are followed by writes, the line of those writes. While that is long, more reads would only begin work
-    /// that can't be finished, and take processors and memory from the work that can. Unrepeated reads don't yield: Orleans
-    /// limits the time of an activation, but not that of a reminder's tick.
+    /// For reads that are followed by writes, the line of those writes. While that is long, more reads would only begin
+    /// work that can't be finished, and take processors and memory from the work that can. Unrepeated reads don't
+    /// yield: Orleans limits the time of an activation, but not that of a reminder's tick.
     /// </summary>
     public RequestLine? YieldsTo { get; set; }
 
