@@ -89,7 +89,7 @@ internal sealed record VoterSettings
             );
         }
 
-        if (own is null && !System.IO.Directory.Exists(Path.Combine(directory, "log")))
+        if (own is null && !HasStore(directory))
         {
             return null;
         }
@@ -113,6 +113,11 @@ internal sealed record VoterSettings
     /// <summary>Where a silo keeps its copy of the membership table.</summary>
     public static string FolderOf(RaftClusteringOptions options, string silo, string? dataDirectory) =>
         Path.Combine(options.DataDirectory ?? dataDirectory ?? Path.Combine("raft-data", silo), "clustering");
+
+    /// <summary>Whether a directory has a store, or is being renewed. Its folder <c>log</c> may have only other files.</summary>
+    public static bool HasStore(string directory) =>
+        System.IO.Directory.Exists(Path.Combine(directory, "log"))
+        && (File.Exists(Path.Combine(directory, "identity")) || File.Exists(Path.Combine(directory, "lock")));
 
     /// <summary>The list of voters as of now.</summary>
     public VoterList ReadList() => List?.Invoke() ?? VoterList.Of(Process.Voters, count: null);

@@ -93,6 +93,16 @@ public sealed class BackupFilesTests : IDisposable
         await Assert.ThrowsAsync<InvalidDataException>(() => _sink.VerifyAsync("interrupted"));
     }
 
+    [Theory]
+    [InlineData(BackupManifest.Complete)]
+    [InlineData(BackupManifest.Incomplete)]
+    public async Task A_file_that_only_has_the_name_of_a_manifest_is_not_deleted(string file)
+    {
+        await _sink.WriteAsync("orders", file, new MemoryStream("[17, 18]"u8.ToArray()), default);
+        await Assert.ThrowsAsync<InvalidDataException>(() => _sink.DeleteBackupAsync("orders"));
+        Assert.True(File.Exists(PathOf("orders", file)));
+    }
+
     [Fact]
     public async Task Deleting_a_backup_leaves_files_that_are_not_its_own()
     {

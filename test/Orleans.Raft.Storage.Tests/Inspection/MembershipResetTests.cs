@@ -21,7 +21,7 @@ public sealed class MembershipResetTests : IDisposable
         int CountAfterStart()
         {
             File.WriteAllText(Path.Combine(folder.FullName, "identity"), "");
-            File.WriteAllText(Path.Combine(folder.CreateSubdirectory("log").FullName, "0.wal"), "");
+            File.WriteAllText(Path.Combine(folder.CreateSubdirectory("log").FullName, Segment.NameOf(1)), "");
             MembershipReset.CarryOut(data, folder.FullName);
             return folder.GetFileSystemInfos().Length;
         }

@@ -36,6 +36,8 @@ internal static class BackupManifest
             DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
         };
 
+    private static ReadOnlySpan<byte> Start => "{\"format\": "u8;
+
     public static async Task WriteAsync(
         IRaftBackupSink sink,
         RaftBackup backup,
@@ -100,8 +102,18 @@ internal static class BackupManifest
     {
         // After a power cut, the unwritten end of a file may be zeros.
         var text = (await ReadBytesAsync(sink, name, Complete, cancellationToken)).AsSpan().TrimEnd((byte)0);
-        var start = "{\"format\": "u8;
-        return start.StartsWith(text) || (text.StartsWith(start) && !text.EndsWith("}}\n"u8));
+        return Start.StartsWith(text) || (text.StartsWith(Start) && !text.EndsWith("}}\n"u8));
+    }
+
+    /// <summary>Whether a folder's file <see cref="Incomplete"/> does not even begin as a manifest does.</summary>
+    public static async Task<bool> HasForeignMarkerAsync(
+        IRaftBackupSink sink,
+        string name,
+        CancellationToken cancellationToken
+    )
+    {
+        var text = (await ReadBytesAsync(sink, name, Incomplete, cancellationToken)).AsSpan().TrimEnd((byte)0);
+        return !Start.StartsWith(text) && !text.StartsWith(Start);
     }
 
     private static async Task<byte[]?> ReadBytesAsync(

@@ -120,13 +120,15 @@ public static class RaftBackupSinkExtensions
         catch (InvalidDataException exception)
         {
             // An unreadable file that marks a backup as incomplete is the first and only one that its silo wrote.
-            backup = await sink.HasAsync(name, BackupManifest.Complete, cancellationToken)
-                ? throw new InvalidDataException(
-                    $"Nothing was deleted, because the manifest of '{name}' does not tell which files belong to it. "
-                        + $"Delete them in {sink} yourself.",
-                    exception
-                )
-                : new RaftBackup { Name = name, Problem = exception.Message };
+            backup =
+                await sink.HasAsync(name, BackupManifest.Complete, cancellationToken)
+                || await BackupManifest.HasForeignMarkerAsync(sink, name, cancellationToken)
+                    ? throw new InvalidDataException(
+                        $"Nothing was deleted, because the manifest of '{name}' does not tell which files belong to it. "
+                            + $"Delete them in {sink} yourself.",
+                        exception
+                    )
+                    : new RaftBackup { Name = name, Problem = exception.Message };
         }
 
         if (backup is not null)

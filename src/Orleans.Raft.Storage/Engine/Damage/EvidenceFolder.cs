@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 
 namespace Orleans.Raft.Storage.Engine;
 
@@ -8,11 +9,12 @@ namespace Orleans.Raft.Storage.Engine;
 /// </summary>
 /// <param name="paths">The data directory.</param>
 /// <param name="time">Names the entries.</param>
-internal sealed class EvidenceFolder(WalPaths paths, TimeProvider time)
+internal sealed partial class EvidenceFolder(WalPaths paths, TimeProvider time)
 {
     public const int MaxReports = 256;
     public const int MaxStores = 3;
     private const long MaxStoreBytes = 256 << 20;
+    private const string Description = "damage.txt";
 
     // The new replicas need the room.
     private const int PartOfFreeSpace = 8;
@@ -52,8 +54,8 @@ internal sealed class EvidenceFolder(WalPaths paths, TimeProvider time)
         string[][] stages =
         [
             [paths.Manifest],
-            List(paths.StateDirectory),
-            List(paths.LogDirectory),
+            OwnFiles.OfState(paths.StateDirectory),
+            OwnFiles.OfLog(paths.LogDirectory),
             [paths.Identity],
         ];
         var kept = Choose(stages.SelectMany(static stage => stage), damage);
@@ -76,10 +78,12 @@ internal sealed class EvidenceFolder(WalPaths paths, TimeProvider time)
         // Only now, because a full volume has room for it, and an attempt that fails deletes no earlier evidence.
         LocalFiles.CreatePrivateDirectory(_path);
         Directory.CreateDirectory(folder);
-        File.WriteAllText(Path.Combine(folder, "damage.txt"), damage + Environment.NewLine);
+        File.WriteAllText(Path.Combine(folder, Description), damage + Environment.NewLine);
         foreach (var old in Oldest(Directory.GetDirectories(_path, "*-store").Except([folder]), MaxStores))
         {
-            Directory.Delete(old, recursive: true);
+            OwnFiles.DeleteStores(new WalPaths(old));
+            File.Delete(Path.Combine(old, Description));
+            OwnFiles.DeleteIfEmpty(old);
         }
 
         return folder;
@@ -87,10 +91,12 @@ internal sealed class EvidenceFolder(WalPaths paths, TimeProvider time)
 
     // Those that must go so that one more fits.
     private static string[] Oldest(IEnumerable<string> entries, int most) =>
-        [.. entries.OrderDescending(StringComparer.Ordinal).Skip(most - 1)];
-
-    private static string[] List(string directory) =>
-        Directory.Exists(directory) ? Directory.GetFiles(directory, "*", SearchOption.AllDirectories) : [];
+        [
+            .. entries
+                .Where(static entry => EntryName().IsMatch(Path.GetFileName(entry)))
+                .OrderDescending(StringComparer.Ordinal)
+                .Skip(most - 1),
+        ];
 
     private static void Take(string file, string? target)
     {
@@ -127,4 +133,7 @@ internal sealed class EvidenceFolder(WalPaths paths, TimeProvider time)
             _path,
             time.GetUtcNow().ToString("yyyyMMdd'T'HHmmss.fff'Z-'", CultureInfo.InvariantCulture) + name
         );
+
+    [GeneratedRegex(@"\A[0-9]{8}T[0-9]{6}\.[0-9]{3}Z-(store|[A-Za-z0-9-]*\.txt)\z")]
+    private static partial Regex EntryName();
 }

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// could never start with it.
 /// <para>
 /// The copy is usually in the data directory, but only the silo's configuration says where it is. So a recovery leaves a
-/// file in the data directory. The next process that knows the folder empties it, and then deletes the file.
+/// file in the data directory. The next process that knows the folder deletes the copy, and then the file.
 /// </para>
 /// </summary>
 internal static class MembershipReset
@@ -19,7 +19,7 @@ internal static class MembershipReset
         PhysicalFileSystem.Instance.SyncDirectory(dataDirectory);
     }
 
-    /// <summary>Empties a voter's folder, which must not be open, if the data directory asks for that.</summary>
+    /// <summary>Deletes the stores in a voter's folder, which must not be open, if the data directory asks for that.</summary>
     public static void CarryOut(string dataDirectory, string folder)
     {
         var request = Path.Combine(dataDirectory, Request);
@@ -28,17 +28,7 @@ internal static class MembershipReset
             return;
         }
 
-        // The folder itself stays, because it may be a mount point.
-        if (new DirectoryInfo(folder) is { Exists: true } found)
-        {
-            Array.ForEach(found.GetFiles(), static file => file.Delete());
-            foreach (var inner in found.GetDirectories().Where(static inner => inner.Name != "lost+found"))
-            {
-                inner.Delete(recursive: true);
-            }
-
-            PhysicalFileSystem.Instance.SyncDirectory(folder);
-        }
+        OwnFiles.DeleteStores(new WalPaths(folder));
 
         // Synced, because a request that came back after a power cut would discard a copy that has voted.
         File.Delete(request);

@@ -11,6 +11,8 @@ namespace Orleans.Raft.Storage.Engine;
 /// </summary>
 internal static class Quota
 {
+    public const string TestName = "quota-test";
+
     private const long TestBytes = 16 << 20;
 
     // Enough for the membership table, which may use the reserve so that the silo can start.
@@ -55,7 +57,7 @@ internal static class Quota
     /// <summary>Whether a data directory has no room for a test file of this size.</summary>
     public static bool IsRefused(string directory, long bytes)
     {
-        var path = Path.Combine(directory, "quota-test");
+        var path = Path.Combine(directory, TestName);
         try
         {
             using var file = File.OpenHandle(

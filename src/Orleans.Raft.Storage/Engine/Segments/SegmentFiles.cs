@@ -3,6 +3,8 @@ namespace Orleans.Raft.Storage.Engine;
 /// <summary>Makes, recycles and deletes the files of segments. Called by one thread at a time.</summary>
 internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
 {
+    public const string NextName = "next.tmp";
+
     private const string SparePrefix = "spare-";
     private const int ZeroChunk = 1 << 20;
 
@@ -33,7 +35,7 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     public Segment Make(Guid storeId, long id, long size, bool areZerosWritten)
     {
         var spare = _spares.FindIndex(spare => spare.Size == size);
-        var path = spare >= 0 ? _spares[spare].Path : paths.InLog("next.tmp");
+        var path = spare >= 0 ? _spares[spare].Path : paths.InLog(NextName);
         if (spare < 0)
         {
             try
@@ -121,7 +123,7 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
         foreach (var name in files.ListFiles(paths.LogDirectory))
         {
             if (
-                !name.EndsWith(".wal", StringComparison.Ordinal)
+                !OwnFiles.IsSegment(name)
                 || !long.TryParse(Path.GetFileNameWithoutExtension(name), out var id)
                 || id <= last
             )
@@ -150,8 +152,8 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     }
 
     /// <summary>
-    /// At the opening, after <see cref="RefuseIfUsed"/>: deletes the files that the manifest does not list, but keeps
-    /// one full-size segment as a spare.
+    /// At the opening, after <see cref="RefuseIfUsed"/>: deletes the log's files that the manifest does not list, but
+    /// keeps one full-size segment as a spare.
     /// </summary>
     public void CleanUp(Manifest manifest, long segmentBytes)
     {
@@ -160,16 +162,14 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
             .ToHashSet();
         foreach (var name in files.ListFiles(paths.LogDirectory))
         {
-            if (listed.Contains(name) || name == Manifest.Name)
+            if (listed.Contains(name) || name == Manifest.Name || !OwnFiles.IsOfLog(name))
             {
                 continue;
             }
 
             var path = paths.InLog(name);
             var size = SizeOf(path);
-            var isSegment =
-                name.StartsWith(SparePrefix, StringComparison.Ordinal)
-                || name.EndsWith(".wal", StringComparison.Ordinal);
+            var isSegment = name.StartsWith(SparePrefix, StringComparison.Ordinal) || OwnFiles.IsSegment(name);
             TakeIn(path, size, keep: isSegment && size == segmentBytes && _spares.Count == 0);
         }
     }

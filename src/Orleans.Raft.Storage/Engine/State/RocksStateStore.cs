@@ -115,6 +115,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
     /// <summary>Opens the database of a store, making it where there is none.</summary>
     public static RocksStateStore Open(string path, Guid storeId, RaftEngineOptions options)
     {
+        OwnFiles.RefuseLookalikes(path);
         var tables = CheckFiles(path);
         PhysicalFileSystem.Instance.CreateDirectory(path);
         var handles = new RocksHandles(path, options);
@@ -394,7 +395,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
             return 0;
         }
 
-        var tables = Directory.GetFiles(path, "*.sst").Length;
+        var tables = OwnFiles.OfState(path, "*.sst").Length;
         var current = Path.Combine(path, "CURRENT");
         if (tables > 0 && !File.Exists(current))
         {

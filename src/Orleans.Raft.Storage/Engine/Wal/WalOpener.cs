@@ -53,7 +53,7 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
     /// </summary>
     private void RefuseWhatHoldsData()
     {
-        var names = files.ListFiles(_paths.LogDirectory).Where(name => name.EndsWith(".wal", StringComparison.Ordinal));
+        var names = files.ListFiles(_paths.LogDirectory).Where(OwnFiles.IsSegment);
         foreach (var path in names.Select(_paths.InLog))
         {
             var bytes = files.ReadAll(path);
