@@ -88,7 +88,7 @@ groups:
 
       - alert: RaftProblem
         # The other kinds of problem that have no alert of their own.
-        expr: max by (job, kind) (orleans_raft_problems{kind=~"authority-missing|calls-fail|certificate-files|expiry-paused|expiry-undeclared|index-failing|link-cut|link-silent|move-stuck|open-files|overloaded|pool-starved|process-stalls|rejected|unregistered|worker-silent"}) > 0
+        expr: max by (job, kind) (orleans_raft_problems{kind=~"authority-missing|calls-fail|certificate-files|expiry-paused|expiry-undeclared|index-failing|link-cut|link-silent|move-stuck|open-files|overloaded|pool-starved|process-stalls|rejected|setting-mistyped|unregistered|worker-silent"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:

@@ -16,8 +16,9 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
     /// <inheritdoc/>
     public void ValidateConfiguration()
     {
+        var options = services.GetRequiredService<IOptions<RaftBackupOptions>>().Value;
         var mistake = FindMistake(
-            services.GetRequiredService<IOptions<RaftBackupOptions>>().Value,
+            options,
             services.GetService<ConfiguredStore>()?.Sink is not null
                 || services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(IRaftBackupSink)),
             services.GetRequiredService<IOptions<RaftOptions>>().Value.DataDirectory
@@ -25,6 +26,13 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
         if (mistake is not null)
         {
             throw new OrleansConfigurationException($"{nameof(RaftBackupOptions)}.{mistake}");
+        }
+
+        if (options.Directory is { Length: > 0 } directory)
+        {
+            services
+                .GetService<MistypedSettings>()
+                ?.Note("RaftBackupOptions.Directory", TypedValues.FindInDirectory(directory));
         }
     }
 

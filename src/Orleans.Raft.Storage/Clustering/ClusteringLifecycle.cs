@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.Clustering;
 internal sealed class ClusteringLifecycle(ClusteringNode node, DeepCopier? copier = null)
     : ILifecycleParticipant<ISiloLifecycle>
 {
-    private const int BeforeAnythingElse = 1000;
+    public const int BeforeAnythingElse = 1000;
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle lifecycle)

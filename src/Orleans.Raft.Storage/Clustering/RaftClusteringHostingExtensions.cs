@@ -68,6 +68,8 @@ public static class RaftClusteringHostingExtensions
             services.AddRaftEngine();
             services.AddPortGuard();
             InterruptedStart.AddTo(services);
+            MistypedSettings.AddTo(services);
+            services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, FirstStartCheck>();
             ClusteringTls.AddTo(services);
             services.AddSingleton<CodedCertificate>(static services => () => CertificateOf(Options(services)));
             services.AddPlacementSource();

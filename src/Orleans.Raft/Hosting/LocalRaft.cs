@@ -227,6 +227,14 @@ internal sealed partial class LocalRaft : IAsyncDisposable
             await RenewAtStartAsync(damage, cancellationToken);
         }
 
+        if (
+            _services.GetRequiredService<MistypedSettings>().Refusal is { } mistyped
+            && await Opened.Join.WouldFoundAsync()
+        )
+        {
+            await RefuseAsync(mistyped);
+        }
+
         await RefuseAsync(await Opened.Join.FindDuplicateAsync());
         await RefuseAsync(await Opened.Join.FindOtherProtocolAsync());
         await Opened.CheckLoneCopyAsync();

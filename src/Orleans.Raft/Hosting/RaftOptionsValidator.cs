@@ -11,7 +11,8 @@ internal sealed class RaftOptionsValidator(
     IOptions<SiloOptions> silo,
     IEnumerable<RaftGroupFamily> families,
     IEnumerable<ILogStoreFactory> stores,
-    IEnumerable<ClusteringVoters> voters
+    IEnumerable<ClusteringVoters> voters,
+    MistypedSettings? mistyped = null
 ) : IConfigurationValidator
 {
     /// <inheritdoc/>
@@ -163,6 +164,10 @@ internal sealed class RaftOptionsValidator(
             );
         }
 
+        mistyped?.Note(
+            "RaftOptions.DataDirectory",
+            value.InMemory ? null : TypedValues.FindInDirectory(value.DataDirectory)
+        );
         var name = silo.Value.SiloName;
         if (value is { InMemory: false, DataDirectory: null } && FindOtherSpelling(name) is { } other)
         {

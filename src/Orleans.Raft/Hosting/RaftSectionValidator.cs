@@ -11,7 +11,8 @@ namespace Orleans.Configuration;
 /// <summary>
 /// Warns of configuration keys that have no effect: a misspelled one leaves the default in force, which may be weaker
 /// than what was configured. Unknown keys are not refused, since configuration is shared, also with newer versions. A
-/// time that is a plain number is refused: .NET reads it as days.
+/// time that is a plain number is refused: .NET reads it as days. Other misleading values go to
+/// <see cref="MistypedSettings"/>.
 /// </summary>
 internal sealed partial class RaftSectionValidator(
     IServiceProvider services,
@@ -76,6 +77,13 @@ internal sealed partial class RaftSectionValidator(
             }
         }
 
+        if (options == typeof(RaftOptions))
+        {
+            // These keys are read even if the section is not bound.
+            Note(section.GetSection(nameof(RaftOptions.AllowClientManagement)), TypedValues.FindInSwitch);
+            Note(section.GetSection("Admin:JobTimeout"), TypedValues.FindInDuration);
+        }
+
         if (options != typeof(RaftOptions) || IsBound)
         {
             Array.ForEach(names, name => RefuseDays(section, name));
@@ -114,9 +122,8 @@ internal sealed partial class RaftSectionValidator(
 
     private void RefuseDays(IConfigurationSection configured, string name)
     {
-        var type = options.GetProperty(name)!.PropertyType;
         if (
-            (Nullable.GetUnderlyingType(type) ?? type) == typeof(TimeSpan)
+            IsDuration(name)
             && double.TryParse(configured[name], CultureInfo.InvariantCulture, out var number)
             && number != 0
         )
@@ -126,7 +133,25 @@ internal sealed partial class RaftSectionValidator(
                     + "seconds, such as 00:00:10 for ten seconds."
             );
         }
+
+        NoteDays(configured, name);
     }
+
+    private void NoteDays(IConfigurationSection configured, string name)
+    {
+        if (IsDuration(name))
+        {
+            Note(configured.GetSection(name), TypedValues.FindInDuration);
+        }
+    }
+
+    private bool IsDuration(string name) =>
+        options.GetProperty(name)!.PropertyType is var type
+        && (Nullable.GetUnderlyingType(type) ?? type) == typeof(TimeSpan);
+
+    // Only silos keep these notes.
+    private void Note(IConfigurationSection key, Func<string?, string?> find) =>
+        services.GetService<MistypedSettings>()?.Note(key.Path, find(key.Value));
 
     // Code that binds the section in a delegate can't be seen; then the options have the keys' values.
     private bool IsBound =>
@@ -139,10 +164,20 @@ internal sealed partial class RaftSectionValidator(
         foreach (var name in names.Where(name => configured.GetSection(name).Exists()))
         {
             var (option, key) = (typeof(RaftOptions).GetProperty(name)!, configured.GetSection(name));
+            if (name == nameof(RaftOptions.AllowClientManagement) && TypedValues.FindInSwitch(key.Value) is not null)
+            {
+                // It is reported as mistyped, and binding the section would not help.
+                continue;
+            }
+
             var found = Text(option.GetValue(present));
             if (found != Read(key, option.PropertyType))
             {
                 LogUnbound(key.Path, key.Value ?? "a list", name, found, configured.Path);
+            }
+            else
+            {
+                NoteDays(configured, name);
             }
         }
     }

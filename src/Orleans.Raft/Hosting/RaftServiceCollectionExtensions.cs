@@ -58,6 +58,7 @@ public static class RaftServiceCollectionExtensions
         );
         services.AddPortGuard();
         InterruptedStart.AddTo(services);
+        MistypedSettings.AddTo(services);
         services.AddTlsFiles();
         services.AddSingleton(static provider => new CertificateWatch(
             provider.GetRequiredService<TlsFiles>(),

@@ -112,6 +112,14 @@ internal static class Remedies
                 + "address, and the network and the firewalls on its port."
         );
 
+    /// <summary>A path, a duration or a switch does not mean what it seems to.</summary>
+    public static Remedy SettingMistyped() =>
+        new(
+            "setting-mistyped",
+            "Correct the setting, and restart one silo at a time. If it names a directory that has files, move them to "
+                + "the right place while the silo is stopped, and before its container is deleted."
+        );
+
     /// <summary>A certificate is in the last part of its life.</summary>
     public static Remedy CertificateExpires() =>
         new(

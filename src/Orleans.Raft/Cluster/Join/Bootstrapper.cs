@@ -8,10 +8,10 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Decides whether a silo without a history may take part in the bootstrap of a cluster (docs/internals/safety.md#bootstrap,
-/// #one-cluster). Only the genesis is created from configuration, and only once. The first initial silo creates it
-/// after all initial silos, and all other silos in membership, have answered in one round that they are fresh and have
-/// the same plan. A majority is enough to run a cluster, but never to create one.
+/// Decides whether a silo without a history may take part in the bootstrap of a cluster
+/// (docs/internals/safety.md#bootstrap, #one-cluster). Only the genesis is created from configuration, and only once.
+/// The first initial silo creates it after all initial silos, and all other silos in membership, have answered in one
+/// round that they are fresh and have the same plan. A majority is enough to run a cluster, but never to create one.
 /// </summary>
 internal sealed class Bootstrapper
 {
@@ -107,6 +107,20 @@ internal sealed class Bootstrapper
     /// </summary>
     public async Task<string?> FindOtherProtocolAsync() =>
         DescribeOtherProtocol(await AskAllAsync([], _members.Others));
+
+    /// <summary>
+    /// Whether this silo is configured as a founder, and no active silo has a cluster. One that does not answer may
+    /// have one.
+    /// </summary>
+    public async Task<bool> WouldFoundAsync()
+    {
+        var founders = _initial.IsEmpty ? _voters : _initial;
+        return !IsRenewing
+            && (founders.IsEmpty || founders.Contains(_silo, StringComparer.OrdinalIgnoreCase))
+            && Array.TrueForAll(await AskAllAsync([], [.. _members.ActiveOthers]), static found =>
+                found.Answer is { Genesis.IsEmpty: true, IsRenewing: false }
+            );
+    }
 
     /// <summary>
     /// One round of requests. Its outcome is a genesis that exists, a new one that the caller must sync before it sends

@@ -148,6 +148,9 @@ internal sealed partial class ClusterJoin(
             : await release;
     }
 
+    /// <summary>Whether this silo is about to take part in creating a cluster.</summary>
+    public async Task<bool> WouldFoundAsync() => record.Genesis is null && await _bootstrapper.WouldFoundAsync();
+
     /// <summary>Warns where the cluster began with other silos than this one is configured with.</summary>
     public void CompareInitialSilos()
     {

@@ -273,6 +273,9 @@ internal enum RaftEvent
     /// <summary>A configuration key names an option, and the silo does not read its section.</summary>
     UnreadSetting = 181081,
 
+    /// <summary>A path, a duration or a switch does not mean what it seems to.</summary>
+    MistypedSetting = 181087,
+
     /// <summary>Another process listens on the gateway port.</summary>
     GatewayPortTaken = 181082,
 }

@@ -1,0 +1,70 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
+
+namespace Orleans.Configuration;
+
+/// <summary>
+/// The settings of a silo in which <see cref="TypedValues"/> has found a mistake (docs/internals/safety.md#mistyped-settings).
+/// <para>
+/// Such a value is never corrected, because a cluster may run with it: without its quotes, a path names an empty directory.
+/// Nor is it always refused, because that cluster must still restart, replace a disk and add workers. So validators only
+/// note it here, which puts it into the log and the status. A silo that would found a cluster then fails to start.
+/// </para>
+/// </summary>
+internal sealed partial class MistypedSettings(IOptions<SiloOptions> silo, ILogger<RaftHost> logger) : IHealthFindings
+{
+    private ImmutableSortedDictionary<string, string> _mistakes = ImmutableSortedDictionary.Create<string, string>(
+        StringComparer.Ordinal
+    );
+
+    /// <summary>Why this silo must not found a cluster; null if it may.</summary>
+    public string? Refusal =>
+        _mistakes.IsEmpty
+            ? null
+            : $"{string.Join(" ", _mistakes.Values)} No new cluster is created with such a setting. If this silo is to "
+                + "join a cluster that exists, you can also start that cluster's other silos first.";
+
+    /// <summary>Registers it, once.</summary>
+    public static void AddTo(IServiceCollection services)
+    {
+        services.TryAddSingleton<MistypedSettings>();
+        services.TryAddEnumerable(
+            ServiceDescriptor.Singleton<IHealthFindings, MistypedSettings>(static one =>
+                one.GetRequiredService<MistypedSettings>()
+            )
+        );
+    }
+
+    /// <summary>Notes the mistake in a setting, or with null that a reload has corrected it.</summary>
+    public void Note(string setting, string? mistake)
+    {
+        if (mistake is null)
+        {
+            ImmutableInterlocked.Update(ref _mistakes, all => all.Remove(setting));
+        }
+        else if (ImmutableInterlocked.Update(ref _mistakes, all => all.SetItem(setting, $"{setting} {mistake}")))
+        {
+            var remedy = Remedies.SettingMistyped().Text;
+            LogMistyped(logger, setting, mistake, remedy);
+        }
+    }
+
+    /// <inheritdoc/>
+    public IEnumerable<Finding> Report() =>
+        _mistakes.Values.Select(mistake =>
+            Finding.Degraded($"A setting of {silo.Value.SiloName} is mistyped: {mistake}", Remedies.SettingMistyped())
+        );
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.MistypedSetting,
+        Level = LogLevel.Warning,
+        Message = "{Setting} {Mistake} {Remedy}"
+    )]
+    private static partial void LogMistyped(ILogger logger, string setting, string mistake, string remedy);
+}
