@@ -8,10 +8,10 @@ using Xunit;
 namespace Orleans.Raft.Package.Tests;
 
 /// <summary>What a user installs: the packages, and the README's way to use them.</summary>
-[Trait("Suite", "Nightly")]
 public sealed partial class PackageTests
 {
     [Fact]
+    [Trait("Suite", "Slow")]
     public async Task The_READMEs_quick_start_runs_word_for_word_in_a_new_project_and_counts_on_the_second_time()
     {
         using var workshop = new Workshop();
@@ -28,6 +28,7 @@ public sealed partial class PackageTests
     }
 
     [Fact]
+    [Trait("Suite", "Nightly")]
     public async Task Packages_hold_readme_licence_notices_and_documentation_and_need_each_other_in_their_own_version()
     {
         using var workshop = new Workshop();
@@ -72,6 +73,7 @@ public sealed partial class PackageTests
     }
 
     [Theory]
+    [Trait("Suite", "Nightly")]
     [InlineData("S3", "AWSSDK.S3 AWSSDK.SecurityToken")]
     [InlineData("Azure", "Azure.Storage.Blobs")]
     public async Task The_package_of_an_object_store_needs_only_its_vendors_SDK_and_the_storage(
@@ -89,6 +91,7 @@ public sealed partial class PackageTests
     }
 
     [Fact]
+    [Trait("Suite", "Nightly")]
     public async Task The_tool_is_installed_from_a_folder_and_inspects_a_data_directory()
     {
         using var workshop = new Workshop();
