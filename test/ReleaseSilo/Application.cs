@@ -137,7 +137,9 @@ internal static class Application
                 var factory = services.GetRequiredService<IRaftGroupFactory>();
                 return $"{factory.GetType().GetInterface("IFamilyCatalog")!.GetProperty("FeatureLevel")!.GetValue(factory)}";
             default:
-#if VOUCHERS
+#if HOLDS
+                return await Labels.AskAsync(services, verb, key, text);
+#elif VOUCHERS
                 return await Vouchers.AskAsync(services, verb, key, text);
 #else
                 throw new ArgumentException($"There is no verb {verb}.", nameof(verb));

@@ -51,11 +51,21 @@ internal static class GoldenSilos
     }
 
     /// <summary>Repeats a verb until its answer is the text.</summary>
-    public static Task UntilAsync(IServiceProvider services, string verb, string key, string text) =>
-        UntilAsync(async () =>
-            await Application.DoAsync(services, verb, key, null, text) is { Outcome: "done" } answer
-            && answer.Text == text
-        );
+    public static async Task UntilAsync(IServiceProvider services, string verb, string key, string text)
+    {
+        ProviderAnswer answer = default;
+        try
+        {
+            await UntilAsync(async () =>
+                (answer = await Application.DoAsync(services, verb, key, null, text)).Outcome == "done"
+                && answer.Text == text
+            );
+        }
+        catch (OperationCanceledException exception)
+        {
+            throw new TimeoutException($"'{verb} {key}' should answer {text}. The last answer: {answer}", exception);
+        }
+    }
 
     public static async Task UntilAsync(Func<Task<bool>> condition)
     {

@@ -2,7 +2,7 @@ using ClusteringSilo;
 using Microsoft.Extensions.Hosting;
 using ReleaseSilo;
 
-// "events DIRECTORY" and "vouchers DIRECTORY" write golden data. "provider ... [vouchers]" runs one silo until its input
+// "events|vouchers|labels DIRECTORY" writes golden data. "provider ... [vouchers|labels]" runs one silo until its input
 // ends, and answers each line of the input as the program ClusteringSilo does.
 if (args[0] == "events")
 {
@@ -19,6 +19,18 @@ if (args[0] == "vouchers")
 }
 
 configure = args[^1] == "vouchers" ? Vouchers.Add : null;
+#endif
+#if HOLDS
+if (args[0] == "labels")
+{
+    await GoldenLabels.WriteAsync(args[1]);
+    return;
+}
+
+if (args[^1] == "labels")
+{
+    configure = static orleans => Labels.Add(orleans, orleans.Configuration["FILES"]);
+}
 #endif
 
 using var host = Application.Build(SiloArguments.Parse(args[1..]), configure);

@@ -17,9 +17,47 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
 {
     [SkippableFact]
-    public async Task Nothing_is_lost_in_a_rolling_upgrade_and_the_chain_of_increments_that_spans_it_is_restored()
+    public Task Nothing_is_lost_in_a_rolling_upgrade_and_the_chain_of_increments_that_spans_it_is_restored() =>
+        UpgradeFromAsync(Release.Latest);
+
+    [SkippableFact]
+    [Trait("Suite", "Nightly")]
+    public Task Nothing_is_lost_in_a_rolling_upgrade_that_skips_a_release() =>
+        UpgradeFromAsync(Release.FirstWithIndexes);
+
+    [SkippableFact]
+    [Trait("Suite", "Nightly")]
+    public async Task A_move_that_the_release_has_begun_continues_through_a_held_upgrade_and_its_rollback()
     {
-        var (old, current) = (await Release.Latest.BuildApplicationAsync(), SiloPrograms.Application);
+        var old = await Release.Latest.BuildApplicationAsync();
+        using var files = new TemporaryDirectory();
+        await using var cluster = new ProviderCluster(output, "labels", old);
+        var silos = cluster.Silos;
+        foreach (var silo in silos)
+        {
+            (silo.Variables["RELEASE_SILO_FILES"], silo.Variables["RELEASE_SILO_HOLD"]) = (files.Path, "true");
+        }
+
+        await cluster.RunAsync(stateClients: 1, reminderClients: 1, async () =>
+        {
+            await AnswersAsync(silos[0], "put", "moving:0", "before");
+            await AnswersAsync(silos[0], "move", "start", "start");
+            foreach (var (step, silo) in silos.Concat(silos).Index())
+            {
+                await cluster.RestartAsync(silo, step < silos.Length ? SiloPrograms.Application : old);
+                await AnswersAsync(silo, "put", $"moving:{step}", step == 0 ? "_" : $"{step}");
+                await AnswersAsync(silo, "put", $"labels:{step}", "red");
+                await AnswersAsync(silos[0], "find", "RED", $"{step + 1}");
+            }
+
+            await AnswersAsync(silos[0], "move", "back", "back");
+            await AnswersAsync(silos[0], "texts", "files", "_,1,2,3,4,5");
+        });
+    }
+
+    private async Task UpgradeFromAsync(Release release)
+    {
+        var (old, current) = (await release.BuildApplicationAsync(), SiloPrograms.Application);
         using var data = new TemporaryDirectory();
         var sink = new RaftBackupDirectory(Path.Combine(data.Path, "backups"));
         var (sent, issued, held, mark) = (0, 0, "", "");
@@ -35,9 +73,9 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
 
             await cluster.RunAsync(stateClients: 1, reminderClients: 1, async () =>
             {
-                await AnswersAsync(silos[0], "level", "-", $"{Release.Latest.FeatureLevel}");
+                await AnswersAsync(silos[0], "level", "-", $"{release.FeatureLevel}");
                 var first = await Marks.NextAsync(sink);
-                (sent, issued, held) = await UpgradeUnderLoadAsync(cluster, sink, old, current);
+                (sent, issued, held) = await UpgradeUnderLoadAsync(cluster, sink, release, old, current);
 
                 // The next number may have been taken without an answer.
                 await ContinuesAsync(silos[0], "chain", ++sent);
@@ -60,7 +98,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
         // The previous release restores what this build has written while the upgrade was held.
         await RunAsync(output, data.Path, ["earlier"], options: "vouchers", assembly: old, use: async silo =>
         {
-            await AnswersAsync(silo, "level", "-", $"{Release.Latest.FeatureLevel}");
+            await AnswersAsync(silo, "level", "-", $"{release.FeatureLevel}");
             Assert.Equal(new ProviderAnswer("done", null, held), await silo.DoAsync("restore", held, null, $"{sink}"));
             await Until.AsyncTrue(
                 () => silo.DoAsync("indexes", "-", null, null),
@@ -72,6 +110,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
     private static async Task<(int Sent, int Issued, string Held)> UpgradeUnderLoadAsync(
         ProviderCluster cluster,
         RaftBackupDirectory sink,
+        Release release,
         string old,
         string current
     )
@@ -88,13 +127,17 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
             await RollAsync(current, 0, 1, 2);
             held = (await Marks.NextAsync(sink)).Name;
             await RollAsync(old, 0, 1, 2);
-            await AnswersAsync(silos[0], "level", "-", $"{Release.Latest.FeatureLevel}");
+            await AnswersAsync(silos[0], "level", "-", $"{release.FeatureLevel}");
             await RollAsync(current, 0, 1);
-            await Until.AsyncTrue(
-                () => silos[0].DoAsync("finish", "-", null, null),
-                static answer =>
-                    answer.Text?.Contains("An_earlier_release_still_runs", StringComparison.Ordinal) is true
-            );
+            if (release.FeatureLevel < FeatureLevels.Known)
+            {
+                await Until.AsyncTrue(
+                    () => silos[0].DoAsync("finish", "-", null, null),
+                    static answer =>
+                        answer.Text?.Contains("An_earlier_release_still_runs", StringComparison.Ordinal) is true
+                );
+            }
+
             await RollAsync(current, 2);
             await AnswersAsync(silos[0], "finish", "-", $"{false}");
             await Assert.AllAsync(silos, static silo => AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}"));

@@ -16,7 +16,10 @@ internal sealed record Release(string Commit, int FeatureLevel)
     public static Release FirstWithEvents { get; } = new("2d4a6584449898de5550de67acc1ca85591e2dfd", FeatureLevel: 8);
 
     /// <summary>Release 0.3.0, the first with indexes, expiry, dead letters and increments.</summary>
-    public static Release Latest { get; } = new("cc98086f142cc2318d472402a16de842aa5c9172", FeatureLevel: 12);
+    public static Release FirstWithIndexes { get; } = new("cc98086f142cc2318d472402a16de842aa5c9172", FeatureLevel: 12);
+
+    /// <summary>Release 0.4.0, the first with moves, long values in indexes, and lineages.</summary>
+    public static Release Latest { get; } = new("d59c540e30501b62da0409ee2728f9da16506d42", FeatureLevel: 13);
 
     /// <summary>
     /// Returns the path of the release's silo, for <c>ProviderSilo.Assembly</c>. It is built once, and kept in the
