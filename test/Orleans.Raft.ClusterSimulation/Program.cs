@@ -9,7 +9,7 @@ internal sealed class Program
         bash test/simulate --seeds N [--first K]     runs N seeds, and stops at the first violation
         bash test/simulate --minutes M [--first K]   runs seeds for M minutes of processor time
         bash test/simulate --seed K [--verbose]      replays a seed with its timeline; --verbose adds each call
-        bash test/simulate --scenarios               runs the fixed scenarios
+        bash test/simulate --scenarios               runs the fixed scenarios; with --scenario, those that contain NAME
 
           --scenario NAME   runs this scenario, instead of the mix that each seed chooses
           --events          adds each event and message to the timeline, to find where two replays differ
@@ -84,12 +84,19 @@ internal sealed class Program
             _given[name] = number;
         }
 
-        return !Scenarios.All.ContainsKey(_scenario)
+        return !(
+                _given.ContainsKey("--scenarios")
+                    ? Scenarios.All.Keys.Any(IsChosen)
+                    : Scenarios.All.ContainsKey(_scenario)
+            )
                 ? $"There is no scenario '{_scenario}'. These exist:\n{string.Join('\n', Scenarios.All.Keys)}"
             : _given.Keys.Count(static name => name is "--seed" or "--seeds" or "--minutes" or "--scenarios") != 1
                 ? "Give one of --seed, --seeds, --minutes and --scenarios."
             : null;
     }
+
+    private bool IsChosen(string name) =>
+        !_given.ContainsKey("--scenario") || name.Contains(_scenario, StringComparison.Ordinal);
 
     private bool Replay(int seed)
     {
@@ -109,7 +116,9 @@ internal sealed class Program
     {
         var (first, shown) = (_given.GetValueOrDefault("--first", 1), Stopwatch.StartNew());
         var runs = _given.ContainsKey("--scenarios")
-            ? Scenarios.All.SelectMany(one => SeedsFrom(first, one.Value.Seeds), static (one, seed) => (one.Key, seed))
+            ? Scenarios
+                .All.Where(one => IsChosen(one.Key))
+                .SelectMany(one => SeedsFrom(first, one.Value.Seeds), static (one, seed) => (one.Key, seed))
             : SeedsFrom(first, _given.GetValueOrDefault("--seeds", int.MaxValue)).Select(seed => (_scenario, seed));
         foreach (var (scenario, seed) in runs)
         {

@@ -1,6 +1,7 @@
 using System.Globalization;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Admin;
 
@@ -8,6 +9,8 @@ namespace Orleans.Raft.Admin;
 internal sealed class MoveRoutes : IAdminRoutes
 {
     private const string GoesOn = "A switch that has begun is completed or undone. See 'orleans-raft move status'.";
+    private const string KeepsCopies = " Raft keeps its copies until 'orleans-raft move discard'.";
+    private const string EmptyListing = " Warning: no state was found. Check which database the listing reads.";
 
     public IEnumerable<AdminRoute> Routes =>
         [
@@ -16,8 +19,13 @@ internal sealed class MoveRoutes : IAdminRoutes
             AdminRoute.Post("moves/rehearse", Rehearse),
             AdminRoute.Post("moves/compare", Compare),
             AdminRoute.Post("moves/start", Start),
-            AdminRoute.Post("moves/back", Back),
-            AdminRoute.Post("moves/finish", Finish),
+            AdminRoute.Post("moves/back", call => End(call, "back", "Undo the move of")),
+            AdminRoute.Post("moves/finish", call => End(Confirmed(call, "finish"), "finish", "Finish the move of")),
+            AdminRoute.Post("moves/repair", Repair),
+            new("POST", "moves/fetch", AdminRights.States | AdminRights.Change, Fetch),
+            AdminRoute.Post("moves/resume", Resume),
+            AdminRoute.Post("moves/discard", Discard),
+            AdminRoute.Post("moves/abandon", Abandon),
         ];
 
     private static MoveHost[] Select(AdminCall call) =>
@@ -48,6 +56,9 @@ internal sealed class MoveRoutes : IAdminRoutes
     private static async Task<object?> DescribeAsync(AdminCall call, MoveHost host)
     {
         var status = await host.Management.GetStatusAsync(call.Aborted);
+        var copies = host.Move.Ledger.HasLevel(FeatureLevels.WatchedMoves)
+            ? "Raft will keep its copies until you discard them."
+            : "Raft's copies will be deleted, because the cluster's upgrade is not finished.";
         var maySee = call.Caller.Rights.HasFlag(AdminRights.States);
         return new
         {
@@ -56,17 +67,25 @@ internal sealed class MoveRoutes : IAdminRoutes
             status.IsOutward,
             status.Phase,
             status.IsSettled,
+            status.HasCopies,
             status.Copied,
             status.Absent,
             status.Failed,
             status.Pending,
             status.Unlisted,
-            Summary = SummaryOf(status.Phase, status.IsSettled, status.IsOutward, status.OtherProvider),
+            Summary = SummaryOf(status.Phase, status.IsSettled, status.IsOutward, status.OtherProvider)
+                + (status.HasCopies ? KeepsCopies : ""),
             Effects = new
             {
                 Start = StartEffect(status),
-                Back = BackEffect(status),
-                Finish = FinishEffect(status),
+                Back = BackEffect(status, copies),
+                Finish = FinishEffect(status, copies),
+                Repair = $"Each state that differs will be overwritten in '{status.OtherProvider}' with Raft's version.",
+                Fetch = $"Raft will get the listed states of '{status.OtherProvider}' of which it has no record. If a state is "
+                    + "named, it will get only that one, in place of its own version.",
+                Resume = "Calls will wait for about three seconds, and Raft will then serve the copies that it has kept. Warning: "
+                    + $"states that have changed in '{status.OtherProvider}' since will be outdated until you fetch them.",
+                Discard = $"Raft's copies will be deleted for good, and only '{status.OtherProvider}' will have the states.",
             },
 
             // The reasons may name grains.
@@ -83,7 +102,7 @@ internal sealed class MoveRoutes : IAdminRoutes
             (RaftMovePhase.Returning, _, var other) => $"Calls wait, while {other} gets the last changes.",
             (RaftMovePhase.Moving, true, var other) => $"Raft serves, and {other} follows. The move can be finished.",
             (RaftMovePhase.Moving, _, var other) => $"Raft serves, and {other} follows. The states are being copied.",
-            (RaftMovePhase.InOther, false, var other) => $"{other} takes over, and Raft's copies are being deleted.",
+            (RaftMovePhase.InOther, false, var other) => $"{other} takes over, or Raft's copies are being deleted.",
             (RaftMovePhase.InOther, _, var other) => isOutward
                 ? $"{other} serves. The move is finished."
                 : $"{other} serves. The move can be started.",
@@ -95,23 +114,23 @@ internal sealed class MoveRoutes : IAdminRoutes
         status.IsOutward
             ? $"All states of '{status.Provider}' will be written to '{status.OtherProvider}', which then follows each change."
             : $"Calls of '{status.Provider}' will wait for about three seconds, and Raft will then serve them. No other "
-                + $"program may write to '{status.OtherProvider}' from now on. No backup can be taken until the move ends.";
+                + $"program may write to '{status.OtherProvider}' from now on. Backups will lack these states until the move ends."
+                + (status.HasCopies ? " The outdated copies from the last move will be deleted." : "");
 
-    private static string BackEffect(RaftMoveStatus status) =>
+    private static string BackEffect(RaftMoveStatus status, string copies) =>
         status.IsOutward ? $"Raft will keep the states, and '{status.OtherProvider}' will no longer follow."
         : status.Phase is RaftMovePhase.InOther
             ? $"'{status.OtherProvider}' will serve, even if another Raft cluster has taken its states over."
-        : $"Calls will wait until '{status.OtherProvider}' has all changes. It will then serve, and Raft's copies will "
-            + "be deleted.";
+        : $"Calls will wait until '{status.OtherProvider}' has all changes. It will then serve. {copies}";
 
-    private static string FinishEffect(RaftMoveStatus status) =>
+    private static string FinishEffect(RaftMoveStatus status, string copies) =>
         status.IsOutward
-            ? $"Calls will wait until '{status.OtherProvider}' has all changes. It will then serve, and all states of "
-                + $"'{status.Provider}' will be deleted from Raft."
+            ? $"Calls will wait until '{status.OtherProvider}' has all changes. It will then serve. {copies}"
             : $"Raft has {Words.Count(status.Copied, "listed state")}; {status.Absent} more were cleared or do not exist. "
                 + $"Grains have read {Words.Count(status.Unlisted, "state")} that no listing had. Warning: states that were "
                 + $"neither listed nor used stay behind in '{status.OtherProvider}', and their grains will start empty. "
-                + "There is no way back afterwards, other than a new move.";
+                + "There is no way back afterwards, other than a new move."
+                + (status.Copied == 0 ? EmptyListing : "");
 
     private static Task<object?> Rehearse(AdminCall call) =>
         Check(
@@ -119,14 +138,14 @@ internal sealed class MoveRoutes : IAdminRoutes
             "rehearse",
             "Rehearse the move of",
             static move => move.RehearseAsync,
-            static report =>
+            static (move, report) =>
                 string.Create(
                     CultureInfo.InvariantCulture,
                     $"{Words.Count(report.States, "state")} can be moved, with {report.Bytes} bytes; the largest has "
                         + $"{report.LargestBytes}. {report.Absent} are cleared or do not exist, and {report.Skipped} belong to "
                         + $"other providers. The copy should take {Math.Ceiling(report.ExpectedTime.TotalSeconds)} s on a "
                         + $"busy cluster, and much less on an idle one."
-                )
+                ) + (report is { States: 0, Failed: 0 } && !move.Declared.IsOutward ? EmptyListing : "")
         );
 
     private static Task<object?> Compare(AdminCall call) =>
@@ -135,10 +154,37 @@ internal sealed class MoveRoutes : IAdminRoutes
             "compare",
             "Compare the storages of",
             static move => move.CompareAsync,
-            static report =>
-                $"Both storages agree on {Words.Count(report.States, "state")}, and on {report.Absent} that are cleared. "
-                + $"{report.Pending} were not compared, because they have yet to be copied or mirrored."
+            static (move, report) =>
+                move.Note.Phase is RaftMovePhase.InRaft
+                    ? $"{Words.Count(report.Failed, "listed state")} may have stayed behind."
+                    : $"Both storages agree on {Words.Count(report.States, "state")}, and on {report.Absent} that are cleared. "
+                        + $"{report.Pending} were not compared, because they have yet to be copied or mirrored."
         );
+
+    private static Task<object?> Repair(AdminCall call) =>
+        Check(
+            call,
+            "repair",
+            "Repair the move of",
+            static move => move.RepairAsync,
+            static (move, report) =>
+                $"'{move.Other.Name}' gets Raft's version of {Words.Count(report.States, "state")}."
+        );
+
+    private static Task<object?> Fetch(AdminCall call)
+    {
+        RaftStateId? state =
+            (call.Optional("grain") ?? call.Optional("name")) is null ? null
+            : GrainId.TryParse(call.Required("grain"), out var grain) ? new(grain, call.Required("name"))
+            : throw new AdminException(400, "The argument 'grain' must be TYPE/KEY, as a comparison prints it.");
+        return Check(
+            call,
+            "fetch",
+            "Fetch states of",
+            move => (progress, token) => move.FetchAsync(state, progress, token),
+            static (move, report) => $"Raft has fetched {Words.Count(report.States, "state")} from '{move.Other.Name}'."
+        );
+    }
 
     // Every viewer sees a job, so the grains that it finds are kept apart from its message and its result.
     private static Task<object?> Check(
@@ -146,7 +192,7 @@ internal sealed class MoveRoutes : IAdminRoutes
         string kind,
         string title,
         Func<IRaftMoveManagement, Func<IProgress<RaftMoveReport>, CancellationToken, Task<RaftMoveReport>>> run,
-        Func<RaftMoveReport, string> describe
+        Func<ProviderMove, RaftMoveReport, string> describe
     )
     {
         var host = Choose(call);
@@ -160,33 +206,75 @@ internal sealed class MoveRoutes : IAdminRoutes
                 job.KeepState(new { report.Problems });
                 throw new AdminException(
                     409,
-                    $"{Words.Count(report.Failed, "state")} failed the check. {describe(report)}"
+                    $"{Words.Count(report.Failed, "state")} failed the check. {describe(host.Move, report)}"
                 );
             }
 
-            return describe(report);
+            return describe(host.Move, report);
         });
     }
 
+    private static AdminCall Confirmed(AdminCall call, string word) =>
+        call.Required("confirmation") == word
+            ? call
+            : throw new AdminException(400, $"The argument 'confirmation' must be '{word}'.");
+
     private static Task<object?> Start(AdminCall call) =>
-        Switch(call, "start", "Start the move of", static (move, token) => move.StartAsync(token));
+        Switch(call, "start", "Start the move of", static (move, job) => move.StartAsync(job.Token));
 
-    private static Task<object?> Back(AdminCall call) =>
-        Switch(call, "back", "Undo the move of", static (move, token) => move.BackAsync(token));
+    private static Task<object?> Resume(AdminCall call) =>
+        Switch(Confirmed(call, "resume"), "resume", "Resume the move of", static (move, job) =>
+            move.ResumeAsync(job.Token)
+        );
 
-    private static Task<object?> Finish(AdminCall call)
+    private static Task<object?> Discard(AdminCall call) =>
+        Switch(Confirmed(call, "discard"), "discard", "Discard the copies of", static (move, job) =>
+            move.DiscardAsync(job.Token)
+        );
+
+    private static Task<object?> Abandon(AdminCall call)
     {
-        var allowsUnlisted = call.Optional("allowUnlisted") is "true";
-        return call.Required("confirmation") == "finish"
-            ? Switch(call, "finish", "Finish the move of", (move, token) => move.FinishAsync(allowsUnlisted, token))
-            : throw new AdminException(400, "The argument 'confirmation' must be 'finish'.");
+        var (provider, services) = (Confirmed(call, "abandon").Required("provider"), call.Silo.Services);
+        var move = new UndeclaredMove(StateStore.Select(services, provider).Single().Provider, services);
+        return Run(call, "abandon", $"Give up the move of '{provider}'", async job =>
+        {
+            job.Aftermath = "The command can be repeated.";
+            await move.AbandonAsync(job.Token);
+            return $"Raft serves '{provider}', without the states of the other storage.";
+        });
+    }
+
+    private static Task<object?> End(AdminCall call, string kind, string title)
+    {
+        var ending = new RaftMoveEnd
+        {
+            GoesBack = kind is "back",
+            AllowUnlisted = call.Optional("allowUnlisted") is "true",
+            AcceptedLosses = call.Number("acceptLoss", 0, long.MaxValue, 0),
+        };
+        return Switch(call, kind, title, async (move, job) =>
+        {
+            var counts = new Counts(job);
+            try
+            {
+                await move.EndAsync(ending, counts, job.Token);
+            }
+            finally
+            {
+                if (counts.Last is { Failed: > 0 } report)
+                {
+                    job.SetResult(report with { Problems = [] });
+                    job.KeepState(new { report.Problems });
+                }
+            }
+        });
     }
 
     private static Task<object?> Switch(
         AdminCall call,
         string kind,
         string title,
-        Func<IRaftMoveManagement, CancellationToken, Task> run
+        Func<IRaftMoveManagement, Job, Task> run
     )
     {
         var host = Choose(call);
@@ -194,11 +282,12 @@ internal sealed class MoveRoutes : IAdminRoutes
         {
             job.Aftermath = GoesOn;
             job.Report(0, 0, "Switching. 'orleans-raft move status' shows the phase.");
-            await run(host.Management, job.Token);
+            await run(host.Management, job);
 
             // Not from the groups, whose failure would make a completed switch look as if it had failed.
             var (move, note) = (host.Move, host.Move.Note);
-            return SummaryOf(note.Phase, note.IsSettled, move.Declared.IsOutward, move.Other.Name);
+            return SummaryOf(note.Phase, note.IsSettled, move.Declared.IsOutward, move.Other.Name)
+                + (note.HasCopies ? KeepsCopies : "");
         });
     }
 
@@ -212,7 +301,12 @@ internal sealed class MoveRoutes : IAdminRoutes
 
     private sealed class Counts(Job job) : IProgress<RaftMoveReport>
     {
-        public void Report(RaftMoveReport value) =>
+        public RaftMoveReport? Last { get; private set; }
+
+        public void Report(RaftMoveReport value)
+        {
+            Last = value;
             job.Report(value.States + value.Absent + value.Pending + value.Failed, 0, "Reading the states.");
+        }
     }
 }

@@ -60,10 +60,9 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
 
     public static BackupNotes Parse(string text) => Parse<BackupNotes>(text);
 
-    /// <summary>Whether another storage has a family's records (docs/internals/safety.md#backups-of-moves).</summary>
+    /// <summary>Whether another storage has records of a family (docs/internals/safety.md#backups-of-moves).</summary>
     public bool IsElsewhere(IBackupFamily family) =>
-        family.FollowsMoves
-        && (MoveOf(family.Name) is { } move ? move.Phase is RaftMovePhase.InOther : family.MoveCall is not null);
+        family.FollowsMoves && (MoveOf(family.Name) is { } move ? !move.IsWhole : family.MoveCall is not null);
 
     public RaftBackupOrigin? OriginOf(Guid cluster) => Lineage?.Cluster == cluster ? Lineage.Origin : null;
 

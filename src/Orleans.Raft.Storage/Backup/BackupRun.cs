@@ -118,7 +118,6 @@ internal sealed class BackupRun(
     {
         var catalog = await silo.RequireLevelAsync(cancellationToken);
         RequireNoRestore(silo.Ledger.Known.Restore);
-        RequireNoMove();
         RaftBackupPart[] parts = [.. silo.Families.Select(PartOf)];
         await RequireUnusedAsync(name, parts, cancellationToken);
         _groups = await _owners.ListAsync(cancellationToken);
@@ -230,6 +229,11 @@ internal sealed class BackupRun(
         {
             _groups = await _owners.ListAsync(cancellationToken);
             var turns = await CountMoveTurnsAsync(cancellationToken);
+            if (FindSwitch() is { } switching)
+            {
+                return (null, switching);
+            }
+
             _elsewhere = await FindElsewhereAsync(cancellationToken);
             if (step is not null && await step.PrepareAsync(_groups, _elsewhere, cancellationToken) is { } unprepared)
             {
@@ -238,7 +242,6 @@ internal sealed class BackupRun(
 
             (moment, failure) = await _barrier.TryAsync(_groups, silo.Options.MaxHold);
             failure ??= await CountMoveTurnsAsync(cancellationToken) == turns ? null : "a move has changed its phase";
-            RequireNoMove();
             failure ??= await _owners.WhyIncompleteAsync(_groups, moment!.Mark, cancellationToken);
             if (step is not null && failure is null)
             {
@@ -282,7 +285,7 @@ internal sealed class BackupRun(
         foreach (var family in silo.Families.Where(notes.IsElsewhere))
         {
             // Records that the family had before it declared its first move are its own.
-            if (notes.MoveOf(family.Name) is not null || await family.IsEmptyAsync(cancellationToken))
+            if (notes.MoveOf(family.Name) is { Turn: > 0 } || await family.IsEmptyAsync(cancellationToken))
             {
                 names.Add(family.Name);
             }
@@ -379,7 +382,9 @@ internal sealed class BackupRun(
     {
         MarkedGroup[] groups =
         [
-            .. _groups.Where(id => id.Name == family.Name).Select(id => _owners.Open(id, mark, step?.Previous?.Round)),
+            .. _groups
+                .Where(id => id.Name == family.Name)
+                .Select(id => _owners.Open(id, mark, step?.Previous?.Round, _elsewhere.Contains(id.Name))),
         ];
         var (before, message) = (_done, $"Saving the {family.Kind} of '{family.Name}'.");
         var producing = family.WriteAsync(writer.AsStream(leaveOpen: true), groups, Report, cancellationToken);
@@ -420,16 +425,10 @@ internal sealed class BackupRun(
     private static RaftException Deleted(RaftBackup backup) =>
         new($"The backup '{backup.Name}' was deleted while it was being written.");
 
-    private void RequireNoMove()
-    {
-        if (silo.Ledger.Known.Moves?.FirstOrDefault(static move => move.Value.IsPartial).Key is { } provider)
-        {
-            throw new RaftException(
-                $"No backup was taken, because the states of '{provider}' are moving, and it would have only some of them. "
-                    + "Finish the move, or go back. Until then, back up the other grain storage."
-            );
-        }
-    }
+    private string? FindSwitch() =>
+        silo.Ledger.Known.Moves?.FirstOrDefault(static move => move.Value.IsSwitching).Key is { } family
+            ? $"the move of '{family}' was switching between its storages"
+            : null;
 
     private static void RequireNoRestore(RestoreNote? restore)
     {

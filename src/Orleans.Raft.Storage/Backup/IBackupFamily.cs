@@ -92,6 +92,9 @@ internal sealed class MarkedGroup(IReplicaReads group, Guid mark, TimeProvider t
     /// <summary>For an increment, the first round whose changes are wanted; null if all rows are.</summary>
     public uint? Since { get; init; }
 
+    /// <summary>Whether the rows are left out, because a move has made them partial or outdated.</summary>
+    public bool IsElsewhere { get; init; }
+
     /// <summary>Answers a query that names the view.</summary>
     /// <exception cref="RaftUnavailableException">No replica that has the view answers.</exception>
     public async Task<ReadOnlyMemory<byte>> ReadAsync(ReadOnlyMemory<byte> query, CancellationToken cancellationToken)

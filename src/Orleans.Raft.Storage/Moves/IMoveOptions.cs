@@ -7,6 +7,8 @@ internal interface IMoveOptions
 {
     RaftMove? Move { get; }
 
+    bool DeleteStateOnClear { get; }
+
     int MaxStateSize { get; }
 
     ISet<string> TransientMembers { get; }

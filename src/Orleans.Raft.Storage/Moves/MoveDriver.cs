@@ -45,9 +45,6 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     public Task RunAsync(CancellationToken stopping) =>
         RoundLoop.RunAsync(Interval, move.Time, DriveAsync, Fail, stopping);
 
-    private static MoveGate GateOf(MoveNote note, MoveStage stage) =>
-        new(stage, (ulong)note.Turn, (ulong)note.FirstTurn);
-
     private bool Drives(MoveNote note) => move.Local.IsOpen && move.Local.Opened.Control.IsLeader && move.Note == note;
 
     private async Task DriveAsync(CancellationToken stopping)
@@ -60,13 +57,12 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
         LogPhase(move.Logger, move.Provider, note.Phase, move.Other.Name);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         var (work, deadline) = (InsistAsync(note, ending.Token), Deadline.After(SwitchLimit, move.Time));
-        var isSwitch = note.Phase is RaftMovePhase.Starting or RaftMovePhase.Returning;
         try
         {
             while (!await work.CompletesWithinAsync(Interval, move.Time, stopping) && Drives(note))
             {
                 stopping.ThrowIfCancellationRequested();
-                if (isSwitch && deadline.HasPassed)
+                if (note.IsSwitching && deadline.HasPassed)
                 {
                     await GiveUpAsync(note, stopping);
                     break;
@@ -129,7 +125,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     private async Task<MoveNote> TakeOverAsync(MoveNote note, CancellationToken cancellationToken)
     {
         // A silo may learn of the next phase before a group does, which must not answer that it has no state.
-        await move.Groups.SetAsync(GateOf(note, MoveStage.Closed), cancellationToken);
+        await move.Groups.SetAsync(MoveGroups.GateOf(note, MoveStage.Closed), cancellationToken);
 
         // The confirmations keep calls from failing. The lease keeps out the silos that have not confirmed.
         await peers.AwaitQuietAsync().WaitAsync(cancellationToken);
@@ -144,7 +140,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 
     private async Task<MoveNote> CopyAsync(MoveNote note, CancellationToken cancellationToken)
     {
-        var gate = GateOf(note, note.IsOutward ? MoveStage.Mirroring : MoveStage.Copying);
+        var gate = MoveGroups.GateOf(note, note.IsOutward ? MoveStage.Mirroring : MoveStage.Copying);
         await move.Groups.SetAsync(gate, cancellationToken);
         if (note.Copied is not null)
         {
@@ -185,7 +181,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 
     private async Task<MoveNote> DrainAsync(MoveNote note, CancellationToken cancellationToken)
     {
-        await move.Groups.SetAsync(GateOf(note, MoveStage.Closed), cancellationToken);
+        await move.Groups.SetAsync(MoveGroups.GateOf(note, MoveStage.Closed), cancellationToken);
         while (await move.Groups.CountAsync(MoveRows.Pending, 1, cancellationToken) > 0)
         {
             _failure = $"Changes have yet to be written to '{move.Other.Name}'.";
@@ -194,21 +190,29 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 
         // A second write of the same content by a former leader's mirror would cause a needless conflict.
         await peers.AwaitQuietAsync().WaitAsync(cancellationToken);
-        return note.Then(RaftMovePhase.InOther);
+
+        // The silos have also checked their counters. A setback has changed the note, so this step then runs again.
+        var isIntact =
+            note.Setback is null && (await move.Other.ReadMarkerAsync(cancellationToken)).Turn == note.FirstTurn;
+        return note.Then(isIntact ? RaftMovePhase.InOther : RaftMovePhase.Moving);
     }
 
     private async Task<MoveNote> ReleaseAsync(MoveNote note, CancellationToken cancellationToken)
     {
         await move.Other.MarkAsync(note.Turn, isMoved: false, cancellationToken);
-        var gate = GateOf(note, MoveStage.Discarding);
+        var gate = MoveGroups.GateOf(note, MoveStage.Discarding);
         await move.Groups.SetAsync(gate, cancellationToken);
-        await move.Groups.SweepAsync(gate, [MoveRows.Records, MoveRows.Unlisted], cancellationToken);
+        await move.Groups.SweepAsync(
+            gate,
+            note.HasCopies ? [] : [MoveRows.Records, MoveRows.Unlisted],
+            cancellationToken
+        );
         return note with { IsSettled = true };
     }
 
     private async Task<MoveNote> FinishAsync(MoveNote note, CancellationToken cancellationToken)
     {
-        var gate = GateOf(note, MoveStage.Open);
+        var gate = MoveGroups.GateOf(note, MoveStage.Open);
         await move.Groups.SetAsync(gate, cancellationToken);
         await move.Groups.SweepAsync(gate, [MoveRows.Pending, MoveRows.Mirrored, MoveRows.Unlisted], cancellationToken);
         return note with { IsSettled = true };

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 
@@ -10,15 +11,24 @@ internal sealed record MovedRecord(
     StateLocation Location,
     MoveGate Gate,
     GrainRecord? Record,
-    bool IsPending,
+    PendingMark Mark,
     MirroredVersion? Mirrored,
     bool IsUnlisted
-);
+)
+{
+    public bool IsPending => Mark.Kind is not MarkKind.None;
+
+    /// <summary>What the other storage must have.</summary>
+    public PendingMark Expected => IsPending ? Mark : PendingMark.Of(Gate, Record, Mirrored);
+}
 
 /// <summary>Sends the messages of a move to the provider's groups, and follows their splits.</summary>
 internal sealed class MoveGroups(GroupRouter router)
 {
     private const int ParallelGroups = 128;
+
+    public static MoveGate GateOf(MoveNote note, MoveStage stage) =>
+        new(stage, (ulong)note.GateTurn, (ulong)note.FirstTurn) { IsWatched = note.IsWatched };
 
     public static IEnumerable<RaftStateId> StatesIn(MoveAnswer page) =>
         page
@@ -45,10 +55,45 @@ internal sealed class MoveGroups(GroupRouter router)
             location,
             answer.Gate,
             record.IsEmpty ? null : RecordRow.Decode(record.ToArray()),
-            !pending.IsEmpty,
+            PendingMark.Decode(pending),
             mirrored.IsEmpty ? null : MirroredVersion.Decode(mirrored),
             !unlisted.IsEmpty
         );
+    }
+
+    /// <summary>Replaces the mark that a state was found with. False if that has changed.</summary>
+    public async Task<bool> TryMarkAsync(MovedRecord found, PendingMark next, CancellationToken cancellationToken)
+    {
+        byte[] body = [.. found.Mark.Encode(), .. next.Encode(), .. found.Location.Key];
+        var answer = await SendAsync(
+            new(MoveMessageKind.Mark, found.Location.Slot, found.Gate, body),
+            cancellationToken
+        );
+        return answer.Verdict is GrainVerdict.Written;
+    }
+
+    /// <summary>Lets the mirror write a state over whatever the other storage has.</summary>
+    /// <exception cref="RaftUnavailableException">The state or the gate has changed.</exception>
+    public async Task OverwriteAsync(MovedRecord found, CancellationToken cancellationToken)
+    {
+        // Without marks, the smallest unit is the page of a sweep that begins at the state.
+        var page = new MoveMessage(
+            MoveMessageKind.Sweep,
+            found.Location.Slot,
+            found.Gate,
+            RecordRow.KeyOf(found.Location.Key)
+        );
+        var isDone =
+            found.Gate.Stage is MoveStage.Copying or MoveStage.Mirroring
+            && (
+                found.Gate.IsWatched
+                    ? await TryMarkAsync(found, PendingMark.Any, cancellationToken)
+                    : (await SendAsync(page, cancellationToken)).Verdict is GrainVerdict.Written
+            );
+        if (!isDone)
+        {
+            throw new RaftUnavailableException("The state or the phase of the move has changed meanwhile. Try again.");
+        }
     }
 
     /// <summary>Gives all groups a gate.</summary>

@@ -18,7 +18,7 @@ internal sealed class MoveHost
 
     public MoveHost(ProviderMove move)
     {
-        var peers = new MovePeers(move);
+        var peers = move.Peers;
         (Move, Management, _driver, _mirror) = (move, new(move, peers), new(move, peers), new(move));
     }
 
@@ -59,7 +59,7 @@ internal sealed class MoveHost
                 ? !host.Move.Note.IsWhole
                 : ClusterLedger.Of(services) is { } ledger
                     && services.GetRequiredService<LocalRaft>().IsOpen
-                    && ledger.Known.MoveOf(name) is { IsPartial: true }
+                    && ledger.Known.MoveOf(name) is { IsWhole: false }
         )
         {
             throw new RaftException(
@@ -100,14 +100,36 @@ internal sealed class MoveHost
                 .UntilAsync(() => !Move.HasOpenCalls, PollInterval, CancellationToken.None);
         }
 
+        if (question.Checks && Move.Note is { Phase: RaftMovePhase.Moving or RaftMovePhase.Returning } note)
+        {
+            using var limit = new CancellationTokenSource(MovePeers.Timeout, Move.Time);
+            await Move.Watch.CheckAsync(note, limit.Token);
+        }
+
+        RaftMoveProblem[] trouble = Move.Watch.Trouble is var (cause, _, advice)
+            ? [new(null, $"The move is stuck, because {cause}. {advice}")]
+            : [];
         RaftMoveProblem[] failure = _driver.Failure is { } reason ? [new(null, reason)] : [];
-        return new(Move.Declared.IsOutward, _driver.Copy, [.. failure, .. _mirror.Problems], Move.Inserts.Awaited);
+        return new(
+            Move.Declared.IsOutward,
+            _driver.Copy,
+            [.. trouble, .. failure, .. _mirror.Problems],
+            Move.Inserts.Awaited
+        );
     }
 
     // The causes may name grains, so only the move's own status has them.
     private IEnumerable<Finding> Report()
     {
         var (provider, other) = ($"'{Move.Provider}'", $"'{Move.Other.Name}'");
+        if (Move.Watch.Trouble is var (cause, failsCalls, _))
+        {
+            var text = $"The move of {provider} is stuck, because {cause}.";
+            yield return failsCalls
+                ? Finding.Unavailable(text, Remedies.MoveStuck())
+                : Finding.Degraded(text, Remedies.MoveStuck());
+        }
+
         if (_driver.Stuck is { } note)
         {
             var work =
@@ -131,7 +153,8 @@ internal sealed class MoveHost
         : ILifecycleParticipant<ISiloLifecycle>,
             IHealthFindings
     {
-        public IEnumerable<Finding> Report() => Find(services, name)?.Report() ?? [];
+        public IEnumerable<Finding> Report() =>
+            Find(services, name)?.Report() ?? new UndeclaredMove(name, services).Report();
 
         public void Participate(ISiloLifecycle observer)
         {
@@ -145,7 +168,11 @@ internal sealed class MoveHost
             // Grains wait for a switch from their silo's start on, and until its stop has deactivated them.
             var work = new BackgroundWork(host.Move.Time);
             work.RunFrom(observer, $"{nameof(MoveHost)} {name}", ServiceLifecycleStage.ApplicationServices + 1, () =>
-                Task.WhenAll(host._driver.RunAsync(work.Stopping), host._mirror.RunAsync(work.Stopping))
+                Task.WhenAll(
+                    host._driver.RunAsync(work.Stopping),
+                    host._mirror.RunAsync(work.Stopping),
+                    host.Move.Watch.RunAsync(work.Stopping)
+                )
             );
         }
     }

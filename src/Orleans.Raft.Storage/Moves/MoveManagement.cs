@@ -32,6 +32,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             IsOutward = hasRows ? note.IsOutward : move.Declared.IsOutward,
             Phase = note.Phase,
             IsSettled = note.IsSettled,
+            HasCopies = note.HasCopies,
             Copied = note.Copied ?? copy?.States ?? 0,
             Absent = note.Copied is null ? copy?.Absent ?? 0 : note.Absent,
             Failed = copy?.Failed ?? 0,
@@ -81,19 +82,37 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         CancellationToken cancellationToken = default
     )
     {
-        var (note, pass) = (await RequireMovingAsync(cancellationToken), new MovePass(move, progress));
-        if (note is { IsOutward: true, Copied: null })
-        {
-            throw new RaftException("The move has not gone through all states yet. See 'orleans-raft move status'.");
-        }
-
-        var records = move.Groups.ListAsync(MoveRows.Records, cancellationToken);
-        await pass.VisitAsync(records, move.Transfer.CompareAsync, cancellationToken);
-        await pass.VisitListedAsync(
-            note.IsOutward ? move.Transfer.RequireKnownAsync : move.Transfer.FindUncopiedAsync,
+        var note = await move.ReadNoteAsync(cancellationToken);
+        var isMovedIn = note.Phase is RaftMovePhase.InRaft && !move.Declared.IsOutward;
+        return await new MoveCheck(move, isMovedIn ? note : RequireComparable(note), progress).CompareAsync(
             cancellationToken
         );
-        return (await move.ReadNoteAsync(cancellationToken)).Turn == note.Turn ? pass.Report : throw Superseded();
+    }
+
+    /// <inheritdoc/>
+    public async Task<RaftMoveReport> RepairAsync(
+        IProgress<RaftMoveReport>? progress,
+        CancellationToken cancellationToken = default
+    )
+    {
+        await peers.CheckAsync().WaitAsync(cancellationToken);
+        var note = RequireComparable(await move.ReadNoteAsync(cancellationToken));
+        return await new MoveCheck(move, note, progress).RepairAsync(cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public async Task<RaftMoveReport> FetchAsync(
+        RaftStateId? state,
+        IProgress<RaftMoveReport>? progress,
+        CancellationToken cancellationToken = default
+    )
+    {
+        await RequireLevelAsync(cancellationToken);
+        var note = await move.ReadNoteAsync(cancellationToken);
+        move.Ledger.RequireOpen();
+        return note.Phase is RaftMovePhase.Moving or RaftMovePhase.InRaft
+            ? await new MoveCheck(move, note, progress).FetchAsync(state, cancellationToken)
+            : throw Refused("States can be fetched only while Raft serves.");
     }
 
     /// <inheritdoc/>
@@ -113,101 +132,114 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             throw Refused($"The states have moved to '{(isOutward ? move.Other.Name : move.Provider)}' already.");
         }
 
-        note =
-            await AwaitAsync(now => now.IsSettled || now.Turn != note.Turn, cancellationToken) is var settled
-            && settled.Turn == note.Turn
-                ? settled
-                : throw Superseded();
+        note = await AwaitSettledAsync(note.Phase, cancellationToken);
         var marker = await CheckStartAsync(note, cancellationToken);
-        var turn = Math.Max(note.Turn, marker.Turn) + 1;
-        var begun = move.Ledger.BeginMove(
-            move.Provider,
-            isOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting,
-            turn,
-            isOutward
-        );
-        if (isOutward && !await move.Other.MarkAsync(turn, isMoved: true, cancellationToken))
+        if (note.HasCopies)
+        {
+            // Copies that the other storage has had, and has not lost since, are merely outdated.
+            note =
+                note.Kept is KeptCopies.Equal && marker.Turn == note.Turn
+                    ? await DiscardAsync(note, cancellationToken)
+                    : throw Refused(
+                        $"Raft keeps copies from the last move, which '{move.Other.Name}' may lack. Return to them with "
+                            + "'orleans-raft move resume', or delete them with 'orleans-raft move discard'."
+                    );
+        }
+
+        var begun = Begin(isOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting, note, marker);
+        if (isOutward && !await move.Other.MarkAsync(begun.Turn, isMoved: true, cancellationToken))
         {
             throw Superseded();
         }
 
-        await ChangeAsync(note, begun, cancellationToken);
-        if ((await AwaitSwitchAsync(cancellationToken)).Phase is RaftMovePhase.InOther)
-        {
-            throw new RaftUnavailableException(
-                $"The switch has not ended in time, so '{move.Other.Name}' serves again. The log of the control group's "
-                    + "leader has the cause. Start again."
-            );
-        }
+        await TakeOverAsync(note, begun, cancellationToken);
     }
 
     /// <inheritdoc/>
-    public async Task BackAsync(CancellationToken cancellationToken = default)
+    public async Task ResumeAsync(CancellationToken cancellationToken = default)
     {
-        await RequireLevelAsync(cancellationToken);
         var note = await AwaitSwitchAsync(cancellationToken);
-        var origin =
-            (note.Phase is RaftMovePhase.Moving ? note.IsOutward : move.Declared.IsOutward)
-                ? RaftMovePhase.InRaft
-                : RaftMovePhase.InOther;
         if (note.Phase is RaftMovePhase.Moving)
         {
-            await EndAsync(note, origin, cancellationToken);
+            return;
         }
-        else if (note.Phase != origin)
+
+        if (!note.HasCopies)
         {
-            throw Refused("The move is finished. To undo it, declare a move in the other direction, and start that.");
+            throw Refused($"Raft keeps no copies of the states of '{move.Provider}'.");
+        }
+
+        // A move out has written all states, and another pass would overwrite what has changed there since.
+        var begun = Begin(RaftMovePhase.Starting, note, await CheckStartAsync(note, cancellationToken)) with
+        {
+            IsOutward = note.IsOutward,
+            Copied = note.IsOutward ? note.Copied : null,
+            Kept = KeptCopies.Differing,
+            Setback = Platform.Current.NewGuid(),
+        };
+        await TakeOverAsync(note, begun, cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public async Task DiscardAsync(CancellationToken cancellationToken = default) =>
+        await DiscardAsync(
+            await AwaitSwitchAsync(cancellationToken) is { Phase: RaftMovePhase.InOther, Turn: > 0 } note
+                ? note
+                : throw Refused($"Raft has not handed the states over to '{move.Other.Name}'."),
+            cancellationToken
+        );
+
+    /// <inheritdoc/>
+    public Task BackAsync(CancellationToken cancellationToken = default) =>
+        EndAsync(new() { GoesBack = true }, progress: null, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task FinishAsync(bool allowUnlisted = false, CancellationToken cancellationToken = default) =>
+        EndAsync(new() { AllowUnlisted = allowUnlisted }, progress: null, cancellationToken);
+
+    /// <inheritdoc/>
+    public async Task<RaftMoveReport> EndAsync(
+        RaftMoveEnd ending,
+        IProgress<RaftMoveReport>? progress,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(ending);
+        ArgumentOutOfRangeException.ThrowIfNegative(ending.AcceptedLosses);
+        await RequireLevelAsync(cancellationToken);
+        var (note, report) = (await AwaitSwitchAsync(cancellationToken), new RaftMoveReport());
+        var isOutward = note.Phase is RaftMovePhase.Moving ? note.IsOutward : move.Declared.IsOutward;
+        var goal = isOutward == ending.GoesBack ? RaftMovePhase.InRaft : RaftMovePhase.InOther;
+        if (note.Phase is RaftMovePhase.Moving)
+        {
+            report =
+                isOutward && ending.GoesBack ? report : await CheckEndAsync(note, ending, progress, cancellationToken);
+            await SwitchAsync(note, goal, hasLosses: report.Failed > 0, cancellationToken);
+        }
+        else if (note.Phase != goal)
+        {
+            throw ending.GoesBack
+                ? Refused("The move is finished. To undo it, declare a move in the other direction, and start that.")
+                : NotMoving();
         }
         else if (
-            note is { Turn: 0, Phase: RaftMovePhase.InOther }
+            ending.GoesBack
+            && note is { Turn: 0, Phase: RaftMovePhase.InOther }
             && await move.Other.ReadMarkerAsync(cancellationToken) is { IsMoved: true } marker
         )
         {
             // The cluster that took the states over is lost, and the operator returns to what it had mirrored.
             await move.RequireEmptyAsync(cancellationToken);
-            await ChangeAsync(
-                note,
-                move.Ledger.BeginMove(move.Provider, origin, marker.Turn + 1, isOutward: false),
-                cancellationToken
-            );
-        }
-
-        await AwaitSettledAsync(origin, cancellationToken);
-    }
-
-    /// <inheritdoc/>
-    public async Task FinishAsync(bool allowUnlisted = false, CancellationToken cancellationToken = default)
-    {
-        var note = await AwaitSwitchAsync(cancellationToken);
-        var goal =
-            (note.Phase is RaftMovePhase.Moving ? note.IsOutward : move.Declared.IsOutward)
-                ? RaftMovePhase.InOther
-                : RaftMovePhase.InRaft;
-        if (note.Phase != goal)
-        {
-            note = await RequireMovingAsync(cancellationToken);
-            if (note.Copied is null)
-            {
-                throw Refused("Not all listed states are copied yet. 'orleans-raft move status' shows the progress.");
-            }
-
-            if (!allowUnlisted && await CountAsync(MoveRows.Unlisted, cancellationToken) is > 0 and var unlisted)
-            {
-                throw Refused(
-                    $"Grains have read {unlisted} states that the listing lacks, so others may be missing too, and would "
-                        + $"stay behind in '{move.Other.Name}'. Correct the listing, go back and start again, or allow it."
-                );
-            }
-
-            await EndAsync(note, goal, cancellationToken);
+            await ChangeAsync(note, Begin(goal, note, marker), cancellationToken);
         }
 
         await AwaitSettledAsync(goal, cancellationToken);
+        return report;
     }
 
-    private static RaftException Refused(string reason) => new($"{reason} Nothing was changed.");
+    internal static RaftException Refused(string reason) => new($"{reason} Nothing was changed.");
 
-    private static RaftException Superseded() =>
+    internal static RaftException Superseded() =>
         new("Another command has changed the move meanwhile. Check its status.");
 
     // How long the pending states may take to become a tenth fewer.
@@ -235,10 +267,71 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         }
     }
 
-    private async Task<MoveNote> RequireMovingAsync(CancellationToken cancellationToken) =>
-        await move.ReadNoteAsync(cancellationToken) is { Phase: RaftMovePhase.Moving } note
-            ? note
-            : throw Refused($"No move of '{move.Provider}' is under way.");
+    private RaftException NotMoving() => Refused($"No move of '{move.Provider}' is under way.");
+
+    private MoveNote RequireComparable(MoveNote note) =>
+        note switch
+        {
+            { Phase: not RaftMovePhase.Moving } => throw NotMoving(),
+            { IsOutward: true, Copied: null } => throw Refused(
+                "The move has not gone through all states yet. See 'orleans-raft move status'."
+            ),
+            _ => note,
+        };
+
+    private MoveNote Begin(RaftMovePhase phase, MoveNote note, MoveMarker marker) =>
+        move.Ledger.BeginMove(
+            move.Provider,
+            phase,
+            Math.Max(note.GateTurn, marker.Turn) + 1,
+            move.Declared.IsOutward
+        ) with
+        {
+            IsWatched = move.Ledger.HasLevel(FeatureLevels.WatchedMoves),
+        };
+
+    private async Task TakeOverAsync(MoveNote note, MoveNote begun, CancellationToken cancellationToken)
+    {
+        await ChangeAsync(note, begun, cancellationToken);
+        if ((await AwaitSwitchAsync(cancellationToken)).Phase is RaftMovePhase.InOther)
+        {
+            throw new RaftUnavailableException(
+                $"The switch has not ended in time, so '{move.Other.Name}' serves again. The log of the control group's "
+                    + "leader has the cause. Try again."
+            );
+        }
+    }
+
+    // The driver repeats the turn. A new one would end the leases under which the other storage serves.
+    private async Task<MoveNote> DiscardAsync(MoveNote note, CancellationToken cancellationToken)
+    {
+        await ChangeAsync(note, note with { Kept = KeptCopies.None, IsSettled = false }, cancellationToken);
+        var settled = await AwaitSettledAsync(RaftMovePhase.InOther, cancellationToken);
+        return settled.HasCopies ? throw Superseded() : settled;
+    }
+
+    private async Task<RaftMoveReport> CheckEndAsync(
+        MoveNote note,
+        RaftMoveEnd ending,
+        IProgress<RaftMoveReport>? progress,
+        CancellationToken cancellationToken
+    )
+    {
+        if (ending.GoesBack)
+        {
+            await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
+        }
+        else if (note.Copied is null)
+        {
+            throw Refused("Not all listed states are copied yet. 'orleans-raft move status' shows the progress.");
+        }
+        else if (note.IsOutward)
+        {
+            await CatchUpAsync(note, cancellationToken);
+        }
+
+        return await new MoveCheck(move, note, progress).RequireNoLossAsync(ending, cancellationToken);
+    }
 
     // A storage that has lost the marker was restored, and has lost what was mirrored too. So all is mirrored again.
     private async Task RemarkAsync(MoveNote note, CancellationToken cancellationToken)
@@ -246,7 +339,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         if ((await move.Other.ReadMarkerAsync(cancellationToken)).Turn < note.FirstTurn)
         {
             var stage = note.IsOutward ? MoveStage.Mirroring : MoveStage.Copying;
-            var gate = new MoveGate(stage, (ulong)note.Turn, (ulong)note.FirstTurn);
+            var gate = MoveGroups.GateOf(note, stage);
             await move.Groups.SetAsync(gate, cancellationToken);
             await move.Groups.SweepAsync(gate, [MoveRows.Records], cancellationToken);
         }
@@ -286,7 +379,12 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     }
 
     // Lets one storage serve alone.
-    private async Task EndAsync(MoveNote note, RaftMovePhase goal, CancellationToken cancellationToken)
+    private async Task SwitchAsync(
+        MoveNote note,
+        RaftMovePhase goal,
+        bool hasLosses,
+        CancellationToken cancellationToken
+    )
     {
         if (goal is RaftMovePhase.InOther)
         {
@@ -295,20 +393,29 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             await AwaitInsertsAsync(cancellationToken);
         }
 
-        // The copy may have ended meanwhile, which changes the note within its turn.
+        // The copy may have ended meanwhile, which changes the note within its turn. The check has not covered a later
+        // setback, for which the driver gives the switch up.
         var next = goal is RaftMovePhase.InOther ? RaftMovePhase.Returning : goal;
-        await move.Ledger.ChangeAsync(
-            all =>
-                all.MoveOf(move.Provider) is { } now && now.Turn == note.Turn
-                    ? all.WithMove(move.Provider, now.Then(next))
-                    : all,
+        var kept =
+            !move.Ledger.HasLevel(FeatureLevels.WatchedMoves) ? KeptCopies.None
+            : hasLosses ? KeptCopies.Differing
+            : KeptCopies.Equal;
+        await move.UpdateAsync(
+            now =>
+                now.Turn == note.Turn
+                    ? now.Then(next) with
+                    {
+                        Kept = kept,
+                        Setback = now.Setback == note.Setback ? null : now.Setback,
+                    }
+                    : now,
             cancellationToken
         );
         peers.Announce();
         if ((await AwaitSwitchAsync(cancellationToken)).Phase is RaftMovePhase.Moving)
         {
             throw new RaftUnavailableException(
-                $"'{move.Other.Name}' has not got all changes in time, so Raft serves again. 'orleans-raft move status' "
+                $"'{move.Other.Name}' lacks some changes, so Raft continues to serve. 'orleans-raft move status' "
                     + "shows what fails. If nothing does, lower the load and try again."
             );
         }
@@ -377,18 +484,13 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     private async Task<MoveNote> AwaitSwitchAsync(CancellationToken cancellationToken)
     {
         await move.ReadNoteAsync(cancellationToken);
-        return await AwaitAsync(
-            static note => note.Phase is not (RaftMovePhase.Starting or RaftMovePhase.Returning),
-            cancellationToken
-        );
+        return await AwaitAsync(static note => !note.IsSwitching, cancellationToken);
     }
 
-    private async Task AwaitSettledAsync(RaftMovePhase phase, CancellationToken cancellationToken)
+    private async Task<MoveNote> AwaitSettledAsync(RaftMovePhase phase, CancellationToken cancellationToken)
     {
-        if ((await AwaitAsync(note => note.IsSettled || note.Phase != phase, cancellationToken)).Phase != phase)
-        {
-            throw Superseded();
-        }
+        var settled = await AwaitAsync(note => note.IsSettled || note.Phase != phase, cancellationToken);
+        return settled.Phase == phase ? settled : throw Superseded();
     }
 
     private async Task<MoveNote> AwaitAsync(Func<MoveNote, bool> isSo, CancellationToken cancellationToken)

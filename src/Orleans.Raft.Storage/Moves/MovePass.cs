@@ -41,11 +41,27 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
 
     /// <summary>Visits the states of the application's listing, except those of other providers.</summary>
     public Task VisitListedAsync(Visitor visit, CancellationToken cancellationToken) =>
-        RunAsync(move.ListAsync(cancellationToken), visit, skipsForeign: true, cancellationToken);
+        VisitListedAsync(move.ListAsync(cancellationToken), visit, cancellationToken);
+
+    /// <summary>Visits states of the other storage, except those of other providers.</summary>
+    public Task VisitListedAsync(
+        IAsyncEnumerable<RaftStateId> states,
+        Visitor visit,
+        CancellationToken cancellationToken
+    ) => RunAsync(states, visit, skipsForeign: true, cancellationToken);
 
     /// <summary>Visits states that the groups have.</summary>
     public Task VisitAsync(IAsyncEnumerable<RaftStateId> states, Visitor visit, CancellationToken cancellationToken) =>
         RunAsync(states, visit, skipsForeign: false, cancellationToken);
+
+    public void Fail(RaftMoveProblem problem) =>
+        Update(all =>
+            all with
+            {
+                Failed = all.Failed + 1,
+                Problems = all.Problems.Count < MaxProblems ? [.. all.Problems, problem] : all.Problems,
+            }
+        );
 
     private Task<RaftImportProgress> RunAsync(
         IAsyncEnumerable<RaftStateId> states,
@@ -72,14 +88,7 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
             }
             catch (Exception exception) when (exception is not RaftBusyException && !token.IsCancellationRequested)
             {
-                var problem = new RaftMoveProblem($"{id}", exception.Message);
-                Update(all =>
-                    all with
-                    {
-                        Failed = all.Failed + 1,
-                        Problems = all.Problems.Count < MaxProblems ? [.. all.Problems, problem] : all.Problems,
-                    }
-                );
+                Fail(new($"{id}", exception.Message));
             }
 
             return ImportOutcome.Kept;

@@ -74,7 +74,7 @@ internal sealed class OtherStorage(string name, IGrainStorage storage, string pr
         {
             throw new RaftUnavailableException(
                 $"The grain storage '{name}' lacks the state '{MarkerName}' with which the move of '{provider}' began. "
-                    + "Check that all silos reach the same database. If that was restored from a backup, run "
+                    + "Check that all silos reach the same database. If that was restored, or lets rows expire, run "
                     + "'orleans-raft move start' again."
             );
         }
@@ -85,6 +85,9 @@ internal sealed class OtherStorage(string name, IGrainStorage storage, string pr
     /// <summary>The marker; one of turn 0 if there is none.</summary>
     public async Task<MoveMarker> ReadMarkerAsync(CancellationToken cancellationToken) =>
         await ReadAsync(cancellationToken) is { RecordExists: true, State: { } marker } ? marker : new();
+
+    /// <summary>Names a further row of the move, which listings skip as they do the marker.</summary>
+    public RaftStateId RowOf(string purpose) => new(GrainId.Create(MarkerName, $"{purpose}-of-{provider}"), MarkerName);
 
     /// <summary>Writes the marker, unless it has this turn or a later one. Returns whether it has this turn.</summary>
     public async Task<bool> MarkAsync(long turn, bool isMoved, CancellationToken cancellationToken)
@@ -125,9 +128,10 @@ internal sealed class OtherStorage(string name, IGrainStorage storage, string pr
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {
+            // Orleans cannot serialize the exceptions of most database clients, so callers get the cause as text.
             throw new RaftUnavailableException(
                 $"The grain storage '{name}' has failed: {exception.Message}",
-                exception
+                new IOException($"{exception}")
             );
         }
     }

@@ -2,10 +2,12 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Wire;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Moves;
@@ -21,7 +23,8 @@ namespace Orleans.Raft.Storage.Moves;
 /// <para>
 /// A silo may have an outdated note, so safety does not depend on it. The groups have gates (<see cref="MoveRows"/>), and
 /// the other storage has a marker (<see cref="OtherStorage"/>). While Raft serves, <see cref="StateTransfer"/> copies each
-/// state before its first use, and the <see cref="MoveMirror"/> writes each change back.
+/// state before its first use, and the <see cref="MoveMirror"/> writes each change back. Neither the other storage nor its
+/// listing is trusted: <see cref="MoveWatch"/> notices lost writes, and <see cref="MoveCheck"/> compares before the end.
 /// </para>
 /// </remarks>
 internal sealed class ProviderMove
@@ -50,7 +53,7 @@ internal sealed class ProviderMove
         var other = services.GetRequiredKeyedService<IGrainStorage>(Declared.OtherProvider);
         Other = new(Declared.OtherProvider, other, provider, Time);
         (Groups, Classes) = (new(Router), new(provider, Declared, services));
-        Inserts = new(this);
+        (Inserts, Watch) = (new(this), new(this));
         Transfer = new(this, services.GetRequiredService<Serialization.Serializers.IActivatorProvider>());
     }
 
@@ -78,11 +81,13 @@ internal sealed class ProviderMove
 
     public MirrorInserts Inserts { get; }
 
+    public MoveWatch Watch { get; }
+
     public StateTransfer Transfer { get; }
 
     public LocalRaft Local { get; }
 
-    public IEnumerable<string> Running => _services.GetRequiredService<SiloDirectory>().RunningFrom(Local.Silo);
+    public MovePeers Peers => field ??= new(Provider, _services);
 
     public TimeProvider Time => Local.Time;
 
@@ -95,6 +100,8 @@ internal sealed class ProviderMove
     /// <summary>Whether a grain has used the provider on this silo within the last second.</summary>
     public bool HasCallers => Time.GetElapsedTime(Volatile.Read(ref _lastCall)) < TimeSpan.FromSeconds(1);
 
+    private GrainIdTexts Texts => field ??= new(_services.GetService<IClusterManifestProvider>());
+
     public void OnCall() => Volatile.Write(ref _lastCall, Time.GetTimestamp());
 
     public void CountOpenCalls(int change) => Interlocked.Add(ref _openCalls, change);
@@ -106,11 +113,51 @@ internal sealed class ProviderMove
     /// <summary>Replaces the note if it is still the given one. Returns whether it has reached the new turn.</summary>
     public async Task<bool> TryChangeAsync(MoveNote from, MoveNote to, CancellationToken cancellationToken)
     {
-        var (notes, _) = await Ledger.ChangeAsync(
-            all => NoteIn(all) == from ? all.WithMove(Provider, to) : all,
+        // Recording the declaration changes nothing that a command has checked.
+        var now = await UpdateAsync(
+            note => note == from || (note.Turn == 0 && note with { Incarnation = 0 } == from) ? to : note,
             cancellationToken
         );
-        return NoteIn(notes) is var now && now.Turn >= to.Turn && (now.Turn > to.Turn || now.Phase == to.Phase);
+        return now.Turn > to.Turn || (now.Turn == to.Turn && now.Phase == to.Phase);
+    }
+
+    /// <summary>Changes the note atomically, and returns it. The function must leave its own result as it is.</summary>
+    public async Task<MoveNote> UpdateAsync(Func<MoveNote, MoveNote> change, CancellationToken cancellationToken)
+    {
+        var (notes, _) = await Ledger.ChangeAsync(
+            all => change(NoteIn(all)) is var next && next != NoteIn(all) ? all.WithMove(Provider, next) : all,
+            cancellationToken
+        );
+        return NoteIn(notes);
+    }
+
+    /// <summary>
+    /// Records a move in that has not started, and closes the groups, so that a silo without the declaration serves no empty
+    /// states. False if the cluster is not ready for that.
+    /// </summary>
+    public async Task<bool> TryRecordAsync(CancellationToken cancellationToken)
+    {
+        if (
+            !Local.IsOpen
+            || !Ledger.HasLevel(FeatureLevels.WatchedMoves)
+            || Ledger.WhyClosed is not null
+            || Local.Opened.Catalog.Current?.FamilyOf(Provider) is not { } family
+        )
+        {
+            return false;
+        }
+
+        await RequireEmptyAsync(cancellationToken);
+        var note = await UpdateAsync(
+            now => now.Turn == 0 ? now with { Incarnation = family.Incarnation } : now,
+            cancellationToken
+        );
+        if (note.Turn == 0)
+        {
+            await Groups.SetAsync(MoveGroups.GateOf(note, MoveStage.Closed), cancellationToken);
+        }
+
+        return true;
     }
 
     /// <summary>Begins to read the note, for calls that wait. If that fails, a later pause of theirs begins it again.</summary>
@@ -131,13 +178,15 @@ internal sealed class ProviderMove
     /// <summary>The states that the application lists for the other storage.</summary>
     public IAsyncEnumerable<RaftStateId> ListAsync(CancellationToken cancellationToken)
     {
-        var texts = new GrainIdTexts(_services.GetService<IClusterManifestProvider>());
         var serviceId = _services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
         return Declared
             .List(new RaftMoveContext(_services, serviceId, Classes.All), cancellationToken)
             .Where(static id => id.StateName != OtherStorage.MarkerName)
-            .Select(id => new RaftStateId(texts.Restore(id.GrainId), id.StateName));
+            .Select(Resolve);
     }
+
+    /// <summary>The state that an id from a text means. A grain type may contain slashes.</summary>
+    public RaftStateId Resolve(RaftStateId id) => id with { GrainId = Texts.Restore(id.GrainId) };
 
     /// <summary>Requires that a provider which has never moved is empty, since its states would be hidden and then lost.</summary>
     public async Task RequireEmptyAsync(CancellationToken cancellationToken)
@@ -166,11 +215,16 @@ internal sealed class ProviderMove
         {
             throw new RaftException(
                 $"An earlier cluster has left the states of '{Provider}' to '{Other.Name}', so those in Raft are outdated. "
-                    + $"Register that storage as '{Provider}'. If Raft does have the current states, empty '{Other.Name}'."
+                    + $"Register that storage as '{Provider}'. If Raft does have the current states, move them to an empty storage."
             );
         }
     }
 
     private MoveNote NoteIn(ClusterNotes notes) =>
-        notes.MoveOf(Provider) ?? (Declared.IsOutward ? MoveNote.InRaft : MoveNote.InOther);
+        notes.MoveOf(Provider) switch
+        {
+            null => Declared.IsOutward ? MoveNote.InRaft : MoveNote.InOther,
+            { IsAbandoned: true } former when !Declared.IsOutward => MoveNote.InOther with { FormerTurn = former.Turn },
+            var note => note,
+        };
 }

@@ -1,6 +1,7 @@
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization.Serializers;
+using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Moves;
 
@@ -39,6 +40,9 @@ internal abstract class StateClass
     );
 
     public abstract object? Deserialize(RaftStateRecord record);
+
+    /// <summary>What a serializer keeps of a state.</summary>
+    public abstract object? PassThrough(IGrainStorageSerializer serializer, object? state);
 
     public abstract object? CreateEmpty(IActivatorProvider activators);
 
@@ -83,6 +87,9 @@ internal abstract class StateClass
         ) => foreign.Serialize((T)state!, writer, $"{id}");
 
         public override object? Deserialize(RaftStateRecord record) => record.GetState<T>();
+
+        public override object? PassThrough(IGrainStorageSerializer serializer, object? state) =>
+            serializer.Deserialize<T>(serializer.Serialize((T)state!));
 
         public override object? CreateEmpty(IActivatorProvider activators) => activators.GetActivator<T>().Create();
     }

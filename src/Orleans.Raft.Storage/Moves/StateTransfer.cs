@@ -8,6 +8,10 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
 {
     private readonly StateRecords _records = new(move.Router, move.Serializers);
 
+    private string ForeignRow =>
+        $"'{move.Other.Name}' does not have what the move has last seen there. It has lost a write, another program has "
+        + "written the row, or another state shares it";
+
     /// <summary>Copies a state that a grain uses, if its group needs that. Returns what the group has afterwards.</summary>
     /// <exception cref="RaftException">The state could not be copied.</exception>
     public async Task<MovedRecord> EnsureAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
@@ -63,7 +67,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         return found.Record is { Exists: true } record ? StateVisit.Present(record.Payload.Length) : StateVisit.Absent;
     }
 
-    /// <summary>Checks that a state of the listing would not appear out of nothing after a move out of Raft.</summary>
+    /// <summary>Checks that Raft has a record of a listed state, on the way out or after a move in.</summary>
     public async Task<StateVisit> RequireKnownAsync(
         RaftStateId id,
         StateClass type,
@@ -71,7 +75,10 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
     ) =>
         (await type.ReadAsync(move.Other, id, cancellationToken)).Exists
         && (await move.Groups.ReadAsync(id, cancellationToken)).Record is null
-            ? throw new RaftException($"Only '{move.Other.Name}' has this state. Delete it there.")
+            ? throw new RaftException(
+                $"Only '{move.Other.Name}' has this state. It was never copied into Raft, or was deleted there. "
+                    + "If it is needed, bring it in with 'orleans-raft move fetch'."
+            )
             : StateVisit.Uncounted;
 
     /// <summary>Writes a pending state to the other storage. It stays pending if either storage changes meanwhile.</summary>
@@ -91,14 +98,34 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             await CountAsListedAsync(found, cancellationToken);
         }
 
+        if (!found.Mark.Admits(target))
+        {
+            throw Disagreement(ForeignRow);
+        }
+
         var state = await DeserializeAsync(type, found, cancellationToken) ?? type.CreateEmpty(activators);
-        if (
-            await move.Inserts.AdmitAsync(id, type, (target, found), cancellationToken) is not { } inserts
-            || await TryWriteAsync() is not { } written
-        )
+        var claimed = found with { Mark = new(MarkKind.Claimed, (ulong)Platform.Current.Random.NextInt64()) };
+        if (found.Gate.IsWatched && !await move.Groups.TryMarkAsync(found, claimed.Mark, cancellationToken))
         {
             return StateVisit.Pending;
         }
+
+        if (
+            await move.Inserts.AdmitAsync(id, type, (target, found), cancellationToken) is not { } inserts
+            || await TryWriteAsync(id, type, (target, inserts), (state, record.Exists), cancellationToken)
+                is not { } written
+        )
+        {
+            // A conflict may come from another writer, which the next round then notices.
+            await (
+                found.Gate.IsWatched
+                    ? move.Groups.TryMarkAsync(claimed, found.Mark, cancellationToken)
+                    : Task.CompletedTask
+            );
+            return StateVisit.Pending;
+        }
+
+        move.Watch.OnMirrored();
 
         // A storage from which the states came stores what it always has, and the way back must not depend on more.
         var copy = move.Note.IsOutward ? await type.ReadAsync(move.Other, id, cancellationToken) : null;
@@ -116,53 +143,77 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         {
             Inserts = inserts,
         };
-        await SendAsync(
-            MoveMessageKind.Mirrored,
-            found,
-            [.. version.Encode(), .. found.Location.Key],
-            cancellationToken
-        );
+        byte[] marks = found.Gate.IsWatched ? [.. claimed.Mark.Encode(), .. PendingMark.Of(written).Encode()] : [];
+        var kind = found.Gate.IsWatched ? MoveMessageKind.MirroredClaim : MoveMessageKind.Mirrored;
+        await SendAsync(kind, found, [.. marks, .. version.Encode(), .. found.Location.Key], cancellationToken);
         return StateVisit.Present(record.Payload.Length);
-
-        async Task<OtherState?> TryWriteAsync()
-        {
-            try
-            {
-                // Some storages ignore the clear of an absent state, which would leave the ETag valid for an earlier write.
-                var stored =
-                    record.Exists || target.HasETag
-                        ? target
-                        : await type.TryReplaceAsync(move.Other, id, target, (state, true), cancellationToken);
-                return stored is null
-                    ? null
-                    : await type.TryReplaceAsync(move.Other, id, stored, (state, record.Exists), cancellationToken);
-            }
-            catch (RaftUnavailableException exception) when (!target.HasETag)
-            {
-                move.Inserts.OnFailed(id, inserts, exception.Message);
-                throw;
-            }
-        }
     }
 
     /// <summary>Compares a state that Raft has a record of.</summary>
-    /// <exception cref="RaftException">The other storage has something else, although no change is pending.</exception>
-    public async Task<StateVisit> CompareAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
+    /// <exception cref="RaftException">The storages differ in a way that no pending change explains.</exception>
+    public async Task<StateVisit> CompareAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken) =>
+        await ExamineAsync(id, type, cancellationToken) switch
+        {
+            (_, { } difference) => throw Disagreement(difference),
+            ({ IsPending: false, Record: { } record }, _) => record.Exists
+                ? StateVisit.Present(record.Payload.Length)
+                : StateVisit.Absent,
+            _ => StateVisit.Pending,
+        };
+
+    /// <summary>Lets the mirror write a state that differs, and counts only such a state.</summary>
+    public async Task<StateVisit> RepairAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
     {
-        if (await move.Groups.ReadAsync(id, cancellationToken) is not { IsPending: false, Record: { } record } found)
+        if (await ExamineAsync(id, type, cancellationToken) is not ({ Record: { } record } found, not null))
         {
-            return StateVisit.Pending;
+            return StateVisit.Uncounted;
         }
 
-        var other = await type.ReadAsync(move.Other, id, cancellationToken);
-        if (await FindDifferenceAsync(type, found, other, cancellationToken) is not { } difference)
+        await move.Groups.OverwriteAsync(found, cancellationToken);
+        return StateVisit.Present(record.Payload.Length);
+    }
+
+    /// <summary>Stores the other storage's version of a state, as a grain's write would. Counts it if it was stored.</summary>
+    public async Task<StateVisit> FetchAsync(
+        RaftStateId id,
+        StateClass type,
+        bool overwrites,
+        CancellationToken cancellationToken
+    )
+    {
+        var found = await move.Groups.ReadAsync(id, cancellationToken);
+        if (found is { Gate.Stage: MoveStage.Copying, Record: null })
         {
-            return record.Exists ? StateVisit.Present(record.Payload.Length) : StateVisit.Absent;
+            return await CopyAsync(id, type, found, MoveMessageKind.CopyListed, cancellationToken);
         }
 
-        return (await move.Groups.ReadAsync(id, cancellationToken)).Record?.Version == record.Version
-            ? throw new RaftException($"The storages disagree: {difference}.")
-            : StateVisit.Pending;
+        if (
+            (found.Record is not null && !overwrites)
+            || await type.ReadAsync(move.Other, id, cancellationToken) is not { Exists: true } source
+        )
+        {
+            return StateVisit.Uncounted;
+        }
+
+        var writer = await move.Serializers.ChooseAsync(cancellationToken);
+        var expected = found.Record is { } record ? Expectation.Exactly(record.Version) : Expectation.Absent;
+        var payload = Serialize(id, type, writer, source);
+        var command = GrainCommand.Write(found.Location, OperationIds.Next(writer.Mark), expected, payload);
+        if (
+            (await move.Router.ProposeAsync(found.Location, command, cancellationToken)).Verdict
+            is not GrainVerdict.Written
+        )
+        {
+            throw new RaftException("The state was not fetched, because its grain has written it meanwhile.");
+        }
+
+        // The row is now known, so the mirror may replace it.
+        if (await move.Groups.ReadAsync(id, cancellationToken) is var now && !now.Mark.Admits(source))
+        {
+            await move.Groups.TryMarkAsync(now, PendingMark.Of(source), cancellationToken);
+        }
+
+        return StateVisit.Present(payload.Length);
     }
 
     /// <summary>Counts a state of the listing as pending if it has yet to be copied.</summary>
@@ -175,6 +226,66 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         && (await type.ReadAsync(move.Other, id, cancellationToken)).Exists
             ? StateVisit.Pending
             : StateVisit.Uncounted;
+
+    private static RaftException Disagreement(string difference) =>
+        new(
+            $"The storages disagree: {difference}. 'orleans-raft move fetch' takes that storage's version, and "
+                + "'orleans-raft move repair' keeps Raft's."
+        );
+
+    private async Task<OtherState?> TryWriteAsync(
+        RaftStateId id,
+        StateClass type,
+        (OtherState Row, ulong Inserts) target,
+        (object? State, bool Exists) next,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            // Some storages ignore the clear of an absent state, which would leave the ETag valid for an earlier write.
+            var stored =
+                next.Exists || target.Row.HasETag
+                    ? target.Row
+                    : await type.TryReplaceAsync(move.Other, id, target.Row, (next.State, true), cancellationToken);
+            return stored is null ? null : await type.TryReplaceAsync(move.Other, id, stored, next, cancellationToken);
+        }
+        catch (RaftUnavailableException exception) when (!target.Row.HasETag)
+        {
+            move.Inserts.OnFailed(id, target.Inserts, exception.Message);
+            throw;
+        }
+    }
+
+    // A difference counts only if the mirror cannot have written between the two readings of the group.
+    private async Task<(MovedRecord Found, string? Difference)> ExamineAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    )
+    {
+        var found = await move.Groups.ReadAsync(id, cancellationToken);
+        if (found.Record is null || found.Mark.Kind is MarkKind.Any or MarkKind.Claimed)
+        {
+            return (found, null);
+        }
+
+        // On the way out, two states that share a row may have equal values for now.
+        var other = await type.ReadAsync(move.Other, id, cancellationToken);
+        var checksETag = found.IsPending || found.Gate is { IsWatched: true, Stage: MoveStage.Mirroring };
+        var difference = found.IsPending ? null : await FindDifferenceAsync(type, found, other, cancellationToken);
+        difference ??= checksETag && !found.Expected.Admits(other) ? ForeignRow : null;
+        if (difference is null)
+        {
+            return (found, null);
+        }
+
+        var now = await move.Groups.ReadAsync(id, cancellationToken);
+        return (
+            now,
+            (now.Gate, now.Expected, now.Mirrored) == (found.Gate, found.Expected, found.Mirrored) ? difference : null
+        );
+    }
 
     // The gate was read before the other storage, so no silo can have had a write acknowledged there since.
     private async Task<StateVisit> CopyAsync(
@@ -250,6 +361,18 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         }
 
         var own = await DeserializeAsync(type, found, cancellationToken);
+
+        // A storage from which the states came need not keep members that it has never stored.
+        if (
+            other.Exists
+            && found.Gate.Stage is MoveStage.Copying
+            && found.Mirrored?.Version == found.Record?.Version
+            && found.Expected.Admits(other)
+        )
+        {
+            own = move.Other.Serializer is { } serializer ? type.PassThrough(serializer, own) : other.State;
+        }
+
         return
             other.Exists
             && StateComparison.FindChanged(own, other.State, move.Options.TransientMembers) is { Count: > 0 } changed

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Notes;
 /// The move of one provider's states, or of the reminders, as the <see cref="ClusterNotes"/> have it.
 /// </summary>
 /// <param name="Phase">Which storage serves.</param>
-/// <param name="Turn">Rises with each change of the phase. 0 in a note that is only assumed.</param>
+/// <param name="Turn">Rises with each change of the phase. 0 until a move starts.</param>
 /// <param name="FirstTurn">The turn with which the latest move began.</param>
 /// <param name="IsOutward">Whether that move began in Raft.</param>
 internal sealed record MoveNote(RaftMovePhase Phase, long Turn, long FirstTurn, bool IsOutward) : StoredNote
@@ -30,14 +30,54 @@ internal sealed record MoveNote(RaftMovePhase Phase, long Turn, long FirstTurn, 
     /// <summary>How many states of that pass did not exist.</summary>
     public long Absent { get; init; }
 
+    /// <summary>Whether the move began at <see cref="Wire.FeatureLevels.WatchedMoves"/>.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsWatched { get; init; }
+
+    /// <summary>Identifies the latest sign that the other storage has lost writes; null once a check has followed.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public Guid? Setback { get; init; }
+
+    /// <summary>What the groups keep when the other storage serves.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public KeptCopies Kept { get; init; }
+
+    /// <summary>Whether Raft serves because the move was given up. A new declaration then begins anew.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsAbandoned { get; init; }
+
+    /// <summary>In a note of turn 0, the last turn of an abandoned move.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long FormerTurn { get; init; }
+
+    /// <summary>The highest turn that a group's gate can have. Recording a declaration takes one.</summary>
+    [JsonIgnore]
+    public long GateTurn => Turn == 0 ? FormerTurn + 1 : Turn;
+
     /// <summary>Whether the groups have all states.</summary>
     [JsonIgnore]
     public bool IsWhole => Phase is RaftMovePhase.InRaft || (Phase is RaftMovePhase.Moving && IsOutward);
 
-    /// <summary>Whether the groups have only some of the states, or outdated ones.</summary>
+    /// <summary>Whether calls wait, because neither storage serves.</summary>
     [JsonIgnore]
-    public bool IsPartial => !IsWhole && this is not { Phase: RaftMovePhase.InOther, IsSettled: true };
+    public bool IsSwitching => Phase is RaftMovePhase.Starting or RaftMovePhase.Returning;
+
+    /// <summary>Whether the groups still have what they had when the other storage took over.</summary>
+    [JsonIgnore]
+    public bool HasCopies => Phase is RaftMovePhase.InOther && Kept is not KeptCopies.None;
 
     /// <summary>The note of the next turn.</summary>
     public MoveNote Then(RaftMovePhase phase) => this with { Phase = phase, Turn = Turn + 1, IsSettled = false };
+}
+
+/// <summary>The copies that Raft keeps after it has handed its states over. The numbers are stored.</summary>
+internal enum KeptCopies
+{
+    None = 0,
+
+    /// <summary>The other storage had the same at that time.</summary>
+    Equal = 1,
+
+    /// <summary>Some may be the only good ones.</summary>
+    Differing = 2,
 }

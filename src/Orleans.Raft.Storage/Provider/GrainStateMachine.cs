@@ -220,7 +220,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         if (isMoving)
         {
             // A clear leaves its record, or the state would be copied again.
-            MoveRows.NoteChange(rows, command.Key.Span);
+            MoveRows.NoteChange(rows, gate, command.Key.Span, stored);
         }
         else if (command.Kind is GrainCommandKind.Delete)
         {

@@ -14,8 +14,14 @@ internal sealed class MoveCommand : IRemoteCommand
     );
     private readonly Option<bool> _allowUnlisted = Flag(
         "--allow-unlisted",
-        "Finish although grains have read states that the listing lacks."
+        "Finish although the listing is empty, or lacks states that grains have read."
     );
+    private readonly Option<string> _acceptLoss = Text(
+        "--accept-loss",
+        "The number of differing states that may lose one of their versions."
+    );
+    private readonly Option<string> _grain = Text("--grain", "The grain of one state, as 'move compare' prints it.");
+    private readonly Option<string> _name = Text("--name", "The name of that state.");
 
     public int Order => 58;
 
@@ -38,22 +44,42 @@ internal sealed class MoveCommand : IRemoteCommand
                 session => CheckAsync(session, "rehearse")
             ),
             commands.Make("start", "Lets Raft serve, and copies the states in the background.", change, session =>
-                SwitchAsync(session, "start")
+                ChangeAsync(session, "start")
             ),
             commands.Make("compare", "Compares both storages. Exits with 1 if a state differs.", check, session =>
                 CheckAsync(session, "compare")
             ),
-            commands.Make("back", "Undoes the move, and keeps every write.", change, session =>
-                SwitchAsync(session, "back")
+            commands.Make("back", "Undoes the move, and keeps every write.", [.. change, _acceptLoss], session =>
+                ChangeAsync(session, "back", ("acceptLoss", session.Get(_acceptLoss)))
             ),
-            commands.Make("finish", "Ends the move for good.", [.. change, _allowUnlisted], session =>
-                SwitchAsync(
+            commands.Make("finish", "Ends the move for good.", [.. change, _allowUnlisted, _acceptLoss], session =>
+                ChangeAsync(
                     session,
                     "finish",
                     ("confirmation", "finish"),
+                    ("acceptLoss", session.Get(_acceptLoss)),
                     ("allowUnlisted", session.Get(_allowUnlisted) ? "true" : null)
                 )
             ),
+            commands.Make(
+                "repair",
+                "Writes Raft's version of each differing state to the other storage.",
+                change,
+                session => ChangeAsync(session, "repair")
+            ),
+            commands.Make(
+                "fetch",
+                "Brings in the states that Raft lacks, or replaces one.",
+                [.. change, _grain, _name],
+                session => ChangeAsync(session, "fetch", ("grain", session.Get(_grain)), ("name", session.Get(_name)))
+            ),
+            commands.Make("resume", "Lets Raft serve the copies that it has kept.", change, session =>
+                ChangeAsync(session, "resume", ("confirmation", "resume"))
+            ),
+            commands.Make("discard", "Deletes the copies that Raft has kept.", change, session =>
+                ChangeAsync(session, "discard", ("confirmation", "discard"))
+            ),
+            commands.Make("abandon", "Gives up a move that no silo declares any more.", change, AbandonAsync),
         };
     }
 
@@ -90,15 +116,33 @@ internal sealed class MoveCommand : IRemoteCommand
             Print(session, all.Items("moves"))
         );
 
-    private async Task<int> CheckAsync(Session session, string verb)
+    private Task<int> CheckAsync(Session session, string verb) =>
+        RunAsync(session, session.Client.PostAsync($"moves/{verb}", ("provider", session.Get(_provider))));
+
+    private async Task<int> AbandonAsync(Session session)
     {
-        var starting = session.Client.PostAsync($"moves/{verb}", ("provider", session.Get(_provider)));
+        await session.ConfirmAsync(
+            "The move will be given up.",
+            "Warning: the provider's grains will start empty. Their states stay in the other storage."
+        );
+        return await session.RunJobAsync(
+            session.Client.PostAsync("moves/abandon", ("provider", session.Get(_provider)), ("confirmation", "abandon"))
+        );
+    }
+
+    private static async Task<int> RunAsync(Session session, Task<JsonNode> starting)
+    {
         var (id, hasProblems) = ((await starting).Text("id"), false);
         try
         {
             return await session.RunJobAsync(starting, result => hasProblems = result.Number("failed") > 0);
         }
-        catch (CommandException) when (hasProblems)
+        finally
+        {
+            await (hasProblems ? ListAsync() : Task.CompletedTask);
+        }
+
+        async Task ListAsync()
         {
             try
             {
@@ -109,16 +153,15 @@ internal sealed class MoveCommand : IRemoteCommand
                 // Grain keys need a further right. The verdict stands without them.
                 session.Note($"The states cannot be listed: {exception.Message}");
             }
-
-            throw;
         }
     }
 
-    private async Task<int> SwitchAsync(Session session, string verb, params (string, string?)[] arguments)
+    private async Task<int> ChangeAsync(Session session, string verb, params (string, string?)[] arguments)
     {
         var move = await session.Client.GetAsync("moves/one", ("provider", session.Get(_provider)));
         await session.ConfirmAsync(move.Text("summary"), move["effects"]!.Text(verb));
-        return await session.RunJobAsync(
+        return await RunAsync(
+            session,
             session.Client.PostAsync($"moves/{verb}", [("provider", move.Text("provider")), .. arguments])
         );
     }

@@ -84,8 +84,13 @@ internal static class FeatureLevels
     /// <summary>The catalog drops a family of groups that no silo registers.</summary>
     public const int Drops = 13;
 
+    /// <summary>
+    /// During a move, groups know what the other storage must have. They keep their copies when that takes over.
+    /// </summary>
+    public const int WatchedMoves = 14;
+
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = Drops;
+    public const int Known = WatchedMoves;
 
     /// <summary>The lowest level at which an upgrade can be held.</summary>
     public const int OldestHeld = OversizedLanes;
@@ -95,9 +100,11 @@ internal static class FeatureLevels
     /// </summary>
     public const int OfVoters = OversizedLanes;
 
-    /// <summary>The features that wait for <see cref="Known"/> in a cluster of <see cref="OldestHeld"/>.</summary>
-    public const string Newest =
-        "moving states from or to another provider, long values in indexes, and dropping groups";
+    /// <summary>The features that wait for <see cref="Known"/>, from <see cref="OldestHeld"/> on.</summary>
+    public static string NewerThan(int level) =>
+        level < Moves
+            ? "moving states from or to another provider, long values in indexes, and dropping groups"
+            : "noticing other writers during a move of states, and keeping Raft's copies after it";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using MoveShop;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft.Cluster.Tests.Advice;
 using Orleans.Raft.Cluster.Tests.Provider;
 using Orleans.Raft.Cluster.Tests.Provider.Backing;
 using Orleans.Runtime;
@@ -53,7 +54,7 @@ public sealed class MoveToolTests
             moved.WriteStateAsync("w", GrainId.Create("wallet", "a"), wallet)
         );
         Assert.Contains("Wallet.Credit", refusal.Message, StringComparison.Ordinal);
-        await scene.ExpectAsync("backup create --to " + scene.DirectoryOf(1), 1, "are moving");
+        await scene.ExpectAsync("backup create --to " + scene.DirectoryOf(1), 0, "which another storage had");
         await WriteDuringAsync(ForAllAsync("back"), grains.GetGrain<IMemoGrain>("new"), old);
         var stored = new GrainState<CounterState>();
         await old.ReadStateAsync("counter", counter.GetGrainId(), stored);
@@ -83,6 +84,60 @@ public sealed class MoveToolTests
 
         Task ForAllAsync(string verb) =>
             Task.WhenAll(Providers.Select(one => scene.ExpectAsync($"move {verb} {one} --yes")));
+    }
+
+    [SkippableFact]
+    [Trait("Remedy", "move-undeclared: move abandon")]
+    public async Task A_Redis_that_restarts_from_a_snapshot_gets_every_write_before_it_serves_again()
+    {
+        await using var redis = await DatabaseServer.StartAsync("redis");
+        await using var client = await ConnectionMultiplexer.ConnectAsync($"{redis.Connection},allowAdmin=true");
+        var declares = true;
+        await using var scene = new AdminScene(silos: 1, founders: 1, groups: 1, (orleans, _) => orleans
+                .AddRedisGrainStorage("old", options =>
+                    options.ConfigurationOptions = ConfigurationOptions.Parse(redis.Connection)
+                )
+                .AddRaftGrainStorage("shop", (RaftGrainStorageOptions options) =>
+                {
+                    if (declares)
+                    {
+                        options.MoveFrom("old", (context, token) =>
+                            RedisListing.ListAsync(redis.Connection, context, token)
+                        );
+                    }
+                }));
+        await scene.StartAsync(0);
+        var (person, server) = (new Operator(scene.Url(0)), client.GetServers()[0]);
+        await Task.WhenAll(Basket("a").AddAsync("tea"), Basket("b").AddAsync("tea"));
+        await scene.ExpectAsync("move start --yes");
+        await server.ExecuteAsync("SAVE");
+        await Task.WhenAll(Basket("a").AddAsync("milk"), Basket("b").AddAsync("milk"));
+        await CatchUpAsync(scene);
+        await Until.TrueAsync(() => server.Keys(pattern: "*/silo-*").Any());
+        await redis.CrashAsync();
+
+        await person.FindAsync("move-stuck", "'old' may have lost writes");
+        await scene.ExpectAsync("move back --yes", 1, "basket/a");
+        await scene.ExpectAsync("move back --yes --accept-loss 2", 0, "basket/b");
+        await scene.ExpectAsync("move resume --yes");
+        await scene.ExpectAsync("move fetch --yes --grain basket/b --name contents", 0, "fetched 1 state");
+        await scene.ExpectAsync("move repair --yes", 0, "version of 1 state");
+        await scene.ExpectAsync("move back --yes", 0, "keeps its copies");
+        var stored = new GrainState<Basket>();
+        await scene
+            .Silos[0]
+            .GetRequiredKeyedService<IGrainStorage>("old")
+            .ReadStateAsync("contents", Basket("a").GetGrainId(), stored);
+        Assert.Equal(["tea", "milk"], stored.State!.Items);
+        await scene.ExpectAsync("move discard --yes");
+
+        declares = false;
+        await scene.Silos.StopAsync(0);
+        await scene.Silos.StartAsync(0);
+        await person.FollowAsync(await person.FindAsync("move-undeclared"), "move abandon");
+        Assert.Equal(0, await Basket("a").CountAsync());
+
+        IBasketGrain Basket(string key) => scene.Grains.GetGrain<IBasketGrain>(key);
     }
 
     // Some of these writes are pending when the calls are paused.

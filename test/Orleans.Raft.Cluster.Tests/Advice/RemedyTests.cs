@@ -34,6 +34,7 @@ public sealed partial class RemedyTests
         "GroupRecoveries.cs",
         "GroupRoutes.cs",
         "IndexRoutes.cs",
+        "MoveCheck.cs",
         "MoveHost.cs",
         "MoveManagement.cs",
         "MoveRoutes.cs",
@@ -41,6 +42,9 @@ public sealed partial class RemedyTests
         "StateRoutes.cs",
         "SurvivorRecovery.cs",
         "VoterRoutes.cs",
+        // The details in the status of a move.
+        "MoveWatch.cs",
+        "StateTransfer.cs",
         // A remark of a healthy status.
         "HeldUpgrade.cs",
         // Exceptions for grains.

@@ -1,15 +1,21 @@
+using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Provider;
 using Orleans.Storage;
 
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
 /// A database outside the cluster, as a grain storage. It reads consistently and checks ETags. Every silo reaches it, also
-/// one that is cut off from the others, and a request arrives even if its sender has died.
+/// one that is cut off from the others, and a request arrives even if its sender has died. It can also go back in time, fold
+/// keys, expire rows, and have another writer.
 /// </summary>
 internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrainStorage
 {
-    private readonly SortedDictionary<(GrainId Grain, string Name), (object? Value, string ETag)> _rows = [];
+    private SortedDictionary<(GrainId Grain, string Name), (object? Value, string ETag)> _rows = [];
     private int _versions;
+
+    /// <summary>Set by a workload for its calls, to tell them from the mirror's.</summary>
+    public static AsyncLocal<bool> IsOfGrain { get; } = new();
 
     /// <summary>The share of calls that fail, before or after their effect.</summary>
     public int FailurePercent { get; set; }
@@ -26,6 +32,33 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
     /// <summary>How late the other writes arrive; null for the usual.</summary>
     public TimeSpan? WriteDelay { get; set; }
 
+    /// <summary>How late the next read of a grain's state arrives; null for the usual.</summary>
+    public TimeSpan? NextReadDelay { get; set; }
+
+    /// <summary>The id under which a grain's rows are stored.</summary>
+    public Func<GrainId, GrainId> Fold { get; set; } = static grain => grain;
+
+    /// <summary>The states that a grain's late call has changed after Raft took over.</summary>
+    public HashSet<string> Strays { get; } = [];
+
+    /// <summary>Returns what takes the storage back to this moment.</summary>
+    public Action TakeSnapshot()
+    {
+        var saved = _rows.ToDictionary();
+        return () => _rows = new(saved);
+    }
+
+    /// <summary>Returns what deletes the rows that are not written after this moment.</summary>
+    public Action BeginExpiry()
+    {
+        var saved = _rows.ToList();
+        return () => _rows = new(_rows.Except(saved).ToDictionary());
+    }
+
+    /// <summary>Writes as a program that knows nothing of the move.</summary>
+    public void Overwrite(GrainId grain, string text) =>
+        _rows[(Fold(grain), MovingWorkload.Name)] = (new Note { Text = text }, $"{++_versions}");
+
     public IAsyncEnumerable<RaftStateId> List(RaftMoveContext context, CancellationToken cancellationToken) =>
         _rows.Keys.Select(static key => new RaftStateId(key.Grain, key.Name)).ToList().ToAsyncEnumerable();
 
@@ -35,37 +68,44 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
 
     public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
-        var (value, etag) = await CallAsync(isWrite: false, () => _rows.GetValueOrDefault((grainId, stateName)));
+        var (value, etag) = await CallAsync(isWrite: false, stateName, () =>
+            _rows.GetValueOrDefault((Fold(grainId), stateName))
+        );
         grainState.State = value is null ? Activator.CreateInstance<T>() : Clone((T)value);
         (grainState.ETag, grainState.RecordExists) = (etag, value is not null);
     }
 
     public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
-        ChangeAsync((grainId, stateName), grainState, Clone(grainState.State));
+        ChangeAsync((Fold(grainId), stateName), grainState, Clone(grainState.State));
 
     public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
-        await ChangeAsync((grainId, stateName), grainState, value: null);
+        await ChangeAsync((Fold(grainId), stateName), grainState, value: null);
         grainState.State = Activator.CreateInstance<T>();
     }
 
     private static T Clone<T>(T value) =>
         SiloServices.Serializer.Deserialize<T>(SiloServices.Serializer.SerializeToArray(value))!;
 
-    private async Task ChangeAsync<T>((GrainId, string) key, IGrainState<T> state, object? value)
+    private async Task ChangeAsync<T>((GrainId Grain, string Name) key, IGrainState<T> state, object? value)
     {
-        if (FailingWrites > 0)
+        if (FailingWrites > 0 && key.Name != OtherStorage.MarkerName)
         {
             FailingWrites--;
             throw new SinkException();
         }
 
-        var expected = state.ETag;
-        var (isDone, etag) = await CallAsync<(bool, string?)>(isWrite: true, () =>
+        var (expected, isOfGrain) = (state.ETag, IsOfGrain.Value);
+        var (isDone, etag) = await CallAsync<(bool, string?)>(isWrite: true, key.Name, () =>
         {
             if (_rows.GetValueOrDefault(key).ETag != expected)
             {
                 return (false, null);
+            }
+
+            if (isOfGrain && _rows.Values.Any(static row => row.Value is MoveMarker { IsMoved: true }))
+            {
+                Strays.Add($"{new RaftStateId(key.Grain, key.Name)}");
             }
 
             // As in ADO.NET, the clear of an absent state leaves no row.
@@ -82,7 +122,7 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
             : throw new InconsistentStateException($"{key} does not have the ETag {expected}");
     }
 
-    private async Task<T> CallAsync<T>(bool isWrite, Func<T> apply)
+    private async Task<T> CallAsync<T>(bool isWrite, string name, Func<T> apply)
     {
         var (random, fails) = (world.Random, world.Random.Percent(FailurePercent));
         if (!fails || random.Percent(50))
@@ -91,7 +131,12 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
                 isWrite && random.Percent(LatePercent)
                     ? random.Between(Millis(500), Seconds(8))
                     : random.Between(Millis(0.2), Millis(4));
-            (delay, NextDelay) = isWrite ? (NextDelay ?? WriteDelay ?? delay, null) : (delay, NextDelay);
+            if (name != OtherStorage.MarkerName)
+            {
+                (delay, NextDelay) = isWrite ? (NextDelay ?? WriteDelay ?? delay, null) : (delay, NextDelay);
+                (delay, NextReadDelay) = isWrite ? (delay, NextReadDelay) : (NextReadDelay ?? delay, null);
+            }
+
             var call = world.Outside.CallAsync(async () =>
             {
                 await world.WaitAsync(delay);

@@ -35,6 +35,7 @@ internal static class StateMoveScenarios
             CutsMembership = true,
             SplitPageBytes = random.OneOf(512, 4 << 20),
             RequestTimeout = Seconds(3),
+            FirstLevel = random.OneOf(FeatureLevels.Moves, FeatureLevels.Known, FeatureLevels.Known),
         };
         using var moving = new MovingCluster(world, mix, otherDeletesOnClear: random.Percent(50))
         {
@@ -57,10 +58,11 @@ internal static class StateMoveScenarios
 
         await faults;
         (moving.Other.FailurePercent, moving.Other.LatePercent) = (0, 0);
-        await Health.AwaitAsync(cluster);
         await Task.WhenAll(commands);
         await InsistAsync(moving, static move => move.StartAsync());
-        await world.WaitAsync(Seconds(3));
+        await world.WaitAsync(Seconds(8));
+        await InsistAsync(moving, move => RepairStraysAsync(moving, move));
+        await Health.AwaitAsync(cluster);
         var finishes = isOutward || random.Percent(50);
         await InsistAsync(moving, move => finishes ? move.FinishAsync(allowUnlisted: true) : move.BackAsync());
         await world.WaitAsync(Seconds(3));
@@ -133,10 +135,6 @@ internal static class StateMoveScenarios
         await move.StartAsync();
         await moving.CatchUpAsync();
         await RefusedAsync(
-            "are moving",
-            cluster.CallAsync(static silo => silo.Services.GetRequiredService<IRaftBackups>().CreateAsync())
-        );
-        await RefusedAsync(
             "cannot list",
             cluster.CallAsync(static silo =>
                 CatalogOf(silo).ReadAllAsync(RaftReadOptions.Linearizable, default).CountAsync().AsTask()
@@ -165,7 +163,8 @@ internal static class StateMoveScenarios
         );
 
         await RefusedAsync("1 states that the listing lacks", move.FinishAsync());
-        await move.FinishAsync(allowUnlisted: true);
+        await RefusedAsync("--accept-loss 1", move.FinishAsync(allowUnlisted: true));
+        await move.EndAsync(new() { AllowUnlisted = true, AcceptedLosses = 1 }, null);
         await RefusedAsync("is finished", move.BackAsync());
         await moving.DeployAsync(isOutward: null);
         await Task.WhenAll(listed.Reactivated().ReadAsync(), unlisted.Reactivated().ReadAsync());
@@ -180,7 +179,7 @@ internal static class StateMoveScenarios
         await Health.AwaitAsync(cluster);
         await moving.Other.WriteStateAsync("unknown", GrainId.Create("stray", "secret"), stray);
         await (await moving.AnyAsync()).StartAsync();
-        await AwaitFindingAsync("the pass through the states of 'other' keeps failing");
+        await moving.AwaitFindingAsync("the pass through the states of 'other' keeps failing");
         moving.Other.Delete("unknown", GrainId.Create("stray", "secret"));
         await Health.AwaitAsync(cluster);
 
@@ -189,7 +188,7 @@ internal static class StateMoveScenarios
         await moving.CatchUpAsync();
         moving.Other.FailurePercent = 100;
         await grain.WriteAsync();
-        await AwaitFindingAsync("writing its changes to 'other' keeps failing");
+        await moving.AwaitFindingAsync("writing its changes to 'other' keeps failing");
         moving.Other.FailurePercent = 0;
         await Health.AwaitAsync(cluster);
         await moving.CatchUpAsync();
@@ -204,23 +203,8 @@ internal static class StateMoveScenarios
             await world.WaitAsync(Seconds(5));
         }
 
-        await AwaitFindingAsync("writing its changes to 'other' keeps failing");
+        await moving.AwaitFindingAsync("writing its changes to 'other' keeps failing");
         await moving.CatchUpAsync();
-
-        async Task AwaitFindingAsync(string text)
-        {
-            foreach (var silo in cluster.Active.ToList())
-            {
-                await world.UntilAsync($"{silo.Name} does not say '{text}'", Seconds(60), async () =>
-                {
-                    var advice = (
-                        await silo.Process.CallAsync(() => silo.Local.GetHealthWithClusterAsync(default))
-                    ).Advise();
-                    Assert.DoesNotContain("secret", advice, StringComparison.Ordinal);
-                    return advice.Contains(text, StringComparison.Ordinal) ? null : advice;
-                });
-            }
-        }
     }
 
     [Scenario(Seeds = 1)]
@@ -300,7 +284,7 @@ internal static class StateMoveScenarios
             {
                 var move = MoveHost.Find(silo.Services, SiloServices.Storage)!.Move;
                 var note = await move.ReadNoteAsync(default);
-                await move.Groups.SetAsync(new(stage, (ulong)note.Turn, (ulong)note.FirstTurn), default);
+                await move.Groups.SetAsync(MoveGroups.GateOf(note, stage), default);
             });
     }
 
@@ -384,6 +368,7 @@ internal static class StateMoveScenarios
         await brief.WriteAsync();
         await world.WaitAsync(Seconds(2));
         await brief.ClearAsync();
+        Assert.Equal(1, (await move.RepairAsync(null)).States);
         await moving.CatchUpAsync();
         await move.BackAsync();
         await world.WaitAsync(Seconds(100));
@@ -458,7 +443,7 @@ internal static class StateMoveScenarios
             moving.IsOutward = isOutward;
             await machines[0].StopAsync();
             machines[0].Start();
-            await Health.AwaitAsync(moving.Cluster);
+            await world.WaitAsync(Seconds(10));
         }
     }
 
@@ -511,6 +496,9 @@ internal static class StateMoveScenarios
         var (move, backups) = (MovingCluster.ManagementOf(silos[0]), silos.Service<IRaftBackups>(0));
         var before = await BackupPlace.MarkAsync(silos, "old");
         await move.StartAsync();
+        await silos.ReadAsync(0, 0);
+        Assert.True((await backups.CreateAsync()).Parts is [{ IsElsewhere: true, Records: 0 }]);
+        var during = await BackupPlace.MarkAsync(silos, "old");
         await move.BackAsync();
         var undone = await backups.CreateAsync();
         Assert.True(Assert.Single(undone.Parts).IsElsewhere);
@@ -532,6 +520,7 @@ internal static class StateMoveScenarios
         var fresh = await place.StartAsync("r", waitsForRestore: true);
         await RefusedAsync("another storage had them", fresh.Service<IRaftBackups>(0).RestoreAsync(before.Name));
         await RefusedAsync("another storage had them", fresh.Service<IRaftBackups>(0).RestoreAsync(undone.Name));
+        await RefusedAsync("another storage had them", fresh.Service<IRaftBackups>(0).RestoreAsync(during.Name));
         await fresh.Service<IRaftBackups>(0).RestoreAsync(after.Name);
         await fresh.AssertHasAsync(0, 1, "new");
 
@@ -634,7 +623,7 @@ internal static class StateMoveScenarios
     private static IRaftStorageCatalog CatalogOf(SimSilo silo) =>
         silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage);
 
-    private static async Task RefusedAsync(string text, Task call) =>
+    internal static async Task RefusedAsync(string text, Task call) =>
         Assert.Contains(
             text,
             (await Assert.ThrowsAnyAsync<RaftException>(() => call)).Message,
@@ -647,6 +636,16 @@ internal static class StateMoveScenarios
             var call = command(await moving.AnyAsync());
             return await Outcomes.OfAsync(call) is Outcome.Done ? null : call.Exception?.InnerException?.Message;
         });
+
+    // Only a grain's late write may cause a difference. A repair of any other would hide a lost write or a false alarm.
+    private static async Task RepairStraysAsync(MovingCluster moving, IRaftMoveManagement move)
+    {
+        var problems = (await move.CompareAsync()).Problems;
+        Assert.DoesNotContain(problems, one =>
+            one.Reason.Contains("disagree", StringComparison.Ordinal) && !moving.Other.Strays.Contains(one.State!)
+        );
+        await (problems.Count > 0 ? move.RepairAsync(null) : Task.CompletedTask);
+    }
 
     // A silo that was wrongly declared dead still reaches the old storage, and hears nothing of the switch.
     private static async Task StartBesideZombieAsync(MovingCluster moving, MovingWorkload workload)
@@ -670,7 +669,7 @@ internal static class StateMoveScenarios
     private static async Task<Task> SwitchAsync(MovingCluster moving, Load load, bool isStart)
     {
         var (world, move) = (moving.Cluster.World, await moving.AnyAsync());
-        var call = Outcomes.OfAsync(isStart ? move.StartAsync() : move.BackAsync());
+        var call = Outcomes.OfAsync(isStart ? move.StartAsync() : BackAsync());
         for (var end = world.Now + Seconds(15); !isStart && !call.IsCompleted && !IsReturning() && world.Now < end; )
         {
             await world.WaitAsync(Millis(5));
@@ -692,6 +691,12 @@ internal static class StateMoveScenarios
         await Task.WhenAny(call, world.WaitAsync(Seconds(15)));
         world.Count($"state move: {(isStart ? "start" : "back")} {(call.IsCompleted ? await call : "is slow")}");
         return call;
+
+        async Task BackAsync()
+        {
+            await (moving.Other.Strays.Count > 0 ? RepairStraysAsync(moving, move) : Task.CompletedTask);
+            await move.BackAsync();
+        }
 
         bool IsReturning() =>
             moving.Cluster.Active.Any(static silo =>
@@ -719,52 +724,6 @@ internal static class StateMoveScenarios
         public BinaryData Serialize<T>(T? input) => new(SiloServices.Serializer.SerializeToArray(input));
 
         public T? Deserialize<T>(BinaryData input) => SiloServices.Serializer.Deserialize<T>(input.ToArray());
-    }
-
-    /// <summary>A grain whose state has no other writer. Its calls throw if they fail or read anything but its last write.</summary>
-    private sealed class OnlyWriter(SimCluster cluster, string key)
-    {
-        private readonly GrainState<Note> _state = new(new Note());
-        private string? _value;
-
-        public GrainId Id => GrainId.Create(Name, key);
-
-        public OnlyWriter Reactivated() => new(cluster, key) { _value = _value };
-
-        public async Task CallUntilAsync(Task end)
-        {
-            do
-            {
-                await CallAsync();
-                await cluster.World.WaitAsync(cluster.World.Random.Between(Millis(1), Millis(128)));
-            } while (!end.IsCompleted);
-        }
-
-        public Task CallAsync() =>
-            cluster.World.Random.Next(4) switch
-            {
-                0 => ReadAsync(),
-                1 => ClearAsync(),
-                _ => WriteAsync(),
-            };
-
-        public async Task ReadAsync()
-        {
-            await cluster.CallAsync(silo => MovingWorkload.StorageOf(silo).ReadStateAsync(Name, Id, _state));
-            Assert.Equal(_value, _state.RecordExists ? _state.State!.Text : null);
-        }
-
-        public Task WriteAsync()
-        {
-            _state.State = new Note { Text = _value = $"{key} at {cluster.World.Now}" };
-            return cluster.CallAsync(silo => MovingWorkload.StorageOf(silo).WriteStateAsync(Name, Id, _state));
-        }
-
-        public Task ClearAsync()
-        {
-            _value = null;
-            return cluster.CallAsync(silo => MovingWorkload.StorageOf(silo).ClearStateAsync(Name, Id, _state));
-        }
     }
 }
 

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Orleans.Configuration;
 using Orleans.Storage;
+using Xunit;
 
 namespace Orleans.Raft.ClusterSimulation;
 
@@ -22,7 +23,7 @@ internal sealed class MovingCluster : IDisposable
     /// <summary>What silos declare when they start next; null for no move.</summary>
     public bool? IsOutward { get; set; } = false;
 
-    /// <summary>A key that the listing leaves out.</summary>
+    /// <summary>The beginning of the keys that the listing leaves out.</summary>
     public string? Unlisted { get; set; }
 
     /// <summary>Whether a listing waits before it looks at the other storage.</summary>
@@ -45,14 +46,30 @@ internal sealed class MovingCluster : IDisposable
         );
 
     /// <summary>Restarts one silo after another with another declaration.</summary>
-    public async Task DeployAsync(bool? isOutward)
+    public async Task DeployAsync(bool? isOutward, bool staysHealthy = true)
     {
         IsOutward = isOutward;
         foreach (var machine in Cluster.Machines)
         {
             await machine.StopAsync();
             machine.Start();
-            await Health.AwaitAsync(Cluster);
+            await (staysHealthy ? Health.AwaitAsync(Cluster) : Cluster.World.WaitAsync(Seconds(10)));
+        }
+    }
+
+    /// <summary>Waits until the verdict of each silo has a text. None may have a key with the word "secret".</summary>
+    public async Task AwaitFindingAsync(string text)
+    {
+        foreach (var silo in Cluster.Active.ToList())
+        {
+            await Cluster.World.UntilAsync($"{silo.Name} does not say '{text}'", Seconds(60), async () =>
+            {
+                var advice = (
+                    await silo.Process.CallAsync(() => silo.Local.GetHealthWithClusterAsync(default))
+                ).Advise();
+                Assert.DoesNotContain("secret", advice, StringComparison.Ordinal);
+                return advice.Contains(text, StringComparison.Ordinal) ? null : advice;
+            });
         }
     }
 
@@ -85,7 +102,11 @@ internal sealed class MovingCluster : IDisposable
         }
 
         var began = Cluster.World.Now;
-        await foreach (var id in Other.List(context, cancellationToken).Where(id => $"{id.GrainId.Key}" != Unlisted))
+        await foreach (
+            var id in Other
+                .List(context, cancellationToken)
+                .Where(id => Unlisted is null || !$"{id.GrainId.Key}".StartsWith(Unlisted, StringComparison.Ordinal))
+        )
         {
             yield return id;
         }

@@ -89,9 +89,11 @@ internal sealed class MovingWorkload(SimCluster cluster, Load load, string[] key
         var outcome = await Outcomes.OfAsync(
             copy.Silo.Process.CallAsync(() =>
             {
+                SimOtherStorage.IsOfGrain.Value = true;
                 var call = value is null
                     ? StorageOf(copy.Silo).ClearStateAsync(Name, copy.Id, copy.State, Load.NextToken())
                     : StorageOf(copy.Silo).WriteStateAsync(Name, copy.Id, copy.State, Load.NextToken());
+                SimOtherStorage.IsOfGrain.Value = false;
 
                 // As a reentrant grain may do.
                 note.Text = "changed during the call";

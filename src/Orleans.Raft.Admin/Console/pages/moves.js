@@ -39,8 +39,11 @@ function renderMove(view, move) {
     canStart && run(view, move, 'rehearse', 'Rehearse', 'Every state is read and checked. Nothing is changed.'),
     canStart && run(view, move, 'start', 'Start', move.effects.start),
     isMoving && run(view, move, 'compare', 'Compare', 'Every state is read from both storages. Nothing is changed.'),
+    isMoving && run(view, move, 'repair', 'Repair', move.effects.repair),
+    move.hasCopies && run(view, move, 'resume', 'Resume', move.effects.resume, { confirmation: 'resume' }),
+    move.hasCopies && run(view, move, 'discard', 'Discard', move.effects.discard, { confirmation: 'discard' }),
     isMoving && run(view, move, 'back', 'Back', move.effects.back),
-    isMoving && move.isSettled && run(view, move, 'finish', 'Finish', move.effects.finish, { confirmation: 'finish', allowUnlisted: move.unlisted > 0 }));
+    isMoving && move.isSettled && run(view, move, 'finish', 'Finish', move.effects.finish, { confirmation: 'finish', allowUnlisted: move.unlisted > 0 || move.copied === 0 }));
 }
 
 export default {

@@ -156,8 +156,9 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     {
         try
         {
-            var read = group.Since is { } since
-                ? ReadChangesAsync(group, since, cancellationToken)
+            var read =
+                group.IsElsewhere ? AsyncEnumerable.Repeat(new MarkedPage([], 0, IsLast: true), 1)
+                : group.Since is { } since ? ReadChangesAsync(group, since, cancellationToken)
                 : ReadAsync(group, cancellationToken);
             await foreach (var page in read)
             {

@@ -24,13 +24,16 @@ public interface IRaftMoveManagement
 
     /// <summary>
     /// Starts the move, and returns when Raft serves. On the way in, calls of the provider wait for about three seconds.
-    /// The states are then copied in the background.
+    /// The states are then copied in the background. Outdated copies from an earlier move are deleted first.
     /// </summary>
     /// <exception cref="RaftException">A silo does not declare the move, the provider has states of its own, or the
     /// switch was given up.</exception>
     Task StartAsync(CancellationToken cancellationToken = default);
 
-    /// <summary>Compares every state in both storages, while the move is under way. No state is changed.</summary>
+    /// <summary>
+    /// Compares every state in both storages. After a move in, it finds the listed states that have stayed behind. No state
+    /// is changed.
+    /// </summary>
     /// <param name="progress">Gets the counts after each state.</param>
     /// <param name="cancellationToken">Ends the comparison.</param>
     /// <exception cref="RaftException">No move is under way.</exception>
@@ -39,22 +42,70 @@ public interface IRaftMoveManagement
         CancellationToken cancellationToken = default
     );
 
+    /// <summary>Lets the other storage get Raft's version of each state that differs, in the background.</summary>
+    /// <param name="progress">Gets the counts after each state.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>A report that counts only those states.</returns>
+    /// <exception cref="RaftException">No move is under way.</exception>
+    Task<RaftMoveReport> RepairAsync(
+        IProgress<RaftMoveReport>? progress,
+        CancellationToken cancellationToken = default
+    ) => throw new NotSupportedException();
+
+    /// <summary>Brings states from the other storage into Raft, during a move or after a move in.</summary>
+    /// <param name="state">A state whose version in Raft is replaced, even if it was cleared. With null, only the listed
+    /// states of which Raft has no record are fetched.</param>
+    /// <param name="progress">Gets the counts after each state.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>A report that counts the fetched states.</returns>
+    /// <exception cref="RaftException">Raft does not serve, or the other storage lacks the state. Or none is named, and the
+    /// provider has <c>DeleteStateOnClear</c>.</exception>
+    Task<RaftMoveReport> FetchAsync(
+        RaftStateId? state,
+        IProgress<RaftMoveReport>? progress,
+        CancellationToken cancellationToken = default
+    ) => throw new NotSupportedException();
+
     /// <summary>
-    /// Undoes the move. On the way in, the old storage catches up, and then calls wait until it has every acknowledged
-    /// write. It serves again, and Raft's copies are deleted. On the way out, the other storage is no longer kept up
-    /// to date.
+    /// Undoes the move. On the way in, all copied states are compared, and then calls wait until the old storage has every
+    /// acknowledged write. It serves again, and Raft keeps its copies. On the way out, the other storage is no longer kept
+    /// up to date.
     /// </summary>
-    /// <exception cref="RaftException">The move is finished, or the old storage did not get all changes in time. Raft
-    /// still serves.</exception>
+    /// <exception cref="RaftException">The move is finished, a state differs, or the old storage did not get all changes in
+    /// time. Raft still serves.</exception>
     Task BackAsync(CancellationToken cancellationToken = default);
 
     /// <summary>
-    /// Finishes the move. On the way in, the old storage is no longer read or written, so states that were neither listed
-    /// nor used stay behind. On the way out, the other storage takes over, and the states in Raft are deleted.
+    /// Lists and compares all states again, and finishes the move. On the way in, the old storage is no longer read or
+    /// written, so states that were neither listed nor used stay behind. On the way out, the other storage takes over, and
+    /// Raft keeps its copies.
     /// </summary>
-    /// <param name="allowUnlisted">Whether to finish although grains have read states that the listing lacks.</param>
+    /// <param name="allowUnlisted">See <see cref="RaftMoveEnd.AllowUnlisted"/>.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="RaftException">A listed state is not copied, the listing is incomplete, or the other storage did
-    /// not get all changes in time.</exception>
+    /// <exception cref="RaftException">A state differs or is not copied, the listing is empty or incomplete, or the other
+    /// storage did not get all changes in time.</exception>
     Task FinishAsync(bool allowUnlisted = false, CancellationToken cancellationToken = default);
+
+    /// <summary>Does what <see cref="FinishAsync"/> or <see cref="BackAsync"/> does, and can accept losses.</summary>
+    /// <param name="ending">Which of them, and what may be lost.</param>
+    /// <param name="progress">Gets the counts after each state.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>The comparison, whose problems are the accepted losses.</returns>
+    /// <exception cref="RaftException">As for those methods.</exception>
+    Task<RaftMoveReport> EndAsync(
+        RaftMoveEnd ending,
+        IProgress<RaftMoveReport>? progress,
+        CancellationToken cancellationToken = default
+    ) => throw new NotSupportedException();
+
+    /// <summary>
+    /// Lets Raft serve the copies that it has kept, so that the move is under way again. States that have changed in the
+    /// other storage since are outdated in Raft. They are reported as differences, and are not overwritten there.
+    /// </summary>
+    /// <exception cref="RaftException">Raft keeps no copies, or the switch was given up.</exception>
+    Task ResumeAsync(CancellationToken cancellationToken = default) => throw new NotSupportedException();
+
+    /// <summary>Deletes the copies that Raft has kept since the other storage took over.</summary>
+    /// <exception cref="RaftException">The other storage has not taken over.</exception>
+    Task DiscardAsync(CancellationToken cancellationToken = default) => throw new NotSupportedException();
 }

@@ -23,6 +23,9 @@ public sealed record RaftMoveStatus
     /// </summary>
     public bool IsSettled { get; init; }
 
+    /// <summary>Whether Raft keeps what it had when the other storage took over.</summary>
+    public bool HasCopies { get; init; }
+
     /// <summary>The listed states that Raft has so far. 0 on the way out.</summary>
     public long Copied { get; init; }
 

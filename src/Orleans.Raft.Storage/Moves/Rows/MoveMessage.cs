@@ -32,6 +32,15 @@ internal enum MoveMessageKind : byte
     /// <see cref="Mirrored"/>.
     /// </summary>
     CountInsert = 8,
+
+    /// <summary>
+    /// Replaces a state's <see cref="PendingMark"/>, if that is unchanged. The body is both marks and the key. This kind
+    /// and the next need a watched gate.
+    /// </summary>
+    Mark = 9,
+
+    /// <summary>As <see cref="Mirrored"/>, after a claim. The body begins with the claim and the written row's mark.</summary>
+    MirroredClaim = 10,
 }
 
 /// <summary>

@@ -20,6 +20,7 @@ internal sealed class MoveRows(IRowLayout layout)
     public const byte Unlisted = StoredTags.StateRows.MoveUnlisted;
 
     private const int PageBytes = 4 << 20;
+    private const int TwoMarks = 2 * PendingMark.Size;
 
     private static readonly byte[] GateKey = [StoredTags.StateRows.MoveGate];
     private static readonly byte[] Present = [1];
@@ -32,8 +33,18 @@ internal sealed class MoveRows(IRowLayout layout)
     /// <summary>Whether a table's rows have the keys of states, after the table's byte.</summary>
     public static bool IsOfStates(byte table) => table is Records or Pending or Mirrored or Unlisted;
 
-    /// <summary>Leaves a state pending.</summary>
-    public static void NoteChange(IScannedRows rows, ReadOnlySpan<byte> key) => rows.Put([Pending, .. key], Present);
+    /// <summary>Leaves a state pending, whose record is about to be replaced.</summary>
+    public static void NoteChange(IScannedRows rows, MoveGate gate, ReadOnlySpan<byte> key, GrainRecord? stored)
+    {
+        if (!gate.IsWatched)
+        {
+            rows.Put([Pending, .. key], Present);
+        }
+        else if (MarkOf(rows, key).Kind is MarkKind.None)
+        {
+            rows.Put([Pending, .. key], PendingMark.Of(gate, stored, MirroredOf(rows, key)).Encode());
+        }
+    }
 
     /// <summary>The gate that decides a command for a state. The group must own its slot.</summary>
     public MoveGate GateFor(IScannedRows rows, ReadOnlySpan<byte> key) => For(GateOf(rows), key);
@@ -64,7 +75,7 @@ internal sealed class MoveRows(IRowLayout layout)
         in MoveMessage message
     )
     {
-        if (message.Kind is (< MoveMessageKind.Set or > MoveMessageKind.Sweep) and not MoveMessageKind.CountInsert)
+        if (!Enum.IsDefined(message.Kind) || message.Kind is MoveMessageKind.Read or MoveMessageKind.Keys)
         {
             throw new NotSupportedException(
                 $"The command at {position} is for a move, and only a later release knows it. Upgrade this silo."
@@ -81,7 +92,8 @@ internal sealed class MoveRows(IRowLayout layout)
         {
             MoveMessageKind.Set => message.Gate.Turn >= gate.Turn,
             MoveMessageKind.Sweep => message.Gate == gate,
-            MoveMessageKind.Mirrored or MoveMessageKind.CountInsert => gate.Stage
+            MoveMessageKind.Mark => gate.FirstTurn == message.Gate.FirstTurn && MayMark(rows, gate, message.Body),
+            MoveMessageKind.Mirrored or MoveMessageKind.MirroredClaim or MoveMessageKind.CountInsert => gate.Stage
                 is not (MoveStage.Open or MoveStage.Discarding)
                 && IsCurrent(rows, message),
             _ => gate.Stage is MoveStage.Copying && gate.FirstTurn == message.Gate.FirstTurn,
@@ -150,9 +162,34 @@ internal sealed class MoveRows(IRowLayout layout)
     // A mirror's command counts only if no other mirror has begun or ended an insert of the state since its own reading.
     private static bool IsCurrent(IScannedRows rows, in MoveMessage message)
     {
-        var key = message.Body.Span[MirroredVersion.Size..];
-        return MirroredOf(rows, key).Inserts == MirroredVersion.Decode(message.Body).Inserts
-            && (message.Kind is MoveMessageKind.Mirrored || rows.Get([Pending, .. key]) is not null);
+        var body = message.Kind is MoveMessageKind.MirroredClaim ? message.Body[TwoMarks..] : message.Body;
+        var key = body.Span[MirroredVersion.Size..];
+        return MirroredOf(rows, key).Inserts == MirroredVersion.Decode(body).Inserts
+            && (message.Kind is not MoveMessageKind.CountInsert || rows.Get([Pending, .. key]) is not null);
+    }
+
+    private static PendingMark MarkOf(IScannedRows rows, ReadOnlySpan<byte> key) =>
+        PendingMark.Decode(rows.Get([Pending, .. key]));
+
+    // No state becomes pending behind a closed gate, since the other storage may be taking over.
+    private static bool MayMark(IScannedRows rows, MoveGate gate, ReadOnlyMemory<byte> body) =>
+        MarkOf(rows, body.Span[TwoMarks..]) is var mark
+        && mark == PendingMark.Decode(body)
+        && (mark.Kind is not MarkKind.None || gate.Stage is MoveStage.Copying or MoveStage.Mirroring);
+
+    // After a later claim the row may change again, so the state stays pending.
+    private static void EndClaim(IScannedRows rows, ReadOnlyMemory<byte> body)
+    {
+        var key = body.Span[(TwoMarks + MirroredVersion.Size)..];
+        if (MarkOf(rows, key) == PendingMark.Decode(body))
+        {
+            rows.Put([Pending, .. key], body[PendingMark.Size..TwoMarks].ToArray());
+            Acknowledge(rows, body[TwoMarks..]);
+        }
+        else if (MirroredOf(rows, key).IsInserting)
+        {
+            CountInsert(rows, key);
+        }
     }
 
     private static void CountInsert(IScannedRows rows, ReadOnlySpan<byte> key)
@@ -207,6 +244,15 @@ internal sealed class MoveRows(IRowLayout layout)
                 return default;
             case MoveMessageKind.Mirrored:
                 Acknowledge(rows, message.Body);
+                return default;
+            case MoveMessageKind.MirroredClaim:
+                EndClaim(rows, message.Body);
+                return default;
+            case MoveMessageKind.Mark:
+                rows.Put(
+                    [Pending, .. message.Body.Span[TwoMarks..]],
+                    message.Body[PendingMark.Size..TwoMarks].ToArray()
+                );
                 return default;
             case MoveMessageKind.CountInsert:
                 CountInsert(rows, message.Body.Span[MirroredVersion.Size..]);
@@ -268,7 +314,7 @@ internal sealed class MoveRows(IRowLayout layout)
         switch (stage, row.Key[0])
         {
             case (MoveStage.Mirroring or MoveStage.Copying, Records):
-                NoteChange(rows, key.Span);
+                rows.Put([Pending, .. key.Span], Present);
                 break;
             case (MoveStage.Discarding, Records):
                 var slot = (ushort)layout.SlotOf(row.Key);

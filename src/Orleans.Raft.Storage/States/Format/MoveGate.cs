@@ -30,13 +30,19 @@ internal readonly record struct MoveGate(MoveStage Stage, ulong Turn, ulong Firs
     // Marks the error, whose type must be one that every caller can deserialize.
     private const string RefusalKey = "Orleans.Raft.Moved";
 
+    private const byte Watched = 0x80;
+
+    /// <summary>Whether pending states note what the other storage must have. It is the stage's highest bit.</summary>
+    public bool IsWatched { get; init; }
+
     public bool IsServing => Stage is not (MoveStage.Closed or MoveStage.Discarding);
 
     /// <summary>Decodes the row. No bytes stand for a group that has never taken part in a move.</summary>
     public static MoveGate Decode(ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);
-        return new((MoveStage)reader.Byte(), reader.UInt64(), reader.UInt64());
+        var first = reader.Byte();
+        return new((MoveStage)(first & ~Watched), reader.UInt64(), reader.UInt64()) { IsWatched = first >= Watched };
     }
 
     /// <summary>The error for <see cref="GrainVerdict.Moved"/>.</summary>
@@ -59,7 +65,7 @@ internal readonly record struct MoveGate(MoveStage Stage, ulong Turn, ulong Firs
     {
         var bytes = new byte[Size];
         var writer = new ByteWriter(bytes);
-        writer.Byte((byte)Stage);
+        writer.Byte((byte)((byte)Stage | (IsWatched ? Watched : 0)));
         writer.UInt64(Turn);
         writer.UInt64(FirstTurn);
         return bytes;

@@ -15,7 +15,7 @@ internal sealed record UpgradeState(int Level, int Target, string[] Older, strin
     /// <summary>What waits, and for what.</summary>
     public string Message =>
         $"The cluster keeps feature level {Level} of {Target}, so the silos can still go back to the previous release. "
-        + (Level == FeatureLevels.OldestHeld ? $"These features wait: {FeatureLevels.Newest}. " : "")
+        + (Level >= FeatureLevels.OldestHeld ? $"These features wait: {FeatureLevels.NewerThan(Level)}. " : "")
         + (CanFinish ? "To enable them for good, run 'orleans-raft upgrade finish'." : $"{Obstacle}.");
 
     /// <summary>Why the upgrade can't be finished.</summary>

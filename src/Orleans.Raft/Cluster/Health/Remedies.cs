@@ -545,6 +545,14 @@ internal static class Remedies
                 + "itself."
         );
 
+    /// <summary>A silo runs without a move that the cluster has recorded.</summary>
+    public static Remedy MoveUndeclared(string provider) =>
+        new(
+            "move-undeclared",
+            "Declare the move on all silos again. If it is not under way, and the provider is to start without the other "
+                + $"storage's states, run 'orleans-raft move abandon {provider}'."
+        );
+
     // Streams.
 
     /// <summary>An implicit subscriber does not take an event.</summary>

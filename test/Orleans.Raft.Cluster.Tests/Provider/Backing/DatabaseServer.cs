@@ -7,7 +7,8 @@ namespace Orleans.Raft.Cluster.Tests.Provider.Backing;
 internal sealed class DatabaseServer : IAsyncDisposable
 {
     private readonly string _data;
-    private readonly Child? _process;
+    private Child? _process;
+    private Func<Task<Child>>? _start;
 
     private DatabaseServer(string data, Child? process, string kind, string connection)
     {
@@ -29,6 +30,13 @@ internal sealed class DatabaseServer : IAsyncDisposable
             _ => throw new ArgumentException($"There is no server of kind '{kind}'.", nameof(kind)),
         };
 
+    /// <summary>Kills Redis, and starts it from its last snapshot.</summary>
+    public async Task CrashAsync()
+    {
+        await _process!.DisposeAsync();
+        _process = await _start!();
+    }
+
     public async ValueTask DisposeAsync()
     {
         if (_process is not null)
@@ -44,14 +52,18 @@ internal sealed class DatabaseServer : IAsyncDisposable
         var command = Requires.Command("redis-server", "redis-server");
         var data = Directory.CreateTempSubdirectory("redis-").FullName;
         var port = SiloSet.FreePorts(1)[0];
-        var process = Start(command, $"--port {port} --bind 127.0.0.1 --dir {data} --save \"\" --appendonly no");
-        var server = new DatabaseServer(data, process, "redis", $"127.0.0.1:{port},abortConnect=false");
-        await ReachedAsync(async () =>
+        return new(data, await LaunchAsync(), "redis", $"127.0.0.1:{port},abortConnect=false") { _start = LaunchAsync };
+
+        async Task<Child> LaunchAsync()
         {
-            using var client = new System.Net.Sockets.TcpClient();
-            await client.ConnectAsync("127.0.0.1", port);
-        });
-        return server;
+            var process = Start(command, $"--port {port} --bind 127.0.0.1 --dir {data} --save \"\" --appendonly no");
+            await ReachedAsync(async () =>
+            {
+                using var client = new System.Net.Sockets.TcpClient();
+                await client.ConnectAsync("127.0.0.1", port);
+            });
+            return process;
+        }
     }
 
     private static async Task<DatabaseServer> StartPostgreSqlAsync()

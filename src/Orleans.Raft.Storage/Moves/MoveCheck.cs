@@ -1,0 +1,196 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Notes;
+
+namespace Orleans.Raft.Storage.Moves;
+
+/// <summary>
+/// One pass through both storages for an operator's command, which finds or removes their differences while grains use the
+/// states (docs/internals/safety.md#move-checks).
+/// </summary>
+internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgress<RaftMoveReport>? progress)
+{
+    private readonly MovePass _pass = new(move, progress);
+
+    public async Task<RaftMoveReport> CompareAsync(CancellationToken cancellationToken)
+    {
+        if (note.Phase is RaftMovePhase.Moving)
+        {
+            await VisitAsync(MoveRows.Records, move.Transfer.CompareAsync, cancellationToken);
+        }
+
+        await _pass.VisitListedAsync(
+            note.IsWhole ? move.Transfer.RequireKnownAsync : move.Transfer.FindUncopiedAsync,
+            cancellationToken
+        );
+        return await ConcludeAsync(cancellationToken);
+    }
+
+    public async Task<RaftMoveReport> RepairAsync(CancellationToken cancellationToken)
+    {
+        await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
+        await VisitAsync(MoveRows.Records, move.Transfer.RepairAsync, cancellationToken);
+        if ((await ConcludeAsync(cancellationToken)).Failed == 0)
+        {
+            await move.UpdateAsync(
+                now => now.Setback == note.Setback ? now with { Setback = null } : now,
+                cancellationToken
+            );
+        }
+
+        return _pass.Report;
+    }
+
+    public async Task<RaftMoveReport> FetchAsync(RaftStateId? state, CancellationToken cancellationToken)
+    {
+        if (state is { } named)
+        {
+            await _pass.VisitListedAsync(
+                AsyncEnumerable.Repeat(move.Resolve(named), 1),
+                FetchOneAsync,
+                cancellationToken
+            );
+            return _pass.Report is { States: 0, Failed: 0 }
+                ? throw MoveManagement.Refused($"'{move.Other.Name}' has no such state of '{move.Provider}'.")
+                : _pass.Report;
+        }
+
+        if (note.IsWhole && move.Options.DeleteStateOnClear)
+        {
+            throw MoveManagement.Refused(
+                "With DeleteStateOnClear, a cleared state looks like one that was never copied, and would come back. "
+                    + "Name each state that is to be fetched."
+            );
+        }
+
+        await _pass.VisitListedAsync(FetchOneAsync, cancellationToken);
+        return _pass.Report;
+
+        Task<StateVisit> FetchOneAsync(RaftStateId id, StateClass type, CancellationToken token) =>
+            move.Transfer.FetchAsync(id, type, overwrites: state is not null, token);
+    }
+
+    /// <summary>Requires that one storage can be given up with no more loss than the operator has accepted.</summary>
+    /// <exception cref="RaftException">It cannot.</exception>
+    public async Task<RaftMoveReport> RequireNoLossAsync(RaftMoveEnd end, CancellationToken cancellationToken)
+    {
+        // On the way back, the states that only the listing knows stay where they are.
+        var keepsRaft = !note.IsOutward && !end.GoesBack;
+        if (keepsRaft)
+        {
+            await CopyAgainAsync(end, cancellationToken);
+        }
+        else if (note.IsOutward)
+        {
+            await VisitAsync(MoveRows.Pending, RequireWrittenAsync, cancellationToken);
+            await _pass.VisitListedAsync(move.Transfer.RequireKnownAsync, cancellationToken);
+        }
+
+        await VisitAsync(MoveRows.Records, move.Transfer.CompareAsync, cancellationToken);
+        var report = await ConcludeAsync(cancellationToken);
+        if (report.Failed > end.AcceptedLosses)
+        {
+            throw MoveManagement.Refused(
+                $"The storages differ in {Words.Count(report.Failed, "state")}, counting those that could not be checked, so "
+                    + $"the version in '{(keepsRaft ? move.Other.Name : move.Provider)}' would be lost. "
+                    + "'orleans-raft move compare' names the states, and what repairs them. To lose one version of "
+                    + $"each, add --accept-loss {report.Failed}."
+            );
+        }
+
+        foreach (var problem in report.Problems)
+        {
+            LogAccepted(move.Logger, move.Provider, report.Failed, problem.State ?? "the listing", problem.Reason);
+        }
+
+        // The changes that the mirror holds back would keep the switch from ending.
+        if (report.Failed > 0 && !keepsRaft)
+        {
+            await new MovePass(move).VisitAsync(
+                move.Groups.ListAsync(MoveRows.Pending, cancellationToken),
+                move.Transfer.RepairAsync,
+                cancellationToken
+            );
+        }
+
+        return report;
+    }
+
+    private Task VisitAsync(byte table, MovePass.Visitor visit, CancellationToken cancellationToken) =>
+        _pass.VisitAsync(move.Groups.ListAsync(table, cancellationToken), visit, cancellationToken);
+
+    private async Task<RaftMoveReport> ConcludeAsync(CancellationToken cancellationToken) =>
+        (await move.ReadNoteAsync(cancellationToken)).Turn == note.Turn
+            ? _pass.Report
+            : throw MoveManagement.Superseded();
+
+    // A state's first write may replace the row of another state, so it must precede the comparison.
+    private async Task<StateVisit> RequireWrittenAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    ) =>
+        await move.Groups.ReadAsync(id, cancellationToken) is { Gate.IsWatched: true, Mark.Kind: MarkKind.Any }
+            ? throw new RaftUnavailableException($"It has yet to be written to '{move.Other.Name}'. Try again later.")
+            : StateVisit.Uncounted;
+
+    // The listing may have been corrected since the copy, or another program may have added states.
+    private async Task CopyAgainAsync(RaftMoveEnd end, CancellationToken cancellationToken)
+    {
+        var hasStates = false;
+        try
+        {
+            await _pass.VisitListedAsync(CopyAsync, cancellationToken);
+        }
+        catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
+        {
+            _pass.Fail(new(null, $"The listing has failed: {exception.Message}"));
+            Doubt($"The listing has failed with {exception.GetType().Name}");
+        }
+
+        if (
+            await move.Groups.CountAsync(MoveRows.Unlisted, RaftMoveStatus.MaxCount, cancellationToken)
+            is > 0
+                and var unlisted
+        )
+        {
+            Doubt(
+                $"Grains have read {unlisted} states that the listing lacks{(hasStates ? "" : ", and it has no others")}"
+            );
+        }
+
+        if (!hasStates && _pass.Report.Failed == 0)
+        {
+            Doubt("The listing has no state that exists");
+        }
+
+        async Task<StateVisit> CopyAsync(RaftStateId id, StateClass type, CancellationToken token)
+        {
+            var visit = await move.Transfer.CopyListedAsync(id, type, token);
+            if (visit.States > 0 || visit.HadRecord)
+            {
+                hasStates = true;
+            }
+
+            return visit.PendingStates == 0 ? StateVisit.Uncounted : throw MoveManagement.Superseded();
+        }
+
+        void Doubt(string reason)
+        {
+            if (!end.AllowUnlisted)
+            {
+                throw MoveManagement.Refused(
+                    $"{reason}, so any number of states may stay behind in '{move.Other.Name}'. Check which database it "
+                        + "reads, correct it and finish again, or add --allow-unlisted."
+                );
+            }
+        }
+    }
+
+    [LoggerMessage(
+        9,
+        LogLevel.Warning,
+        "The move of '{Name}' ends with {Count} accepted losses, among them {State}: {Reason}"
+    )]
+    private static partial void LogAccepted(ILogger logger, string name, long count, string state, string reason);
+}

@@ -1,0 +1,87 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.States;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Moves;
+
+/// <summary>
+/// A move that the cluster has recorded, on a silo that does not declare it. The silo cannot reach the other storage, and
+/// the groups refuse the states that are there, until the move is declared again or given up.
+/// </summary>
+internal sealed class UndeclaredMove(string provider, IServiceProvider services)
+{
+    public IEnumerable<Finding> Report()
+    {
+        if (
+            ClusterLedger.Of(services) is { } ledger
+            && services.GetRequiredService<LocalRaft>() is { IsOpen: true } local
+            && ledger.Known.MoveOf(provider)
+                is ({ Phase: not RaftMovePhase.InRaft } or { IsAbandoned: true, IsSettled: false })
+                    and var note
+        )
+        {
+            var (text, remedy) = (
+                $"The move of '{provider}' is not declared on {local.Silo}",
+                Remedies.MoveUndeclared(provider)
+            );
+            yield return note.Phase is RaftMovePhase.Moving
+                ? Finding.Degraded($"{text}, which therefore neither copies nor mirrors states.", remedy)
+                : Finding.Unavailable($"{text}, where calls fail because another storage has the states.", remedy);
+        }
+    }
+
+    /// <summary>Lets Raft serve without the states of the other storage. No state is deleted in either.</summary>
+    /// <exception cref="RaftException">A silo declares the move, or the groups have some of its states.</exception>
+    public async Task AbandonAsync(CancellationToken cancellationToken)
+    {
+        var ledger = services.GetRequiredService<ClusterLedger>();
+        var note = (await ledger.ReadAsync(cancellationToken)).MoveOf(provider);
+        if (note is not { IsAbandoned: true })
+        {
+            if (await WhyNotAsync(ledger, note) is { } reason)
+            {
+                throw MoveManagement.Refused(reason);
+            }
+
+            var next = note!.Then(RaftMovePhase.InRaft) with { Turn = note.GateTurn + 1, IsAbandoned = true };
+            note = await ChangeAsync(note, next);
+        }
+
+        var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
+        var groups = new MoveGroups(new(serviceId, provider, services.GetRequiredService<IRaftGroupFactory>()));
+        await groups.SetAsync(MoveGroups.GateOf(note, MoveStage.Open), cancellationToken);
+        await ChangeAsync(note, note with { IsSettled = true });
+
+        async Task<MoveNote> ChangeAsync(MoveNote from, MoveNote to)
+        {
+            var (notes, _) = await ledger.ChangeAsync(
+                all => all.MoveOf(provider) == from ? all.WithMove(provider, to) : all,
+                cancellationToken
+            );
+            return notes.MoveOf(provider) == to ? to : throw MoveManagement.Superseded();
+        }
+    }
+
+    private async Task<string?> WhyNotAsync(ClusterLedger ledger, MoveNote? note) =>
+        note switch
+        {
+            null or { Phase: RaftMovePhase.InRaft } => $"No other storage has the states of '{provider}'.",
+            { HasCopies: true } =>
+                "Raft keeps copies of the states. Declare the move again, and resume it or discard them.",
+            not { Phase: RaftMovePhase.InOther, IsSettled: true } =>
+                "The move is under way. Declare it again, and finish it or go back.",
+            _ when !ledger.HasLevel(FeatureLevels.WatchedMoves) =>
+                $"This needs feature level {FeatureLevels.WatchedMoves}. Finish the upgrade of the cluster.",
+            _ => (await new MovePeers(provider, services).AskAsync())
+                .Where(static one => !MovePeers.IsUndeclared(one.Failure))
+                .Select(static one =>
+                    $"The silo {one.Silo} may still use the other storage. Remove the move from all silos."
+                )
+                .FirstOrDefault(),
+        };
+}
