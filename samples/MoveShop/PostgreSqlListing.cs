@@ -14,8 +14,8 @@ internal static class PostgreSqlListing
 {
     private const string Query = """
         SELECT graintypestring, grainidn0, grainidn1, coalesce(grainidextensionstring, ''),
-            coalesce(substring(payloadbinary FROM 1 FOR 512), '')
-        FROM orleansstorage WHERE serviceid = $1
+            substring(payloadbinary FROM 1 FOR 512)
+        FROM orleansstorage WHERE serviceid = $1 AND payloadbinary IS NOT NULL
         """;
 
     public static async IAsyncEnumerable<RaftStateId> ListAsync(
@@ -72,7 +72,7 @@ internal static class PostgreSqlListing
             }
 
             // The provider stores a string of hexadecimal digits as a number, and loses its case and leading zeros.
-            // This assumes lower case and none. Change it if your keys look like "AB12" or "007".
+            // This returns lower case and none, and the move asks for a rule that restores the key.
             return High != 0 ? guid
                 : Low != 0 || Text.Length == 0 ? $"{Low:x}{extension}"
                 : Text;

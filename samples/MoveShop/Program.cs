@@ -29,9 +29,11 @@ await using var silos = new ThreeSilos(args.ElementAtOrDefault(2) ?? "move-data"
 {
     // The old provider gets a new name, and Raft takes the name that the grains use.
     var list = AddOldStorage(orleans, "old");
-    orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions options) =>
-        options.MoveFrom("old", list).WithState<Rating>("product", "rating")
-    );
+    orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions options) => options
+            .MoveFrom("old", list)
+            .WithState<Rating>("product", "rating")
+            // PostgreSQL has stored keys such as "c1" as numbers. The listing's lower case is right for them.
+            .WithKeys("cart", static key => key));
 
     // This provider shares the database, and stays there.
     AddOldStorage(orleans, "warehouse");

@@ -11,6 +11,7 @@ namespace Orleans.Raft.Storage.Moves;
 internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgress<RaftMoveReport>? progress)
 {
     private readonly MovePass _pass = new(move, progress);
+    private readonly StorageProbe _probe = new(move);
 
     public async Task<RaftMoveReport> CompareAsync(CancellationToken cancellationToken)
     {
@@ -20,7 +21,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
         }
 
         await _pass.VisitListedAsync(
-            note.IsWhole ? move.Transfer.RequireKnownAsync : move.Transfer.FindUncopiedAsync,
+            note.IsWhole ? move.Transfer.RequireKnownAsync : FindUncopiedAsync,
             cancellationToken
         );
         return await ConcludeAsync(cancellationToken);
@@ -124,6 +125,19 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
             ? _pass.Report
             : throw MoveManagement.Superseded();
 
+    // A listed state counts as pending if it has yet to be copied.
+    private async Task<StateVisit> FindUncopiedAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    )
+    {
+        var record = (await move.Groups.ReadAsync(id, cancellationToken)).Record;
+        var exists = record?.Exists ?? (await type.ReadAsync(move.Other, id, cancellationToken)).Exists;
+        await (exists ? _probe.RequireExactKeyAsync(id, cancellationToken) : Task.CompletedTask);
+        return exists && record is null ? StateVisit.Pending : StateVisit.Uncounted;
+    }
+
     // A state's first write may replace the row of another state, so it must precede the comparison.
     private async Task<StateVisit> RequireWrittenAsync(
         RaftStateId id,
@@ -167,6 +181,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
         async Task<StateVisit> CopyAsync(RaftStateId id, StateClass type, CancellationToken token)
         {
             var visit = await move.Transfer.CopyListedAsync(id, type, token);
+            await (visit.States > 0 ? _probe.RequireExactKeyAsync(id, token) : Task.CompletedTask);
             if (visit.States > 0 || visit.HadRecord)
             {
                 hasStates = true;

@@ -56,24 +56,11 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         CancellationToken cancellationToken = default
     )
     {
-        var (pass, began) = (new MovePass(move, progress), move.Time.GetTimestamp());
-        if (move.Declared.IsOutward)
-        {
-            await RequireLevelAsync(cancellationToken);
-            var records = move.Groups.ListAsync(MoveRows.Records, cancellationToken);
-            await pass.VisitAsync(records, move.Transfer.RehearseOutAsync, cancellationToken);
-            await pass.VisitListedAsync(move.Transfer.RequireKnownAsync, cancellationToken);
-        }
-        else
-        {
-            await pass.VisitListedAsync(move.Transfer.RehearseAsync, cancellationToken);
-        }
-
-        var writing = WriteTime * pass.Report.States / MovePass.DefaultParallelism;
-        return pass.Report with
-        {
-            ExpectedTime = (1 + MoveDriver.RestFactor) * (move.Time.GetElapsedTime(began) + writing),
-        };
+        await (move.Declared.IsOutward ? RequireLevelAsync(cancellationToken) : Task.CompletedTask);
+        var began = move.Time.GetTimestamp();
+        var report = await new MoveRehearsal(move, progress).RunAsync(cancellationToken);
+        var writing = WriteTime * report.States / MovePass.DefaultParallelism;
+        return report with { ExpectedTime = (1 + MoveDriver.RestFactor) * (move.Time.GetElapsedTime(began) + writing) };
     }
 
     /// <inheritdoc/>

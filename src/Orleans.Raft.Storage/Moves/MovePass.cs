@@ -31,6 +31,7 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
     private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1));
 
     private readonly Lock _gate = new();
+    private readonly Dictionary<string, long> _causes = [];
     private volatile RaftMoveReport _report = new();
 
     public delegate Task<StateVisit> Visitor(RaftStateId id, StateClass type, CancellationToken cancellationToken);
@@ -38,6 +39,15 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
     public RaftMoveReport Report => _report;
 
     public int Parallelism { get; init; } = DefaultParallelism;
+
+    /// <summary>How many states of one cause the report names, so that a frequent cause does not hide the others.</summary>
+    public int ExamplesPerCause { get; init; } = MaxProblems;
+
+    /// <summary>After the pass, the causes that have more states than that.</summary>
+    public IEnumerable<RaftMoveProblem> FrequentCauses =>
+        _causes
+            .Where(one => one.Value > ExamplesPerCause)
+            .Select(static one => new RaftMoveProblem(null, $"{one.Value} states in all: {one.Key}"));
 
     /// <summary>Visits the states of the application's listing, except those of other providers.</summary>
     public Task VisitListedAsync(Visitor visit, CancellationToken cancellationToken) =>
@@ -56,12 +66,22 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
 
     public void Fail(RaftMoveProblem problem) =>
         Update(all =>
-            all with
+        {
+            var cause = problem.State is { } state
+                ? problem.Reason.Replace(state, "…", StringComparison.Ordinal)
+                : problem.Reason;
+            var (count, hasRoom) = (_causes.GetValueOrDefault(cause) + 1, all.Problems.Count < MaxProblems);
+            if (hasRoom || count > 1)
+            {
+                _causes[cause] = count;
+            }
+
+            return all with
             {
                 Failed = all.Failed + 1,
-                Problems = all.Problems.Count < MaxProblems ? [.. all.Problems, problem] : all.Problems,
-            }
-        );
+                Problems = hasRoom && count <= ExamplesPerCause ? [.. all.Problems, problem] : all.Problems,
+            };
+        });
 
     private Task<RaftImportProgress> RunAsync(
         IAsyncEnumerable<RaftStateId> states,

@@ -182,7 +182,8 @@ internal sealed class ProviderMove
         return Declared
             .List(new RaftMoveContext(_services, serviceId, Classes.All), cancellationToken)
             .Where(static id => id.StateName != OtherStorage.MarkerName)
-            .Select(Resolve);
+            .Select(Resolve)
+            .Select(RestoreKey);
     }
 
     /// <summary>The state that an id from a text means. A grain type may contain slashes.</summary>
@@ -218,6 +219,23 @@ internal sealed class ProviderMove
                     + $"Register that storage as '{Provider}'. If Raft does have the current states, move them to an empty storage."
             );
         }
+    }
+
+    // A key that leads to another row would count as a state that does not exist.
+    private RaftStateId RestoreKey(RaftStateId listed)
+    {
+        if (!Declared.KeyRules.TryGetValue(listed.GrainId.Type, out var restore))
+        {
+            return listed;
+        }
+
+        var id = listed with { GrainId = GrainId.Create(listed.GrainId.Type, restore($"{listed.GrainId.Key}")) };
+        return KeyFolding.All.RowOf(id) == KeyFolding.All.RowOf(listed)
+            ? id
+            : throw new RaftException(
+                $"The rule of {nameof(RaftMove.WithKeys)} for '{id.GrainId.Type}' has returned the key of another row. It may "
+                    + "change only underscores, and the case and leading zeros of keys that are hexadecimal numbers."
+            );
     }
 
     private MoveNote NoteIn(ClusterNotes notes) =>

@@ -20,6 +20,7 @@ internal sealed class StateClasses(string provider, RaftMove move, IServiceProvi
     private const string Subscriptions = "PubSubRendezvousGrain";
 
     private readonly ConcurrentDictionary<(GrainType, string), (StateClass Class, string Provider)?> _found = new();
+    private readonly ConcurrentDictionary<GrainType, KeyKind> _keys = new();
 
     /// <summary>The declared states, and those that grain classes show for any provider, except generic classes.</summary>
     public IReadOnlyList<RaftMovedState> All =>
@@ -41,7 +42,8 @@ internal sealed class StateClasses(string provider, RaftMove move, IServiceProvi
         var (found, owner) = _found.GetOrAdd((id.GrainId.Type, id.StateName), Search)
             ?? throw new RaftException(
                 $"No grain class of this silo shows a state '{id.StateName}' for the grain type '{id.GrainId.Type}'. "
-                    + $"Declare its class with {nameof(RaftMove)}.{nameof(RaftMove.WithState)}. If it is no longer "
+                    + $"Declare its class with {nameof(RaftMove)}.{nameof(RaftMove.WithState)}<TState>"
+                    + $"(\"{id.GrainId.Type}\", \"{id.StateName}\"). If it is no longer "
                     + "needed, leave it out of the listing, or clear it."
             );
 
@@ -53,6 +55,9 @@ internal sealed class StateClasses(string provider, RaftMove move, IServiceProvi
 
         return (found, owner == provider);
     }
+
+    public bool HasStringKeys(GrainType grain) =>
+        _keys.GetOrAdd(grain, type => new GrainKeys(services).KindOf($"{type}")) is KeyKind.String;
 
     private static string OrDefault(object? name) => name is string { Length: > 0 } given ? given : Default;
 

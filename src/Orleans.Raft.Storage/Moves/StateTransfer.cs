@@ -59,12 +59,18 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             )
             : StateVisit.Absent;
 
-    /// <summary>Checks that a state of Raft can be read as its class.</summary>
-    public async Task<StateVisit> RehearseOutAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
+    /// <summary>Reads a state of Raft as its class.</summary>
+    public async Task<(object? State, StateVisit Visit)> ReadOwnAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    )
     {
         var found = await move.Groups.ReadAsync(id, cancellationToken);
-        await DeserializeAsync(type, found, cancellationToken);
-        return found.Record is { Exists: true } record ? StateVisit.Present(record.Payload.Length) : StateVisit.Absent;
+        var visit = found.Record is { Exists: true } record
+            ? StateVisit.Present(record.Payload.Length)
+            : StateVisit.Absent;
+        return (await DeserializeAsync(type, found, cancellationToken), visit);
     }
 
     /// <summary>Checks that Raft has a record of a listed state, on the way out or after a move in.</summary>
@@ -215,17 +221,6 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
 
         return StateVisit.Present(payload.Length);
     }
-
-    /// <summary>Counts a state of the listing as pending if it has yet to be copied.</summary>
-    public async Task<StateVisit> FindUncopiedAsync(
-        RaftStateId id,
-        StateClass type,
-        CancellationToken cancellationToken
-    ) =>
-        (await move.Groups.ReadAsync(id, cancellationToken)).Record is null
-        && (await type.ReadAsync(move.Other, id, cancellationToken)).Exists
-            ? StateVisit.Pending
-            : StateVisit.Uncounted;
 
     private static RaftException Disagreement(string difference) =>
         new(

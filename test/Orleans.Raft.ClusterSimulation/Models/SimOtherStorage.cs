@@ -6,8 +6,8 @@ namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
 /// A database outside the cluster, as a grain storage. It reads consistently and checks ETags. Every silo reaches it, also
-/// one that is cut off from the others, and a request arrives even if its sender has died. It can also go back in time, fold
-/// keys, expire rows, and have another writer.
+/// one that is cut off from the others, and a request arrives even if its sender has died. It can also go back
+/// in time, fold keys, expire rows, and have another writer.
 /// </summary>
 internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrainStorage
 {
@@ -34,6 +34,9 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
 
     /// <summary>How late the next read of a grain's state arrives; null for the usual.</summary>
     public TimeSpan? NextReadDelay { get; set; }
+
+    /// <summary>The longest text of a note that can be written.</summary>
+    public int MaxText { get; set; } = int.MaxValue;
 
     /// <summary>The id under which a grain's rows are stored.</summary>
     public Func<GrainId, GrainId> Fold { get; set; } = static grain => grain;
@@ -89,6 +92,11 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
 
     private async Task ChangeAsync<T>((GrainId Grain, string Name) key, IGrainState<T> state, object? value)
     {
+        if (value is Note note && note.Text.Length > MaxText)
+        {
+            throw new SinkException();
+        }
+
         if (FailingWrites > 0 && key.Name != OtherStorage.MarkerName)
         {
             FailingWrites--;

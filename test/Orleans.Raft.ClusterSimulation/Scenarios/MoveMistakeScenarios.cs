@@ -121,6 +121,8 @@ internal static class MoveMistakeScenarios
         await Health.AwaitAsync(moving.Cluster);
         OnlyWriter[] twins = [new(moving.Cluster, "7"), new(moving.Cluster, "007")];
         await Task.WhenAll(twins.Select(static grain => grain.WriteAsync()));
+        await RehearseAsync(moving, "the largest of its kind", () => moving.Other.MaxText = 3);
+        await RehearseAsync(moving, "which a move needs", () => moving.Other.FailurePercent = 100);
         var (move, _) = await StartAsync(moving);
         await RefusedAsync("--accept-loss 1", move.FinishAsync());
         await move.RepairAsync(null);
@@ -275,6 +277,14 @@ internal static class MoveMistakeScenarios
         await move.StartAsync();
         await moving.CatchUpAsync();
         return (move, grains);
+    }
+
+    private static async Task RehearseAsync(MovingCluster moving, string problem, Action cause)
+    {
+        cause();
+        var report = await (await moving.AnyAsync()).RehearseAsync();
+        Assert.Contains(report.Problems, one => one.Reason.Contains(problem, StringComparison.Ordinal));
+        (moving.Other.MaxText, moving.Other.FailurePercent) = (int.MaxValue, 0);
     }
 
     private static Task ReadAsync(OnlyWriter[] grains) =>

@@ -13,7 +13,8 @@ public interface IRaftMoveManagement
 
     /// <summary>
     /// Reads every listed state, and checks that Raft would store all of it. On the way out, it checks that every state
-    /// has a known class, and that the other storage has no further ones. No state is changed.
+    /// has a known class and a row of its own, and that the other storage has no further ones. No state is changed,
+    /// but a few rows are written to the other storage and cleared again.
     /// </summary>
     /// <param name="progress">Gets the counts after each state.</param>
     /// <param name="cancellationToken">Ends the rehearsal.</param>

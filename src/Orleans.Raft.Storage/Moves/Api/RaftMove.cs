@@ -25,6 +25,23 @@ public sealed class RaftMove
 
     internal List<RaftMovedState> States { get; } = [];
 
+    internal Dictionary<GrainType, Func<string, string>> KeyRules { get; } = [];
+
+    /// <summary>
+    /// Declares how the string keys of a grain type follow from the listed ones, for a storage that does not keep them
+    /// exactly. ADO.NET, for example, stores <c>0042</c> and <c>42</c> alike. A rehearsal names the types that need this.
+    /// </summary>
+    /// <param name="grainType">The grain type, as in a <see cref="GrainId"/>.</param>
+    /// <param name="restore">Gets each listed key of that type, and returns the key that the grain has.</param>
+    /// <returns>This declaration.</returns>
+    public RaftMove WithKeys(string grainType, Func<string, string> restore)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(grainType);
+        ArgumentNullException.ThrowIfNull(restore);
+        KeyRules[GrainType.Create(grainType)] = restore;
+        return this;
+    }
+
     /// <summary>
     /// Declares the class of a state that its grain class does not show, such as one from
     /// <c>IPersistentStateFactory</c>. A rehearsal names the states that need this.

@@ -30,6 +30,8 @@ public sealed record RaftMoveReport
     /// </summary>
     public TimeSpan ExpectedTime { get; init; }
 
-    /// <summary>The first 20 of the states that have <see cref="Failed"/>.</summary>
+    /// <summary>
+    /// Up to 20 of the states that have <see cref="Failed"/>. A rehearsal names three for each cause, and adds the totals.
+    /// </summary>
     public IReadOnlyList<RaftMoveProblem> Problems { get; init; } = [];
 }
