@@ -22,6 +22,9 @@ internal static class SiloProgram
             if (builder.Configuration.GetSection("Orleans:Journaling").Exists())
             {
                 silo.UseRaftDurableJobs();
+
+                // As on a silo that has run for some minutes. Until then, Orleans runs only a few jobs at once.
+                silo.Configure<DurableJobsOptions>(static jobs => jobs.ConcurrencySlowStartEnabled = false);
             }
         });
         builder.Services.AddSingleton<WorkStore>();
