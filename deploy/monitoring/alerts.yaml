@@ -357,7 +357,7 @@ groups:
             events that they cannot handle.
 
       - alert: RaftStreamQueueStalled
-        # The series exists once a queue has made no progress for RaftStreamOptions.StuckAfter.
+        # The series exists once a queue has made no progress for RaftStreamOptions.StuckAfter plus 10 s.
         expr: orleans_raft_stream_stalled > 0
         labels: { severity: critical }
         annotations:

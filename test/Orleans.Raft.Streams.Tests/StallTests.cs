@@ -16,8 +16,8 @@ namespace Orleans.Raft.Streams.Tests;
 /// <summary>Queues that make no progress. Most tests run the rounds of a watch themselves, instead of waiting for them.</summary>
 public sealed class StallTests(StreamSilo silo) : IClassFixture<StreamSilo>
 {
-    // The default of StuckAfter.
-    private const int Rounds = 300;
+    // The default of StuckAfter, and the margin in which an unanswered delivery is noted.
+    private const int Rounds = 310;
 
     [Fact]
     [Trait("Suite", "Slow")]
@@ -101,7 +101,7 @@ public sealed class StallTests(StreamSilo silo) : IClassFixture<StreamSilo>
         Assert.Null(observe(Rounds));
         await silo.PublishAsync("unread", Numbers(0, 20, length: 2000), Provider);
         await silo.UntilQueueAsync(Provider, static queue => queue.Dropped > 0);
-        Assert.Matches("300 s, at the stream unread/unread.* is not running", observe(1)?.Describe().Message);
+        Assert.Matches("310 s, at the stream unread/unread.* is not running", observe(1)?.Describe().Message);
 
         await CommandAsync(Provider, PersistentStreamProviderCommand.StartAgents);
         await silo.UntilQueueAsync(Provider, static queue => queue.Lag == 0);

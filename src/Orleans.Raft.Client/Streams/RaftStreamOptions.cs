@@ -59,7 +59,7 @@ public sealed class RaftStreamOptions
     /// <summary>
     /// How long the delivery of one event to one subscriber may fail or remain unanswered before it counts as stuck.
     /// The log, the health check, the cluster's status and a metric then report it. The delivery is still retried.
-    /// They also report a queue that has made no progress for this long, and for at least 10 s.
+    /// They also report a queue that has made no progress for 10 s longer than this.
     /// </summary>
     /// <value>5 minutes by default; 1 s to 30 days.</value>
     public TimeSpan StuckAfter { get; set; } = TimeSpan.FromMinutes(5);

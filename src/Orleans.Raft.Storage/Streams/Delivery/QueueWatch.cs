@@ -24,8 +24,9 @@ internal sealed partial class QueueWatch(StreamQueues provider, Func<int, Agent?
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    // Checkpoints and failures are stored with a delay, and the next attempt after a skip can be 6 s away.
-    private static readonly TimeSpan ShortestStall = TimeSpan.FromSeconds(10);
+    // An unanswered delivery may be noted as failing only after StuckAfter. Checkpoints and failures are stored with a
+    // delay, and the next attempt after a skip can be 6 s away.
+    private static readonly TimeSpan Margin = TimeSpan.FromSeconds(10);
 
     private readonly Dictionary<int, (Standstill Unread, Standstill Undelivered)> _seen = [];
 
@@ -58,7 +59,7 @@ internal sealed partial class QueueWatch(StreamQueues provider, Func<int, Agent?
         undelivered = undelivered.Next(head.Undelivered < head.Next ? FindUnexplained(queue.Local, checkpoint) : null);
         _seen[queue.Id.Index] = (unread, undelivered);
         var (at, duration) = unread.Duration >= undelivered.Duration ? unread : undelivered;
-        if (duration < provider.Options.StuckAfter || duration < ShortestStall)
+        if (duration < provider.Options.StuckAfter + Margin)
         {
             return null;
         }
