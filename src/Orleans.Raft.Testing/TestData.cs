@@ -32,8 +32,9 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
                 when named is []
                     && grainClass is not null
                     && DeclaredStates.KindOfStored(typeof(T)) is StateKind.Persistent
-                    && DeclaredStates.KindOf(grainClass, stateName ?? "") is not StateKind.Persistent and var kind =>
-                throw Refuse(kind),
+                    && DeclaredStates.KindOf(grainClass, stateName ?? grainClass.FullName!, provider)
+                        is not StateKind.Persistent
+                            and var kind => throw Refuse(kind),
             [] when named is [] && stateName is not null && provider is not null => (stateName, provider),
             _ => throw new ArgumentException(
                 $"The grain {grain} does not declare exactly one such state of the type {typeof(T).Name}. It declares "

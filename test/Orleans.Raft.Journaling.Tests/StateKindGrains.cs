@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 using Orleans.EventSourcing;
+using Orleans.EventSourcing.CustomStorage;
 using Orleans.Journaling;
 using Orleans.Providers;
 using Orleans.Streams;
@@ -174,7 +175,7 @@ public sealed class ViewSender([RaftOutbox("Orleans.Raft.Journaling.Tests.ViewSe
 public sealed class LogTally : SourcedTally;
 
 [GrainType("log-outbox"), LogConsistencyProvider(ProviderName = "LogStorage")]
-public sealed class LogSender([RaftOutbox("state")] IRaftOutbox outbox) : SourcedTally
+public sealed class LogSender([RaftOutbox("Orleans.Raft.Journaling.Tests.LogSender")] IRaftOutbox outbox) : SourcedTally
 {
     public IRaftOutbox Outbox => outbox;
 }
@@ -214,6 +215,92 @@ public sealed class DurableSender(
 ) : DurableTally(numbers)
 {
     public IRaftOutbox Outbox => outbox;
+}
+
+/// <summary>A persistent state that its grain's class does not show.</summary>
+public sealed class SideTally(IGrainContext context, IRaftOutbox outbox)
+{
+    private readonly IPersistentState<Tally> _tally = context
+        .ActivationServices.GetRequiredService<IPersistentStateFactory>()
+        .Create<Tally>(context, new PersistentStateAttribute("state"));
+
+    public Task AddAsync(int number)
+    {
+        _tally.State.Numbers.Add(number);
+        outbox.Add(HearingGrain.StreamOf((Grain)context.GrainInstance!), number);
+        return _tally.WriteStateAsync();
+    }
+
+    public Task<int[]> ListAsync() => Task.FromResult(_tally.State.Numbers.ToArray());
+}
+
+[GrainType("beside-view"), LogConsistencyProvider(ProviderName = "StateStorage")]
+public sealed class BesideView(IGrainContext context, [RaftOutbox("state")] IRaftOutbox outbox)
+    : SourcedTally,
+        ITallyGrain
+{
+    private readonly SideTally _side = new(context, outbox);
+
+    Task ITallyGrain.AddAsync(int number) => _side.AddAsync(number);
+
+    Task<int[]> ITallyGrain.ListAsync() => _side.ListAsync();
+}
+
+[GrainType("beside-durable")]
+public sealed class BesideDurable(
+    [FromKeyedServices("list")] IDurableList<int> numbers,
+    IGrainContext context,
+    [RaftOutbox("state")] IRaftOutbox outbox
+) : DurableTally(numbers), ITallyGrain
+{
+    private readonly SideTally _side = new(context, outbox);
+
+    Task ITallyGrain.AddAsync(int number) => _side.AddAsync(number);
+
+    Task<int[]> ITallyGrain.ListAsync() => _side.ListAsync();
+}
+
+[GrainType("beside-transactional")]
+public sealed class BesideTransactional(
+    ITransactionalStateFactory factory,
+    IGrainContext context,
+    [RaftOutbox("state")] IRaftOutbox outbox
+) : Grain, ITallyGrain
+{
+    private readonly SideTally _side = new(context, outbox);
+
+    public ITransactionalStateFactory Factory => factory;
+
+    Task ITallyGrain.AddAsync(int number) => _side.AddAsync(number);
+
+    Task<int[]> ITallyGrain.ListAsync() => _side.ListAsync();
+}
+
+/// <summary>Its outbox names no state of the grain.</summary>
+[GrainType("misnamed-outbox"), LogConsistencyProvider(ProviderName = "LogStorage")]
+public sealed class MisnamedSender([RaftOutbox("state")] IRaftOutbox outbox) : SourcedTally, ITallyGrain
+{
+    Task ITallyGrain.AddAsync(int number)
+    {
+        outbox.Add(HearingGrain.StreamOf(this), number);
+        return AddAsync(number);
+    }
+}
+
+[GrainType("custom-outbox")]
+public sealed class CustomSender([RaftOutbox("Orleans.Raft.Journaling.Tests.CustomSender")] IRaftOutbox outbox)
+    : SourcedTally,
+        ICustomStorageInterface<Tally, Counted>
+{
+    public IRaftOutbox Outbox => outbox;
+
+    public Task<KeyValuePair<int, Tally>> ReadStateFromStorage() =>
+        Task.FromResult(KeyValuePair.Create(0, new Tally()));
+
+    public Task<bool> ApplyUpdatesToStorage(IReadOnlyList<Counted> updates, int expectedVersion) =>
+        Task.FromResult(true);
+
+    public Task ClearStoredState() => Task.CompletedTask;
 }
 
 /// <summary>Collects the events of the outboxes and of the change feed.</summary>

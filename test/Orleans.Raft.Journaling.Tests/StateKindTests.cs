@@ -7,6 +7,7 @@ using Orleans.EventSourcing.StateStorage;
 using Orleans.Hosting;
 using Orleans.Journaling;
 using Orleans.Journaling.Json;
+using Orleans.Serialization;
 using Orleans.Storage;
 using Orleans.Transactions;
 using Xunit;
@@ -47,6 +48,8 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
 
     [Theory]
     [MemberData(nameof(PlainKinds))]
+    [InlineData("beside-durable")]
+    [InlineData("beside-transactional")]
     public async Task A_persistent_state_is_seeded_read_indexed_published_and_expires(string kind)
     {
         var grain = GrainOf(Test, kind);
@@ -61,6 +64,44 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
         await grain.AddAsync(Overdue);
         await Test.DeactivateAsync(grain);
         Assert.Empty(await grain.ListAsync());
+    }
+
+    [Theory]
+    [InlineData("beside-view")]
+    [InlineData("beside-durable")]
+    [InlineData("beside-transactional")]
+    public async Task An_undeclared_persistent_state_beside_another_kind_is_seeded_and_has_an_outbox(string type)
+    {
+        var grain = GrainOf(Test, type);
+        await Test.SeedStateAsync(grain, new Tally { Numbers = [1] }, "state", Provider);
+        await grain.AddAsync(2);
+        await Test.DrainAsync();
+        Assert.Equal([1, 2], Announced(grain));
+        Assert.Equal([2], Heard.OfType<int>());
+    }
+
+    [Theory]
+    [InlineData("custom-outbox", Provider)]
+    [InlineData("transactional", "PubSubStore")]
+    public async Task A_custom_view_and_a_namesake_in_another_provider_are_not_wrapped(string type, string provider)
+    {
+        var grain = GrainOf(Test, type);
+        await Test.SeedStateAsync(grain, new Tally { Numbers = [1] }, NameOf(type), provider);
+        var catalog = Test.Services.GetRequiredKeyedService<IRaftStorageCatalog>(provider);
+        var record = await catalog.ReadAsync(grain.GetGrainId(), NameOf(type), RaftReadOptions.Linearizable, None);
+        Assert.Equal([1], record!.GetState<Tally>()!.Numbers);
+    }
+
+    [Fact]
+    public async Task The_change_that_clears_a_wrapped_state_has_the_default_value()
+    {
+        var storage = Test.Services.GetRequiredKeyedService<IGrainStorage>(Provider);
+        var state = new GrainState<GrainStateWithMetaData<Tally>>(new GrainStateWithMetaData<Tally>());
+        await storage.WriteStateAsync(NameOf("view"), GrainId.Create("view", "a"), state);
+        await storage.ClearStateAsync(NameOf("view"), GrainId.Create("view", "a"), state);
+        await Test.DrainAsync();
+        var serializer = new OrleansGrainStorageSerializer(Test.Services.GetRequiredService<Serializer>());
+        Assert.Null(Heard.OfType<RaftStateChange>().Last().GetState<Tally>(serializer));
     }
 
     [Fact]
@@ -100,6 +141,8 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
     [InlineData("hidden-outbox", "is transactional.*ChangeFeedProvider")]
     [InlineData("view-outbox", "is event-sourced.*ChangeFeedProvider")]
     [InlineData("log-outbox", "is event-sourced.*ChangeFeedProvider")]
+    [InlineData("custom-outbox", "is event-sourced.*ChangeFeedProvider")]
+    [InlineData("misnamed-outbox", "has not loaded a state 'state'")]
     [InlineData("durable-outbox", "is in a journal.*PersistentState")]
     [InlineData("made-commit", "can't write the state.*PersistentState")]
     public async Task Any_other_outbox_is_refused_before_anything_is_written(string type, string pattern)
@@ -169,7 +212,7 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
         {
             var grain = GrainOf(Test, kind);
             await RefuseAsync("Call the grain", () => Test.SeedStateAsync(grain, new Tally(), NameOf(kind), Provider));
-            await RefuseAsync("Call the grain", () => Test.ReadStateAsync<Tally>(grain));
+            await RefuseAsync("Call the grain", () => Test.ReadStateAsync<Tally>(grain, NameOf(kind)));
         }
 
         await Test.DrainAsync();
@@ -233,6 +276,7 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
         {
             "view" => typeof(ViewTally).FullName!,
             "log" => typeof(LogTally).FullName!,
+            "custom-outbox" => typeof(CustomSender).FullName!,
             _ => "state",
         };
 
@@ -330,7 +374,7 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
             {
                 options.ChangeFeedProvider = "events";
                 options.ChangeFeedStream = static (_, _) => HearingGrain.Stream;
-                foreach (var kind in Plain)
+                foreach (var kind in Plain.Concat(["beside-durable", "beside-transactional"]))
                 {
                     options.Indexes.Add(IndexOf(kind));
                     options.Indexes.Add(ExpiryOf(kind));

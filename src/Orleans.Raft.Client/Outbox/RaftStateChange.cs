@@ -88,8 +88,13 @@ public sealed class RaftStateChange : IOnDeserialized
     public T? GetState<T>(IGrainStorageSerializer serializer)
     {
         ArgumentNullException.ThrowIfNull(serializer);
+        if (Kind is RaftStateChangeKind.Cleared)
+        {
+            return default;
+        }
+
         Wrapper?.RequireReadableAs(typeof(T), GrainId, StateName);
-        return Kind is RaftStateChangeKind.Cleared ? default : serializer.Deserialize<T>(new BinaryData(Payload));
+        return serializer.Deserialize<T>(new BinaryData(Payload));
     }
 
     /// <inheritdoc/>

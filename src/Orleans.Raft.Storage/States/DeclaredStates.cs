@@ -1,4 +1,5 @@
 using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Orleans.Raft.Storage.States;
 
@@ -50,8 +51,8 @@ internal static class DeclaredStates
     }
 
     /// <summary>
-    /// The kind of a state. A name that the class does not show is taken for one of the states that it does not name:
-    /// those of a factory, of event sourcing or of a journal.
+    /// The kind of a state. It is persistent unless the class shows otherwise, because any grain can create a persistent
+    /// state with a factory from its services.
     /// </summary>
     /// <param name="grainClass">The grain's class.</param>
     /// <param name="stateName">The state's name.</param>
@@ -60,11 +61,18 @@ internal static class DeclaredStates
         Find(grainClass, stateName, provider) switch
         {
             { } shown => shown.IsTransactional ? StateKind.Transactional : StateKind.Persistent,
-            _ when stateName != grainClass.FullName && HasStateFactory(grainClass) => StateKind.Persistent,
-            _ when IsEventSourced(grainClass) => StateKind.EventSourced,
-            _ when Takes(grainClass, "ITransactionalStateFactory") => StateKind.Transactional,
-            _ => HasJournal(grainClass) ? StateKind.Durable : StateKind.Persistent,
+            _ when IsView(grainClass, stateName) && !HasCustomStorage(grainClass) => StateKind.EventSourced,
+            _ when IsDurableKey(grainClass, stateName) && !HasStateFactory(grainClass) => StateKind.Durable,
+            _ => StateKind.Persistent,
         };
+
+    /// <summary>
+    /// The kind that decides when a state is written. A custom storage has a plain view, but Orleans retries writes.
+    /// </summary>
+    public static StateKind KindOfWrites(Type grainClass, string stateName, string provider) =>
+        IsView(grainClass, stateName) && Find(grainClass, stateName, provider) is null
+            ? StateKind.EventSourced
+            : KindOf(grainClass, stateName, provider);
 
     /// <summary>The kind of a state, by the class that a grain storage gets for it.</summary>
     public static StateKind KindOfStored(Type stored) =>
@@ -79,13 +87,14 @@ internal static class DeclaredStates
     public static StateWrapper? WrapperOf(Type? grainClass, string stateName, string provider) =>
         grainClass is null ? null
         : Find(grainClass, stateName, provider) is { IsTransactional: true } shown ? new(shown.Type.Name, null)
-        : stateName == grainClass.FullName
+        : KindOf(grainClass, stateName, provider) is StateKind.EventSourced
         && BasesOf(grainClass).FirstOrDefault(static type => type.Name == "JournaledGrain`2")
             is { GenericTypeArguments: [var view, var entry] }
             ? new(view.Name, entry.Name)
         : null;
 
-    public static bool HasStateFactory(Type grainClass) => Takes(grainClass, nameof(IPersistentStateFactory));
+    public static bool HasStateFactory(Type grainClass) =>
+        ParametersOf(grainClass).Any(static one => one.ParameterType == typeof(IPersistentStateFactory));
 
     public static bool IsEventSourced(Type grainClass) =>
         BasesOf(grainClass).Any(static type => type.Namespace == "Orleans.EventSourcing");
@@ -97,10 +106,19 @@ internal static class DeclaredStates
             .Any(static type => type.Namespace == "Orleans.Journaling");
 
     private static Shown? Find(Type grainClass, string stateName, string? provider) =>
-        StatesOf(grainClass).Where(one => one.Name == stateName).MinBy(one => one.Provider != provider);
+        StatesOf(grainClass)
+            .FirstOrDefault(one => one.Name == stateName && (provider is null || one.Provider == provider));
 
-    private static bool Takes(Type grainClass, string typeName) =>
-        ParametersOf(grainClass).Any(one => one.ParameterType.Name == typeName);
+    private static bool IsView(Type grainClass, string stateName) =>
+        stateName == grainClass.FullName && IsEventSourced(grainClass);
+
+    private static bool HasCustomStorage(Type grainClass) =>
+        grainClass.GetInterfaces().Any(static type => type.Name == "ICustomStorageInterface`2");
+
+    private static bool IsDurableKey(Type grainClass, string stateName) =>
+        ParametersOf(grainClass)
+            .Where(static one => one.ParameterType.Namespace == "Orleans.Journaling")
+            .Any(one => Equals(one.GetCustomAttribute<FromKeyedServicesAttribute>()?.Key, stateName));
 
     private static IEnumerable<ParameterInfo> ParametersOf(Type grainClass) =>
         grainClass.GetConstructors().SelectMany(static constructor => constructor.GetParameters());

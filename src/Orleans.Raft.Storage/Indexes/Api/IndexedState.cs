@@ -64,6 +64,10 @@ internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, strin
                 $"is {kind.Describe()}, and such states cannot be indexed or expire. Remove the declaration, or "
                     + "keep the data in a [PersistentState]",
 
+            null when DeclaredStates.IsEventSourced(grainClass) && !DeclaredStates.HasStateFactory(grainClass) =>
+                "is not declared, and the class is event-sourced. To index a persistent state of such a class, give "
+                    + "its constructor a [PersistentState] or an IPersistentStateFactory",
+
             // A class that shows no state may get one from IPersistentStateFactory.
             null when states.Count == 0 => null,
             null => $"does not exist. The class has {string.Join(", ", states.Select(state => $"'{state.Name}'"))}",

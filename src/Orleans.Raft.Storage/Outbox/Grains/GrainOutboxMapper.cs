@@ -33,7 +33,7 @@ internal sealed partial class GrainOutboxMapper(OutboxCallFilter calls, ILogger<
         var provider = string.IsNullOrWhiteSpace(metadata.StorageName)
             ? ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME
             : metadata.StorageName;
-        var kind = DeclaredStates.KindOf(parameter.Member.DeclaringType!, metadata.StateName, provider);
+        var kind = DeclaredStates.KindOfWrites(parameter.Member.DeclaringType!, metadata.StateName, provider);
         return context =>
         {
             ProviderOutbox.RequirePersistent(kind, context.GrainId.Type, metadata.StateName);
