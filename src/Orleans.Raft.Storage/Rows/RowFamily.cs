@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Notes;
@@ -48,14 +49,26 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterL
     /// <summary>Lets the group of a command's key decide it. The verdict is <c>Done</c> or <c>NoMatch</c>.</summary>
     /// <exception cref="OutcomeUnknownException">It may have been applied.</exception>
     /// <exception cref="RaftException">Nothing was changed.</exception>
-    public async ValueTask<RowAnswer> ProposeAsync(RowCommand command, CancellationToken cancellationToken)
+    public ValueTask<RowAnswer> ProposeAsync(RowCommand command, CancellationToken cancellationToken) =>
+        ProposeAsync(command, skipsLine: false, cancellationToken);
+
+    /// <summary>The same, for upkeep that must not wait behind a burst of callers.</summary>
+    public async ValueTask<RowAnswer> ProposeAsync(
+        RowCommand command,
+        bool skipsLine,
+        CancellationToken cancellationToken
+    )
     {
         var (ring, encoded) = (await RingAsync(cancellationToken), command.Encode());
         var hash = RowKey.HashOf(command.Key.Span);
         for (SlotWait? wait = null; ; )
         {
             var group = ring.GroupOf(hash);
-            var bytes = await group.ProposeAsync(encoded, cancellationToken);
+            var bytes = await (
+                skipsLine && group is RaftGroup own
+                    ? own.ProposeAtOnceAsync(encoded, cancellationToken)
+                    : group.ProposeAsync(encoded, cancellationToken)
+            );
             if (!RowAnswer.TryDecode(bytes, out var answer))
             {
                 throw new OutcomeUnknownException(

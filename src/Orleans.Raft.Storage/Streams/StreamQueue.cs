@@ -106,6 +106,10 @@ internal sealed class StreamQueue
         }
 
         command = command with { Limits = command.Limits with { MayHold = CanSetAside } };
-        return (await _family.ProposeAsync(command.For(Keys), cancellationToken)).Verdict is RowVerdict.Done;
+
+        // Checkpoints and expiry make room for the events that wait in line.
+        var skipsLine =
+            command.Kind is not (QueueCommandKind.Append or QueueCommandKind.Relay or QueueCommandKind.Skip);
+        return (await _family.ProposeAsync(command.For(Keys), skipsLine, cancellationToken)).Verdict is RowVerdict.Done;
     }
 }

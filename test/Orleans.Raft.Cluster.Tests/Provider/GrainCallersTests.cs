@@ -14,7 +14,7 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 public sealed class GrainCallersTests
 {
     [Fact]
-    public async Task Only_a_two_way_call_of_the_application_has_a_caller_that_could_repeat_it()
+    public async Task Calls_of_the_application_have_their_own_time_and_all_other_work_is_unrepeated()
     {
         var seen = new ConcurrentDictionary<string, Caller>();
         await using var silos = new SiloSet(1, (orleans, _) =>
@@ -35,9 +35,10 @@ public sealed class GrainCallersTests
         await grain.CallAsync();
         await grain.NotifyAsync();
         await Until.TrueAsync(() => seen.ContainsKey("tick") && seen.ContainsKey("deactivation"));
+        Assert.Equal(TimeSpan.MaxValue, seen["one-way"].TimeLeft);
         Assert.InRange(seen["call"].TimeLeft!.Value.TotalMinutes, 5, 10);
         Assert.Equal(
-            ["deactivation", "one-way", "tick", "timer"],
+            ["deactivation", "tick", "timer"],
             seen.Where(static one => one.Value.IsUnrepeated).Select(static one => one.Key).Order(StringComparer.Ordinal)
         );
 

@@ -147,7 +147,7 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupTurn
             var asked = (groups[index], chain.Round, chain.Kept);
             if (!_raised.TryGetValue(asked, out kept[index]))
             {
-                var answer = await silo.Local.Groups.Get(groups[index]).ProposeAsync(command, stopping);
+                var answer = await silo.Local.Groups.Get(groups[index]).ProposeAtOnceAsync(command, stopping);
                 kept[index] = _raised[asked] = ChangeCodec.ReadAnswer(answer).Rounds.Kept;
             }
         });

@@ -8,19 +8,20 @@ namespace Orleans.Raft.Hosting;
 
 /// <summary>Finds out for whom the running grain works, when its request has to wait in line (docs/overload.md).</summary>
 /// <remarks>
-/// A rejection is of use only to a caller that gets it and can try again. A grain has such a caller while it runs, or
-/// activates for, a two-way call of a client or of another grain. It has none while it deactivates, in a timer or a
-/// one-way call, after its caller's timeout, or when Orleans calls it for a reminder, a stream or a durable job. No public
-/// API shows an activation's calls, and a call filter would run only after the activation has read its state. So this
-/// class looks at the messages of Orleans' activation.
+/// Nothing repeats a grain's work while it deactivates, in a timer, or when Orleans calls it for a reminder, a stream or
+/// a durable job. Calls of clients and of other grains can keep arriving without limit, so an overload must shed them.
+/// No public API shows an activation's calls, and a call filter would run only after the activation has read its state.
+/// So this class looks at the messages of Orleans' activation.
 /// </remarks>
 internal static class GrainCallers
 {
     /// <summary>What a silo loses if <see cref="FindDifferences"/> finds some.</summary>
     public const string Loss = "In an overload, deactivations and reminders are rejected as early as other work.";
 
-    // A reentrant grain with more calls than this counts as an unknown caller.
+    // A grain with more calls than this counts as an unknown caller.
     private const int MostCalls = 8;
+
+    private static readonly Caller Unawaited = new(TimeLeft: TimeSpan.MaxValue);
 
     private static readonly Type? Activation = typeof(Silo).Assembly.GetType("Orleans.Runtime.ActivationData");
     private static readonly Type? Message = typeof(IClusterClient).Assembly.GetType("Orleans.Runtime.Message");
@@ -29,13 +30,14 @@ internal static class GrainCallers
     private static readonly FieldInfo? Waiting = FieldOf<IList>("_waitingRequests");
     private static readonly PropertyInfo? State = Activation?.GetProperty("State");
     private static readonly PropertyInfo? Direction = Message?.GetProperty("Direction");
+    private static readonly PropertyInfo? IsTimer = Message?.GetProperty("IsLocalOnly", typeof(bool));
     private static readonly PropertyInfo? Sender = Message?.GetProperty("SendingGrain", typeof(GrainId));
     private static readonly PropertyInfo? TimeToLive = Message?.GetProperty("TimeToLive", typeof(TimeSpan?));
     private static readonly object? Deactivating = ValueOf(State, "Deactivating");
     private static readonly object? OneWay = ValueOf(Direction, "OneWay");
 
     private static readonly bool IsSupported =
-        !new object?[] { Gate, Sender, TimeToLive, Deactivating, OneWay }.Contains(null)
+        !new object?[] { Gate, IsTimer, Sender, TimeToLive, Deactivating, OneWay }.Contains(null)
         && Running?.FieldType.GenericTypeArguments.FirstOrDefault() == Message
         && Waiting?.FieldType.GenericTypeArguments is [var entry]
         && entry.IsAssignableTo(typeof(ITuple))
@@ -65,28 +67,35 @@ internal static class GrainCallers
         {
             if (Running!.GetValue(grain) is IDictionary { Count: > 0 } running)
             {
-                return running.Count > MostCalls ? default : OfRunning(running.Keys);
+                // A call goes on after its caller's timeout, and a rejection would then reach no one.
+                var caller = OfAll(running.Keys);
+                return caller.TimeLeft <= TimeSpan.Zero ? Unawaited : caller;
             }
 
             // Calls that wait for a grain which deactivates go to its next activation.
             return
                 !Deactivating!.Equals(State!.GetValue(grain))
-                && Waiting!.GetValue(grain) is IList and [ITuple first, ..]
-                ? OfMessage(first[0]!)
+                && Waiting!.GetValue(grain) is IList { Count: > 0 } waiting
+                ? OfAll(waiting)
                 : Caller.Unrepeated;
         }
     }
 
-    // Any of the calls may have made the request, so the one that waits longest decides.
-    private static Caller OfRunning(ICollection messages)
+    // Any of the calls may depend on the request, so the one that waits longest decides.
+    private static Caller OfAll(ICollection messages)
     {
-        var longest = new Caller(TimeLeft: TimeSpan.Zero);
-        foreach (var message in messages)
+        if (messages.Count > MostCalls)
         {
-            var caller = OfMessage(message);
-            if (caller.IsUnrepeated || caller.TimeLeft <= TimeSpan.Zero)
+            return default;
+        }
+
+        var longest = new Caller(TimeLeft: TimeSpan.Zero);
+        foreach (var entry in messages)
+        {
+            var caller = OfMessage(entry is ITuple queued ? queued[0]! : entry);
+            if (caller.IsUnrepeated)
             {
-                return Caller.Unrepeated;
+                return caller;
             }
 
             longest = caller.TimeLeft is null || caller.TimeLeft > longest.TimeLeft ? caller : longest;
@@ -96,9 +105,9 @@ internal static class GrainCallers
     }
 
     private static Caller OfMessage(object message) =>
-        OneWay!.Equals(Direction!.GetValue(message)) || ((GrainId)Sender!.GetValue(message)!).IsSystemTarget()
-            ? Caller.Unrepeated
-            : new Caller(TimeLeft: (TimeSpan?)TimeToLive!.GetValue(message));
+        IsTimer!.GetValue(message) is true || ((GrainId)Sender!.GetValue(message)!).IsSystemTarget() ? Caller.Unrepeated
+        : OneWay!.Equals(Direction!.GetValue(message)) ? Unawaited
+        : new Caller(TimeLeft: (TimeSpan?)TimeToLive!.GetValue(message));
 
     private static FieldInfo? FieldOf<T>(string name) =>
         Activation?.GetField(name, BindingFlags.Instance | BindingFlags.NonPublic) is { } found

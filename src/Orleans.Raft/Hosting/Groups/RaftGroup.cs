@@ -76,6 +76,16 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
     public Exception? Reject(RequestKind kind) =>
         _runtime is { IsReplaced: false } runtime ? runtime.Client.Reject(kind) : null;
 
+    /// <summary>Proposes a command that may <see cref="LinedRequest.SkipsLine">skip the line</see>.</summary>
+    public async ValueTask<ReadOnlyMemory<byte>> ProposeAtOnceAsync(
+        ReadOnlyMemory<byte> command,
+        CancellationToken cancellationToken
+    )
+    {
+        var runtime = await FindAsync(cancellationToken);
+        return await runtime.Client.ProposeAsync(command, skipsLine: true, cancellationToken);
+    }
+
     /// <summary>Answers a query on any replica but this silo's own.</summary>
     public async Task<ReadOnlyMemory<byte>> ReadElsewhereAsync(
         ReadOnlyMemory<byte> query,

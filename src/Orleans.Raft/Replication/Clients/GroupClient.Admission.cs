@@ -105,11 +105,15 @@ internal sealed partial class GroupClient
     private void DecideGrace_NeedsGate(TimeSpan now)
     {
         Tasks.CrowdedAt = IsCrowded ? now : Tasks.CrowdedAt;
+        Tasks.OverworkedAt = IsCrowded && _settings.Admission!.LacksProcessors() ? now : Tasks.OverworkedAt;
+        var isOverworked = now - Tasks.OverworkedAt < _settings.Budget;
         var isGranted =
             now - Tasks.CrowdedAt < _settings.Budget
             && _settings.Admission!.HearsMajority(_routes.Members, _settings.Budget * 0.9);
-        Tasks.ReadLine.SetGrace(isGranted);
-        Tasks.CommandLine.SetGrace(isGranted && _shortage is null);
+        Tasks.ReadLine.SetGrace(isGranted && (isOverworked || Tasks.ReadLine.HasAnswered(now)));
+        Tasks.CommandLine.SetGrace(
+            isGranted && _shortage is null && (isOverworked || Tasks.CommandLine.HasAnswered(now))
+        );
     }
 
     private void WatchLine_NeedsGate(bool isWrite, TimeSpan now)
@@ -131,7 +135,7 @@ internal sealed partial class GroupClient
             FailInLine_NeedsGate(request, "busy", Busy_NeedsGate(line, isWrite, reason));
         }
 
-        line.Backlog.OnTick(now, hasLine: line.Length > 0);
+        line.Backlog.OnTick(now, line.Length);
         if (now - line.First?.CameAt is { } wait && wait >= _settings.CallerTimeout / 6 && line.IsMoving(now))
         {
             _settings.Admission?.Overload.Note(now, wait: wait);

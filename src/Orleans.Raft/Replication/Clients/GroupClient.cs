@@ -564,6 +564,9 @@ internal sealed partial class GroupClient : IGroupClientPort
         /// <summary>The last tick at which the silo was crowded.</summary>
         public TimeSpan? CrowdedAt { get; set; }
 
+        /// <summary>The last of those at which it also lacked processor time.</summary>
+        public TimeSpan? OverworkedAt { get; set; }
+
         /// <summary>The usual size of an answer to a read. It begins high, since the first reads may be many.</summary>
         public int AnswerBytes { get; set; } = 64 << 10;
 

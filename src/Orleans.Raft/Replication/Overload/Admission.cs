@@ -62,6 +62,9 @@ internal sealed class Admission(Func<string, int?> debtOf)
     /// <summary>For how long a silo has not answered on its channel.</summary>
     public Func<string, TimeSpan> SilenceOf { get; init; } = static _ => TimeSpan.MaxValue;
 
+    /// <inheritdoc cref="Platform.LacksProcessors"/>
+    public Func<bool> LacksProcessors { get; init; } = static () => Platform.Current.LacksProcessors;
+
     /// <summary>What the status says of an overload.</summary>
     public OverloadMeter Overload { get; } = new();
 

@@ -3,10 +3,10 @@ namespace Orleans.Raft.Replication;
 /// <summary>Tells a lasting overload from a burst, and limits the length of a <see cref="RequestLine"/> in it.</summary>
 /// <remarks>
 /// <para>
-/// The two look alike at first, so a line has no limit until it has stood for half of the callers' timeout. A burst that
+/// The two look alike at first, so a line has no limit until it has been long for half of the callers' timeout. A burst that
 /// can be done in time needs at most the other half from then on. So a line that would take two thirds of the timeout,
 /// at the rate at which the group answers, is no such burst, and further requests are rejected. This does not depend on
-/// what is scarce: processors, a disk or the network. Callers that wait for their answers keep a line standing too, but
+/// what is scarce: processors, a disk or the network. Callers that wait for their answers keep a line too, but
 /// it stays short.
 /// </para>
 /// <para>
@@ -51,8 +51,8 @@ internal sealed class Backlog(TimeSpan timeout)
 
     /// <summary>Computes <see cref="Limit"/>.</summary>
     /// <param name="now">The present time.</param>
-    /// <param name="hasLine">Whether any request waits in line.</param>
-    public void OnTick(TimeSpan now, bool hasLine)
+    /// <param name="length">The requests in line.</param>
+    public void OnTick(TimeSpan now, int length)
     {
         var elapsed = Math.Min((now - (_measuredAt ??= now)).TotalSeconds, LongestGap.TotalSeconds);
         if (_answers > 0 && elapsed > 0)
@@ -63,7 +63,8 @@ internal sealed class Backlog(TimeSpan timeout)
         }
 
         _rejections = now - _rejections?.Last < Memory ? _rejections : null;
-        _standingSince = hasLine || IsShedding ? _standingSince ?? now : null;
+        var isLong = length * _seconds > _answered * timeout.TotalSeconds / 10;
+        _standingSince = isLong || IsShedding ? _standingSince ?? now : null;
         var wait = (timeout * 2 / 3) - (_rejections is var (first, last) ? (last - first) / 2 : TimeSpan.Zero);
         var seconds = Math.Max(wait.TotalSeconds, LeastWait.TotalSeconds);
         Limit =

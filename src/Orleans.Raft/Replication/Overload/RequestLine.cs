@@ -20,7 +20,7 @@ namespace Orleans.Raft.Replication;
 /// <para>
 /// <b>Grace.</b> Raft's work shares the thread pools with a burst's grains, so even a request that is under way can take
 /// longer than its budget. A crowded silo therefore lets it take nearly the callers' timeout, but only while a majority
-/// of the group's silos answers on the channels.
+/// of the group's silos answers on the channels, and either the group answers other requests or the processors are busy.
 /// </para>
 /// </remarks>
 /// <param name="settings">Those of the group client.</param>
@@ -67,6 +67,9 @@ internal sealed class RequestLine(GroupClientSettings settings)
 
     /// <summary>Whether the group has answered lately. A line that does not move says nothing about the load.</summary>
     public bool IsMoving(TimeSpan now) => now - _answeredAt < settings.Budget / 5;
+
+    /// <summary>Whether the group has answered any request within a budget.</summary>
+    public bool HasAnswered(TimeSpan now) => now - _answeredAt < settings.Budget;
 
     /// <summary>When the budget of a request ends. While it is in line, each answer postpones that.</summary>
     public TimeSpan DeadlineOf(LinedRequest request) =>

@@ -31,6 +31,7 @@ public sealed class OverloadTests : IGroupRoutes
 
     private Caller _caller;
     private int _answerBytes;
+    private bool _lacksProcessors = true;
     private bool _hasLeader = true;
     private long _term = 1;
     private int _done;
@@ -43,6 +44,7 @@ public sealed class OverloadTests : IGroupRoutes
         {
             FindCaller = () => _caller,
             SilenceOf = silo => _debts[silo] is null ? TimeSpan.MaxValue : TimeSpan.Zero,
+            LacksProcessors = () => _lacksProcessors,
             MemoryBytes = 4L << 30,
         };
         var settings = new GroupClientSettings
@@ -219,6 +221,24 @@ public sealed class OverloadTests : IGroupRoutes
 
         Run(seconds: 3, static () => 0);
         Assert.Equal(count, calls.Count(call => isDone ? call.IsCompletedSuccessfully : call.IsFaulted));
+    }
+
+    [Fact]
+    public void Requests_that_pile_up_behind_failed_replicas_on_running_silos_fail_after_the_budget()
+    {
+        (_hasLeader, _lacksProcessors) = (false, false);
+        var calls = Begin(5_000, reads: true);
+        Run(seconds: 10, static () => 0);
+        Assert.Equal(calls.Length, calls.Count(static call => call.IsFaulted));
+    }
+
+    [Fact]
+    public void A_burst_is_done_entirely_also_behind_a_short_line_that_has_stood_for_long()
+    {
+        Run(seconds: 20, () => (2 * Capacity) - _open.Count);
+        Run(seconds: 1, static () => 24 * Capacity / TicksPerSecond);
+        Run(seconds: 27, static () => 0);
+        Assert.Equal((0, 0), (_busy, _open.Count));
     }
 
     [Fact]
