@@ -87,10 +87,10 @@ internal sealed class OverloadBenchmark : IBenchmark
         // More callers make larger batches, so the usual number may not reach the peak.
         async Task<double> FindPeakAsync()
         {
-            var best = 0.0;
+            var (best, time) = (0.0, TimeSpan.FromSeconds(Math.Min(length.TotalSeconds, 10)));
             foreach (var callers in (int[])[settings.Callers, 4 * settings.Callers])
             {
-                var load = await cluster.Silos.MeasureAsync(NextOrder() with { Callers = callers }, length);
+                var load = await cluster.Silos.MeasureAsync(NextOrder() with { Callers = callers }, time);
                 Console.Error.WriteLine($"Closed loop of {callers:N0} callers: {load}");
                 best = Math.Max(best, load.PerSecond);
             }
