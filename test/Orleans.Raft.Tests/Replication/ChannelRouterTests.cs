@@ -63,15 +63,36 @@ public sealed class ChannelRouterTests : IChannelTransport
     public async Task A_group_is_found_by_who_waited_for_it_and_by_who_comes_later()
     {
         var registry = new GroupRegistry(TimeProvider.System, RaftErrors.Instance);
-        var waiting = registry.WaitAsync(Find, TimeSpan.FromSeconds(10), () => "not there", CancellationToken.None);
+        var waiting = registry.WaitAsync(
+            Find,
+            TimeSpan.Zero,
+            grace: () => TimeSpan.FromSeconds(10),
+            () => "not there",
+            CancellationToken.None
+        );
         Assert.False(waiting.IsCompleted);
         var group = _silos["s1"].Group;
         registry.Add([group]);
         Assert.Same(group, await waiting);
-        Assert.Same(group, await registry.WaitAsync(Find, TimeSpan.Zero, () => "not there", CancellationToken.None));
+        Assert.Same(
+            group,
+            await registry.WaitAsync(
+                Find,
+                TimeSpan.Zero,
+                () => TimeSpan.Zero,
+                () => "not there",
+                CancellationToken.None
+            )
+        );
 
         var late = await Assert.ThrowsAsync<RaftUnavailableException>(() =>
-            registry.WaitAsync<string>(() => null, TimeSpan.Zero, () => "not there", CancellationToken.None)
+            registry.WaitAsync<string>(
+                () => null,
+                TimeSpan.Zero,
+                () => TimeSpan.Zero,
+                () => "not there",
+                CancellationToken.None
+            )
         );
         Assert.Equal("not there", late.Message);
 

@@ -15,7 +15,11 @@ namespace Orleans.Raft.Cluster;
 /// <param name="progress">Gets what the silo waits for.</param>
 internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry groups, SiloProgress progress)
 {
+    // More waiting callers than this are a burst.
+    private const int Burst = 256;
+
     private readonly ConcurrentDictionary<string, CatalogFamily> _created = new(StringComparer.Ordinal);
+    private int _waiting;
 
     /// <summary>Families that the cluster has, as far as this silo knows.</summary>
     public IEnumerable<CatalogFamily> Created => _created.Values;
@@ -52,14 +56,29 @@ internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry group
     public async ValueTask<CatalogFamily> FindFamilyAsync(string family, CancellationToken cancellationToken) =>
         await WaitAsync(() => _created.GetValueOrDefault(family), family, family, cancellationToken);
 
-    private Task<T> WaitAsync<T>(Func<T?> find, string family, string what, CancellationToken cancellationToken)
-        where T : class =>
-        groups.WaitAsync(
-            find,
-            settings.TimeoutOf(family),
-            () => $"{what}: not there in time. Nothing was done. The silo {settings.Silo} waits: {progress.WaitsFor}.",
-            cancellationToken
-        );
+    private async Task<T> WaitAsync<T>(Func<T?> find, string family, string what, CancellationToken cancellationToken)
+        where T : class
+    {
+        var budget = settings.TimeoutOf(family);
+        Interlocked.Increment(ref _waiting);
+        try
+        {
+            return await groups.WaitAsync(find, budget, () => GraceAfter(budget), Describe, cancellationToken);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _waiting);
+        }
+
+        string Describe() =>
+            $"{what}: not there in time. Nothing was done. The silo {settings.Silo} waits: {progress.WaitsFor}.";
+    }
+
+    // A burst at the start takes the processors from the work that creates and opens the groups.
+    private TimeSpan GraceAfter(TimeSpan budget) =>
+        Volatile.Read(ref _waiting) > Burst && Platform.Current.LacksProcessors && settings.ResponseTimeout > budget
+            ? (settings.ResponseTimeout - budget) * 0.9
+            : TimeSpan.Zero;
 
     // Null while the group may yet come.
     private GroupRuntime? ThrowIfNever(RaftGroupId id)

@@ -102,17 +102,19 @@ internal sealed class GroupRegistry
     /// <param name="find">Looks for it, at once and after each <see cref="Add"/>; null while it is not there. What it
     /// throws ends the wait.</param>
     /// <param name="budget">How long to wait.</param>
+    /// <param name="grace">Says after that time how much longer to wait.</param>
     /// <param name="describe">What is waited for and why it is not there, for the error.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     public async Task<T> WaitAsync<T>(
         Func<T?> find,
         TimeSpan budget,
+        Func<TimeSpan> grace,
         Func<string> describe,
         CancellationToken cancellationToken
     )
         where T : class
     {
-        var deadline = Deadline.After(budget, _time);
+        var (deadline, hasGrace) = (Deadline.After(budget, _time), false);
         while (true)
         {
             // Read before the search, so that a group that is added afterwards is not missed.
@@ -128,7 +130,10 @@ internal sealed class GroupRegistry
             }
             catch (TimeoutException)
             {
-                throw _errors.Unavailable(describe());
+                // A timer runs before other work, so the search is repeated even if there is no grace.
+                (deadline, hasGrace) = hasGrace
+                    ? throw _errors.Unavailable(describe())
+                    : (Deadline.After(grace(), _time), true);
             }
         }
     }
