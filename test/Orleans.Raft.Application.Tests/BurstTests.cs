@@ -43,6 +43,10 @@ public sealed class BurstTests(BurstTests.Silos silos, ITestOutputHelper output)
     public Task All_subscribers_store_an_event_at_its_first_delivery() => AssertFlawlessAsync(_scenes.FanOutAsync);
 
     [Fact]
+    public Task All_writes_of_a_mebibyte_that_arrive_at_once_succeed() =>
+        AssertFlawlessAsync(count => _scenes.ActivateAsync(count, bytes: 1 << 20), grains: 64);
+
+    [Fact]
     public Task All_grains_of_a_silo_that_stops_store_their_states() => AssertFlawlessAsync(_scenes.StopAsync);
 
     [Fact]
