@@ -161,18 +161,22 @@ internal sealed class MoveRoutes : IAdminRoutes
                         + $"{report.Pending} were not compared, because they have yet to be copied or mirrored."
         );
 
-    private static Task<object?> Repair(AdminCall call) =>
-        Check(
+    private static Task<object?> Repair(AdminCall call)
+    {
+        var force = call.Optional("force") is "true";
+        return Check(
             call,
             "repair",
             "Repair the move of",
-            static move => move.RepairAsync,
+            move => (progress, token) => move.RepairAsync(progress, force, token),
             static (move, report) =>
                 $"'{move.Other.Name}' gets Raft's version of {Words.Count(report.States, "state")}."
         );
+    }
 
     private static Task<object?> Fetch(AdminCall call)
     {
+        var force = call.Optional("force") is "true";
         RaftStateId? state =
             (call.Optional("grain") ?? call.Optional("name")) is null ? null
             : GrainId.TryParse(call.Required("grain"), out var grain) ? new(grain, call.Required("name"))
@@ -181,7 +185,7 @@ internal sealed class MoveRoutes : IAdminRoutes
             call,
             "fetch",
             "Fetch states of",
-            move => (progress, token) => move.FetchAsync(state, progress, token),
+            move => (progress, token) => move.FetchAsync(state, progress, force, token),
             static (move, report) => $"Raft has fetched {Words.Count(report.States, "state")} from '{move.Other.Name}'."
         );
     }

@@ -27,22 +27,37 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
         return await ConcludeAsync(cancellationToken);
     }
 
-    public async Task<RaftMoveReport> RepairAsync(CancellationToken cancellationToken)
+    public async Task<RaftMoveReport> RepairAsync(bool force, CancellationToken cancellationToken)
     {
         await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
-        await VisitAsync(MoveRows.Records, move.Transfer.RepairAsync, cancellationToken);
+        var sharesRow = await _probe.FindSharingAsync(cancellationToken);
+        await VisitAsync(
+            MoveRows.Records,
+            (id, type, token) => move.Transfer.RepairAsync(id, type, ObjectionTo(id), token),
+            cancellationToken
+        );
         if ((await ConcludeAsync(cancellationToken)).Failed == 0)
         {
             await move.UpdateAsync(
-                now => now.Setback == note.Setback ? now with { Setback = null } : now,
+                now => now.Setback == note.Setback ? now with { Setback = null, IsResumed = false } : now,
                 cancellationToken
             );
         }
 
         return _pass.Report;
+
+        // Without marks, a repair also writes the records that follow the state.
+        string? ObjectionTo(RaftStateId id) =>
+            sharesRow is not null && (!note.IsWatched || sharesRow(id))
+                ? $"States with similar ids share a row in '{move.Other.Name}', so a repair could replace the "
+                    + "good one. Let Raft keep the states, or end the move with --accept-loss."
+            : note.IsResumed && !force
+                ? $"'{move.Other.Name}' has served since Raft kept this copy, and may have the newer version. "
+                    + "Take that with 'orleans-raft move fetch', or add --force to overwrite it."
+            : null;
     }
 
-    public async Task<RaftMoveReport> FetchAsync(RaftStateId? state, CancellationToken cancellationToken)
+    public async Task<RaftMoveReport> FetchAsync(RaftStateId? state, bool force, CancellationToken cancellationToken)
     {
         if (state is { } named)
         {
@@ -52,7 +67,10 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
                 cancellationToken
             );
             return _pass.Report is { States: 0, Failed: 0 }
-                ? throw MoveManagement.Refused($"'{move.Other.Name}' has no such state of '{move.Provider}'.")
+                ? throw MoveManagement.Refused(
+                    $"'{move.Other.Name}' has no such state of '{move.Provider}'. If it was cleared there, "
+                        + "--force clears it in Raft too while the move is under way."
+                )
                 : _pass.Report;
         }
 
@@ -64,11 +82,31 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
             );
         }
 
-        await _pass.VisitListedAsync(FetchOneAsync, cancellationToken);
+        if (note.IsWhole && !force)
+        {
+            throw MoveManagement.Refused(
+                "A state that has expired or was deleted in Raft looks like one that was never copied, and would "
+                    + "come back. Name each state that is to be fetched, or add --force to fetch all."
+            );
+        }
+
+        await _pass.VisitListedAsync(FetchExactAsync, cancellationToken);
         return _pass.Report;
 
         Task<StateVisit> FetchOneAsync(RaftStateId id, StateClass type, CancellationToken token) =>
-            move.Transfer.FetchAsync(id, type, overwrites: state is not null, token);
+            move.Transfer.FetchAsync(
+                id,
+                type,
+                overwrites: state is not null,
+                clears: state is not null && force && note.Phase is RaftMovePhase.Moving,
+                token
+            );
+
+        async Task<StateVisit> FetchExactAsync(RaftStateId id, StateClass type, CancellationToken token)
+        {
+            await _probe.RequireExactKeyAsync(id, type, token);
+            return await FetchOneAsync(id, type, token);
+        }
     }
 
     /// <summary>Requires that one storage can be given up with no more loss than the operator has accepted.</summary>
@@ -77,17 +115,22 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
     {
         // On the way back, the states that only the listing knows stay where they are.
         var keepsRaft = !note.IsOutward && !end.GoesBack;
-        if (keepsRaft)
+        var isDown = keepsRaft && !await _probe.AnswersAsync(cancellationToken);
+        await (
+            keepsRaft
+                ? CopyAgainAsync(end, isDown, cancellationToken)
+                : VisitAsync(MoveRows.Pending, RequireWrittenAsync, cancellationToken)
+        );
+        if (note.IsOutward)
         {
-            await CopyAgainAsync(end, cancellationToken);
-        }
-        else if (note.IsOutward)
-        {
-            await VisitAsync(MoveRows.Pending, RequireWrittenAsync, cancellationToken);
             await _pass.VisitListedAsync(move.Transfer.RequireKnownAsync, cancellationToken);
         }
 
-        await VisitAsync(MoveRows.Records, move.Transfer.CompareAsync, cancellationToken);
+        await VisitAsync(
+            MoveRows.Records,
+            (id, type, token) => isDown ? throw Down() : move.Transfer.CompareAsync(id, type, token),
+            cancellationToken
+        );
         var report = await ConcludeAsync(cancellationToken);
         if (report.Failed > end.AcceptedLosses)
         {
@@ -109,13 +152,21 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
         {
             await new MovePass(move).VisitAsync(
                 move.Groups.ListAsync(MoveRows.Pending, cancellationToken),
-                move.Transfer.RepairAsync,
+                (id, type, token) => move.Transfer.RepairAsync(id, type, objection: null, token),
                 cancellationToken
             );
         }
 
         return report;
     }
+
+    private static RaftException Guessed() =>
+        MoveManagement.Refused(
+            "Some listed keys may not be those of their grains, which would then start empty. Give a rule with "
+                + $"{nameof(RaftMove.WithKeys)}. If the listed keys are exact, add --allow-unlisted."
+        );
+
+    private RaftException Down() => new($"It cannot be checked, because '{move.Other.Name}' does not answer.");
 
     private Task VisitAsync(byte table, MovePass.Visitor visit, CancellationToken cancellationToken) =>
         _pass.VisitAsync(move.Groups.ListAsync(table, cancellationToken), visit, cancellationToken);
@@ -134,7 +185,9 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
     {
         var record = (await move.Groups.ReadAsync(id, cancellationToken)).Record;
         var exists = record?.Exists ?? (await type.ReadAsync(move.Other, id, cancellationToken)).Exists;
-        await (exists ? _probe.RequireExactKeyAsync(id, cancellationToken) : Task.CompletedTask);
+        await (
+            exists && note.IsWatched ? _probe.RequireExactKeyAsync(id, type, cancellationToken) : Task.CompletedTask
+        );
         return exists && record is null ? StateVisit.Pending : StateVisit.Uncounted;
     }
 
@@ -149,9 +202,9 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
             : StateVisit.Uncounted;
 
     // The listing may have been corrected since the copy, or another program may have added states.
-    private async Task CopyAgainAsync(RaftMoveEnd end, CancellationToken cancellationToken)
+    private async Task CopyAgainAsync(RaftMoveEnd end, bool isDown, CancellationToken cancellationToken)
     {
-        var hasStates = false;
+        var (hasStates, hasGuesses) = (false, false);
         try
         {
             await _pass.VisitListedAsync(CopyAsync, cancellationToken);
@@ -162,11 +215,13 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
             Doubt($"The listing has failed with {exception.GetType().Name}");
         }
 
-        if (
-            await move.Groups.CountAsync(MoveRows.Unlisted, RaftMoveStatus.MaxCount, cancellationToken)
-            is > 0
-                and var unlisted
-        )
+        if (hasGuesses)
+        {
+            throw Guessed();
+        }
+
+        var unlisted = await move.Groups.CountAsync(MoveRows.Unlisted, RaftMoveStatus.MaxCount, cancellationToken);
+        if (unlisted > 0)
         {
             Doubt(
                 $"Grains have read {unlisted} states that the listing lacks{(hasStates ? "" : ", and it has no others")}"
@@ -180,8 +235,18 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
 
         async Task<StateVisit> CopyAsync(RaftStateId id, StateClass type, CancellationToken token)
         {
+            if (isDown && (await move.Groups.ReadAsync(id, token)).Record is null)
+            {
+                throw Down();
+            }
+
+            if (!isDown && note.IsWatched && !end.AllowUnlisted && await _probe.IsGuessAsync(id, type, token))
+            {
+                hasGuesses = true;
+                await _probe.RequireExactKeyAsync(id, type, token);
+            }
+
             var visit = await move.Transfer.CopyListedAsync(id, type, token);
-            await (visit.States > 0 ? _probe.RequireExactKeyAsync(id, token) : Task.CompletedTask);
             if (visit.States > 0 || visit.HadRecord)
             {
                 hasStates = true;

@@ -153,8 +153,9 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
             await move.Groups.SweepAsync(gate, [MoveRows.Records], cancellationToken);
         }
 
+        var probe = new StorageProbe(move, "copy");
         await pass.VisitListedAsync(
-            note.IsOutward ? move.Transfer.RequireKnownAsync : YieldingAsync,
+            note.IsOutward ? move.Transfer.RequireKnownAsync : CopyExactAsync,
             cancellationToken
         );
         if (pass.Report is { Failed: > 0 } or { Pending: > 0 })
@@ -165,6 +166,12 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 
         LogCopied(move.Logger, move.Provider, pass.Report.States);
         return note with { IsSettled = true, Copied = pass.Report.States, Absent = pass.Report.Absent };
+
+        // A record under a wrong key would share the row of the real state. The finish asks about these keys.
+        async Task<StateVisit> CopyExactAsync(RaftStateId id, StateClass type, CancellationToken token) =>
+            note.IsWatched && await probe.IsGuessAsync(id, type, token)
+                ? StateVisit.Uncounted
+                : await YieldingAsync(id, type, token);
     }
 
     private async Task<StateVisit> YieldingAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)

@@ -79,18 +79,20 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     /// <inheritdoc/>
     public async Task<RaftMoveReport> RepairAsync(
         IProgress<RaftMoveReport>? progress,
+        bool force = false,
         CancellationToken cancellationToken = default
     )
     {
         await peers.CheckAsync().WaitAsync(cancellationToken);
         var note = RequireComparable(await move.ReadNoteAsync(cancellationToken));
-        return await new MoveCheck(move, note, progress).RepairAsync(cancellationToken);
+        return await new MoveCheck(move, note, progress).RepairAsync(force, cancellationToken);
     }
 
     /// <inheritdoc/>
     public async Task<RaftMoveReport> FetchAsync(
         RaftStateId? state,
         IProgress<RaftMoveReport>? progress,
+        bool force = false,
         CancellationToken cancellationToken = default
     )
     {
@@ -98,7 +100,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         var note = await move.ReadNoteAsync(cancellationToken);
         move.Ledger.RequireOpen();
         return note.Phase is RaftMovePhase.Moving or RaftMovePhase.InRaft
-            ? await new MoveCheck(move, note, progress).FetchAsync(state, cancellationToken)
+            ? await new MoveCheck(move, note, progress).FetchAsync(state, force, cancellationToken)
             : throw Refused("States can be fetched only while Raft serves.");
     }
 
@@ -163,6 +165,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             Copied = note.IsOutward ? note.Copied : null,
             Kept = KeptCopies.Differing,
             Setback = Platform.Current.NewGuid(),
+            IsResumed = true,
         };
         await TakeOverAsync(note, begun, cancellationToken);
     }
@@ -307,6 +310,11 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         if (ending.GoesBack)
         {
             await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
+            if (await CountAsync(MoveRows.Pending, cancellationToken) > 0)
+            {
+                await (note.IsWatched ? AwaitRepairsAsync(cancellationToken) : Task.CompletedTask);
+                await CatchUpAsync(note, cancellationToken);
+            }
         }
         else if (note.Copied is null)
         {
@@ -318,6 +326,31 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         }
 
         return await new MoveCheck(move, note, progress).RequireNoLossAsync(ending, cancellationToken);
+    }
+
+    // A repair replaces any row, so the comparison must see its effect. That refuses the repairs which remain.
+    private async Task AwaitRepairsAsync(CancellationToken cancellationToken)
+    {
+        for (var deadline = Deadline.After(CatchUpLimit, move.Time); !deadline.HasPassed; )
+        {
+            var pass = new MovePass(move);
+            await pass.VisitAsync(
+                move.Groups.ListAsync(MoveRows.Pending, cancellationToken),
+                FindAsync,
+                cancellationToken
+            );
+            if (pass.Report.Pending == 0)
+            {
+                return;
+            }
+
+            await HurryAsync(cancellationToken);
+        }
+
+        async Task<StateVisit> FindAsync(RaftStateId id, StateClass type, CancellationToken token) =>
+            (await move.Groups.ReadAsync(id, token)).Mark.Kind is MarkKind.Any
+                ? StateVisit.Pending
+                : StateVisit.Uncounted;
     }
 
     // A storage that has lost the marker was restored, and has lost what was mirrored too. So all is mirrored again.

@@ -25,6 +25,12 @@ internal sealed partial class MoveWatch(ProviderMove move)
     public (string Cause, bool FailsCalls, string Advice)? Trouble =>
         (move.Note, $"'{move.Other.Name}'") switch
         {
+            ({ Phase: RaftMovePhase.Moving, IsResumed: true }, var other) => (
+                $"Raft serves kept copies, and {other} may have newer versions",
+                false,
+                "'orleans-raft move compare' names the states. Take each newer one with 'orleans-raft move fetch'. "
+                    + "'orleans-raft move repair' then ends this report, and overwrites nothing without --force."
+            ),
             ({ Phase: RaftMovePhase.Moving, Setback: not null }, var other) => (
                 $"{other} may have lost writes or rows",
                 false,

@@ -167,15 +167,24 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             _ => StateVisit.Pending,
         };
 
-    /// <summary>Lets the mirror write a state that differs, and counts only such a state.</summary>
-    public async Task<StateVisit> RepairAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
+    /// <summary>Lets the mirror write a state that differs, or fails with the objection. Counts only those.</summary>
+    public async Task<StateVisit> RepairAsync(
+        RaftStateId id,
+        StateClass type,
+        string? objection,
+        CancellationToken cancellationToken
+    )
     {
         if (await ExamineAsync(id, type, cancellationToken) is not ({ Record: { } record } found, not null))
         {
             return StateVisit.Uncounted;
         }
 
-        await move.Groups.OverwriteAsync(found, cancellationToken);
+        await (
+            objection is null
+                ? move.Groups.OverwriteAsync(found, cancellationToken)
+                : throw new RaftException(objection)
+        );
         return StateVisit.Present(record.Payload.Length);
     }
 
@@ -184,6 +193,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         RaftStateId id,
         StateClass type,
         bool overwrites,
+        bool clears,
         CancellationToken cancellationToken
     )
     {
@@ -193,21 +203,26 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             return await CopyAsync(id, type, found, MoveMessageKind.CopyListed, cancellationToken);
         }
 
-        if (
-            (found.Record is not null && !overwrites)
-            || await type.ReadAsync(move.Other, id, cancellationToken) is not { Exists: true } source
-        )
+        if (found.Record is not null && !overwrites)
+        {
+            return StateVisit.Uncounted;
+        }
+
+        var source = await type.ReadAsync(move.Other, id, cancellationToken);
+        if (!source.Exists && !(clears && found.Record is { Exists: true }))
         {
             return StateVisit.Uncounted;
         }
 
         var writer = await move.Serializers.ChooseAsync(cancellationToken);
         var expected = found.Record is { } record ? Expectation.Exactly(record.Version) : Expectation.Absent;
-        var payload = Serialize(id, type, writer, source);
-        var command = GrainCommand.Write(found.Location, OperationIds.Next(writer.Mark), expected, payload);
+        var operation = OperationIds.Next(writer.Mark);
+        var command = source.Exists
+            ? GrainCommand.Write(found.Location, operation, expected, Serialize(id, type, writer, source))
+            : new GrainCommand(GrainCommandKind.Clear, found.Location, operation, expected);
         if (
             (await move.Router.ProposeAsync(found.Location, command, cancellationToken)).Verdict
-            is not GrainVerdict.Written
+            is not (GrainVerdict.Written or GrainVerdict.Cleared)
         )
         {
             throw new RaftException("The state was not fetched, because its grain has written it meanwhile.");
@@ -219,7 +234,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             await move.Groups.TryMarkAsync(now, PendingMark.Of(source), cancellationToken);
         }
 
-        return StateVisit.Present(payload.Length);
+        return StateVisit.Present(command.Payload.Length);
     }
 
     private static RaftException Disagreement(string difference) =>
@@ -356,6 +371,18 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         }
 
         var own = await DeserializeAsync(type, found, cancellationToken);
+
+        // Two readings of one row differ if the class initializes a member that the row lacks, as with a new Guid.
+        if (
+            found is { Gate.Stage: MoveStage.Copying, Record: { } record }
+            && MoveETags.IsCopy(record.Operation)
+            && other.HasETag
+            && record.Operation.Process == MoveETags.HashOf(other.ETag)
+            && move.Note.Setback is null
+        )
+        {
+            return null;
+        }
 
         // A storage from which the states came need not keep members that it has never stored.
         if (

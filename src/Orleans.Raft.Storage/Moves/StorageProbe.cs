@@ -9,8 +9,10 @@ namespace Orleans.Raft.Storage.Moves;
 /// Finds out for one command what the other storage does with keys and sizes, which its interface does not tell. It writes
 /// rows under the marker's name, reads them under the same or a similar id, and clears them.
 /// </summary>
-internal sealed class StorageProbe(ProviderMove move)
+internal sealed class StorageProbe(ProviderMove move, string user = "command")
 {
+    private const int MaxAttempts = 3;
+
     private readonly ConcurrentDictionary<UInt128, UInt128> _owners = new();
     private readonly Lock _gate = new();
     private Task<KeyFolding>? _folding;
@@ -20,12 +22,12 @@ internal sealed class StorageProbe(ProviderMove move)
     {
         lock (_gate)
         {
-            return _folding ??= FindAsync();
+            return _folding = _folding is { IsFaulted: false, IsCanceled: false } ? _folding : FindAsync();
         }
 
         async Task<KeyFolding> FindAsync()
         {
-            var (id, type) = (move.Other.RowOf("0ab+a/b"), StateClass.Of<MoveMarker>());
+            var (id, type) = (move.Other.RowOf($"0ab+a_{user}"), StateClass.Of<MoveMarker>());
             var stored = await StoreAsync(id, type, new MoveMarker(), cancellationToken);
             var folding = new KeyFolding(
                 await ExistsAsync(
@@ -34,8 +36,9 @@ internal sealed class StorageProbe(ProviderMove move)
                         GrainId = GrainId.Create($"{OtherStorage.MarkerName}2", $"{id.GrainId.Key}"),
                     }
                 ),
-                await ExistsAsync(move.Other.RowOf("AB+a/b")),
-                await ExistsAsync(move.Other.RowOf("0ab+a_b"))
+                await ExistsAsync(move.Other.RowOf($"AB+a_{user}")),
+                // A storage that rejects the character does not replace it. In an outage, the clear fails too.
+                await TryFindAsync(move.Other.RowOf($"0ab+a/{user}"), cancellationToken) is true
             );
             await ClearAsync(id, type, stored, cancellationToken);
             return folding;
@@ -45,21 +48,27 @@ internal sealed class StorageProbe(ProviderMove move)
             (await move.Other.ReadAsync<MoveMarker>(id, cancellationToken)).RecordExists;
     }
 
-    /// <summary>Requires that a listed key is not a guess. The storage would return the state for a wrong one too.</summary>
-    public async Task RequireExactKeyAsync(RaftStateId id, CancellationToken cancellationToken)
+    /// <summary>Whether the storage answers at all.</summary>
+    public async Task<bool> AnswersAsync(CancellationToken cancellationToken) =>
+        await TryFindAsync(move.Other.RowOf(user), cancellationToken) is not null;
+
+    /// <summary>Whether a listed state exists under a key that may be wrong, and lead to its row anyway.</summary>
+    public async Task<bool> IsGuessAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken) =>
+        KeyFolding.All.Blurs($"{id.GrainId.Key}")
+        && !move.Declared.KeyRules.ContainsKey(id.GrainId.Type)
+        && move.Classes.HasStringKeys(id.GrainId.Type)
+        && (await FindFoldingAsync(cancellationToken)).Blurs($"{id.GrainId.Key}")
+        && (await type.ReadAsync(move.Other, id, cancellationToken)).Exists;
+
+    /// <summary>Requires that a listed key is not a guess.</summary>
+    public async Task RequireExactKeyAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
     {
-        var (type, key) = (id.GrainId.Type, $"{id.GrainId.Key}");
-        if (
-            KeyFolding.All.Blurs(key)
-            && !move.Declared.KeyRules.ContainsKey(type)
-            && move.Classes.HasStringKeys(type)
-            && (await FindFoldingAsync(cancellationToken)).Blurs(key)
-        )
+        if (await IsGuessAsync(id, type, cancellationToken))
         {
             throw new RaftException(
                 $"'{move.Other.Name}' does not store such keys exactly. The grain's own key may differ in case, leading zeros "
                     + "or the characters / \\ # ?, and the grain would then start empty. Say how its key follows from the "
-                    + $"listed one, with {nameof(RaftMove.WithKeys)}(\"{type}\", key => …)."
+                    + $"listed one, with {nameof(RaftMove.WithKeys)}(\"{id.GrainId.Type}\", key => …)."
             );
         }
     }
@@ -75,8 +84,29 @@ internal sealed class StorageProbe(ProviderMove move)
                     + "or a similar key. Wrap that storage in one that adds the grain's id to each state's name."
             );
         }
+    }
 
-        static UInt128 HashOf(string text) => XxHash128.HashToUInt128(Encoding.UTF8.GetBytes(text));
+    /// <summary>Returns a test for the records of Raft that share a row with another; null if none does.</summary>
+    public async Task<Predicate<RaftStateId>?> FindSharingAsync(CancellationToken cancellationToken)
+    {
+        return await FindAsync(KeyFolding.All) is null
+            ? null
+            : await FindAsync(await FindFoldingAsync(cancellationToken));
+
+        async Task<Predicate<RaftStateId>?> FindAsync(KeyFolding folding)
+        {
+            var (owners, shared) = (new Dictionary<UInt128, UInt128>(), new HashSet<UInt128>());
+            await foreach (var id in move.Groups.ListAsync(MoveRows.Records, cancellationToken))
+            {
+                var (row, own) = (HashOf(folding.RowOf(id)), HashOf(default(KeyFolding).RowOf(id)));
+                if (!owners.TryAdd(row, own) && owners[row] != own)
+                {
+                    shared.Add(row);
+                }
+            }
+
+            return shared.Count == 0 ? null : id => shared.Contains(HashOf(folding.RowOf(id)));
+        }
     }
 
     /// <summary>Requires that the storage takes a state and returns it.</summary>
@@ -85,6 +115,29 @@ internal sealed class StorageProbe(ProviderMove move)
         // A row that an interrupted command has left can be read only as its class.
         var id = move.Other.RowOf($"size-{MoveETags.HashOf($"{type}")}");
         await ClearAsync(id, type, await StoreAsync(id, type, state, cancellationToken), cancellationToken);
+    }
+
+    private static UInt128 HashOf(string text) => XxHash128.HashToUInt128(Encoding.UTF8.GetBytes(text));
+
+    // Whether a row exists; null if each attempt to read it fails.
+    private async Task<bool?> TryFindAsync(RaftStateId id, CancellationToken cancellationToken)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return (await move.Other.ReadAsync<MoveMarker>(id, cancellationToken)).RecordExists;
+            }
+            catch (RaftUnavailableException)
+            {
+                if (attempt == MaxAttempts)
+                {
+                    return null;
+                }
+            }
+
+            await Task.Delay(TimeSpan.FromMilliseconds(250), move.Time, cancellationToken);
+        }
     }
 
     private async Task<OtherState> StoreAsync(

@@ -38,6 +38,10 @@ internal sealed record MoveNote(RaftMovePhase Phase, long Turn, long FirstTurn, 
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public Guid? Setback { get; init; }
 
+    /// <summary>Whether Raft serves kept copies, and their differences have yet to be settled.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsResumed { get; init; }
+
     /// <summary>What the groups keep when the other storage serves.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public KeptCopies Kept { get; init; }

@@ -14,11 +14,15 @@ internal sealed class MoveCommand : IRemoteCommand
     );
     private readonly Option<bool> _allowUnlisted = Flag(
         "--allow-unlisted",
-        "Finish although the listing is empty, or lacks states that grains have read."
+        "Finish although the listing is empty, lacks states that grains have read, or may have inexact keys."
     );
     private readonly Option<string> _acceptLoss = Text(
         "--accept-loss",
         "The number of differing states that may lose one of their versions."
+    );
+    private readonly Option<bool> _force = Flag(
+        "--force",
+        "Overwrite, clear or revive the states that the command otherwise refuses to."
     );
     private readonly Option<string> _grain = Text("--grain", "The grain of one state, as 'move compare' prints it.");
     private readonly Option<string> _name = Text("--name", "The name of that state.");
@@ -64,14 +68,21 @@ internal sealed class MoveCommand : IRemoteCommand
             commands.Make(
                 "repair",
                 "Writes Raft's version of each differing state to the other storage.",
-                change,
-                session => ChangeAsync(session, "repair")
+                [.. change, _force],
+                session => ChangeAsync(session, "repair", Force(session))
             ),
             commands.Make(
                 "fetch",
                 "Brings in the states that Raft lacks, or replaces one.",
-                [.. change, _grain, _name],
-                session => ChangeAsync(session, "fetch", ("grain", session.Get(_grain)), ("name", session.Get(_name)))
+                [.. change, _grain, _name, _force],
+                session =>
+                    ChangeAsync(
+                        session,
+                        "fetch",
+                        ("grain", session.Get(_grain)),
+                        ("name", session.Get(_name)),
+                        Force(session)
+                    )
             ),
             commands.Make("resume", "Lets Raft serve the copies that it has kept.", change, session =>
                 ChangeAsync(session, "resume", ("confirmation", "resume"))
@@ -110,6 +121,8 @@ internal sealed class MoveCommand : IRemoteCommand
             session.Line($"  {(problem["state"] is { } state ? $"{state}: " : "")}{problem["reason"]}");
         }
     }
+
+    private (string, string?) Force(Session session) => ("force", session.Get(_force) ? "true" : null);
 
     private async Task<int> ShowAsync(Session session) =>
         session.Show(await session.Client.GetAsync("moves", ("provider", session.Get(_provider))), all =>

@@ -32,6 +32,8 @@ public sealed class MoveKeyTests
         await WriteAsync(scene, "sql", "contents", grains);
         await scene.ExpectAsync("move rehearse shop", 1, "4 states in all");
         await StartAsync(scene, "shop");
+        var status = await scene.Silos[0].GetRequiredKeyedService<IRaftMoveManagement>("shop").GetStatusAsync();
+        Assert.Equal(0, status.Copied);
         await scene.ExpectAsync("move finish shop --yes", 1, "WithKeys(\"basket\"");
 
         var move = scene.Silos[0].GetRequiredKeyedService<IMoveOptions>("shop").Move!;

@@ -121,7 +121,7 @@ public sealed class MoveToolTests
         await scene.ExpectAsync("move back --yes --accept-loss 2", 0, "basket/b");
         await scene.ExpectAsync("move resume --yes");
         await scene.ExpectAsync("move fetch --yes --grain basket/b --name contents", 0, "fetched 1 state");
-        await scene.ExpectAsync("move repair --yes", 0, "version of 1 state");
+        await scene.ExpectAsync("move repair --yes --force", 0, "version of 1 state");
         await scene.ExpectAsync("move back --yes", 0, "keeps its copies");
         var stored = new GrainState<Basket>();
         await scene

@@ -117,7 +117,8 @@ internal static class MoveMistakeScenarios
     public static async Task MovesOutRefuseSharedRows(World world)
     {
         using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false) { IsOutward = true };
-        moving.Other.Fold = static grain => GrainId.Create(grain.Type, $"{grain.Key}".TrimStart('0'));
+        moving.Other.Fold = static grain =>
+            GrainId.Create(grain.Type, $"{grain.Key}".TrimStart('0').Replace('A', 'a').Replace('B', 'b'));
         await Health.AwaitAsync(moving.Cluster);
         OnlyWriter[] twins = [new(moving.Cluster, "7"), new(moving.Cluster, "007")];
         await Task.WhenAll(twins.Select(static grain => grain.WriteAsync()));
@@ -125,7 +126,7 @@ internal static class MoveMistakeScenarios
         await RehearseAsync(moving, "which a move needs", () => moving.Other.FailurePercent = 100);
         var (move, _) = await StartAsync(moving);
         await RefusedAsync("--accept-loss 1", move.FinishAsync());
-        await move.RepairAsync(null);
+        Assert.True(await move.RepairAsync(null, force: true) is { States: 0, Failed: 1 }, "a shared row is written");
         await RefusedAsync("--accept-loss 1", move.FinishAsync());
         await move.BackAsync();
         await ReadAsync(twins);
@@ -147,7 +148,14 @@ internal static class MoveMistakeScenarios
 
         await move.ResumeAsync();
         await ReadAsync(grains);
-        Assert.Equal(2, (await move.RepairAsync(null)).States);
+        await moving.AwaitFindingAsync("may have newer versions");
+        moving.Other.Delete(Name, grains[2].Id);
+        await RefusedAsync("no such state", move.FetchAsync(new(grains[2].Id, Name), null));
+        Assert.Equal(1, (await move.FetchAsync(new(grains[2].Id, Name), null, force: true)).States);
+        grains[2] = grains[2].Expecting(null);
+        await moving.CatchUpAsync();
+        Assert.True(await move.RepairAsync(null) is { States: 0, Failed: 2 }, "a repair overwrites unasked");
+        Assert.Equal(2, (await move.RepairAsync(null, force: true)).States);
         await move.EndAsync(new() { GoesBack = !isOutward }, null);
         await move.DiscardAsync();
         await ReadAsync(grains);
@@ -166,8 +174,27 @@ internal static class MoveMistakeScenarios
 
         moving.Unlisted = null;
         Assert.Equal(3, (await move.CompareAsync()).Failed);
-        Assert.Equal(3, (await move.FetchAsync(null, null)).States);
+        await RefusedAsync("add --force", move.FetchAsync(null, null));
+        Assert.Equal(3, (await move.FetchAsync(null, null, force: true)).States);
         await RefusedAsync("no such state", move.FetchAsync(new(GrainId.Create(Name, "typo"), Name), null));
+        await ReadAsync(grains);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task MovesFinishWithLimitedOrDeadStorage(World world)
+    {
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false);
+        moving.Other.Fold = static grain =>
+            $"{grain.Key}".Contains('/', StringComparison.Ordinal) ? throw new SinkException() : grain;
+        var (move, grains) = await StartAsync(moving);
+        Assert.Equal(0, (await move.RehearseAsync()).Failed);
+
+        moving.Other.FailurePercent = 100;
+        await RefusedAsync("--accept-loss 12", move.FinishAsync());
+        var report = await move.EndAsync(new() { AcceptedLosses = 12 }, null);
+        Assert.All(report.Problems, static one =>
+            Assert.Contains("does not answer", one.Reason, StringComparison.Ordinal)
+        );
         await ReadAsync(grains);
     }
 

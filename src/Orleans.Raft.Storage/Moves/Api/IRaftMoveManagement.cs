@@ -45,11 +45,13 @@ public interface IRaftMoveManagement
 
     /// <summary>Lets the other storage get Raft's version of each state that differs, in the background.</summary>
     /// <param name="progress">Gets the counts after each state.</param>
+    /// <param name="force">Whether to overwrite after <see cref="ResumeAsync"/>, when Raft may be outdated.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>A report that counts only those states.</returns>
     /// <exception cref="RaftException">No move is under way.</exception>
     Task<RaftMoveReport> RepairAsync(
         IProgress<RaftMoveReport>? progress,
+        bool force = false,
         CancellationToken cancellationToken = default
     ) => throw new NotSupportedException();
 
@@ -57,6 +59,8 @@ public interface IRaftMoveManagement
     /// <param name="state">A state whose version in Raft is replaced, even if it was cleared. With null, only the listed
     /// states of which Raft has no record are fetched.</param>
     /// <param name="progress">Gets the counts after each state.</param>
+    /// <param name="force">During a move, clears the named state if the other storage lacks it. Without a name, it is
+    /// required except during a move in, because states that have expired in Raft come back.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>A report that counts the fetched states.</returns>
     /// <exception cref="RaftException">Raft does not serve, or the other storage lacks the state. Or none is named, and the
@@ -64,6 +68,7 @@ public interface IRaftMoveManagement
     Task<RaftMoveReport> FetchAsync(
         RaftStateId? state,
         IProgress<RaftMoveReport>? progress,
+        bool force = false,
         CancellationToken cancellationToken = default
     ) => throw new NotSupportedException();
 

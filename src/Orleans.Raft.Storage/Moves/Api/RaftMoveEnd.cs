@@ -7,6 +7,7 @@ public sealed class RaftMoveEnd
     public bool GoesBack { get; init; }
 
     /// <summary>Whether to finish although the listing is empty, fails, or lacks states that grains have read.</summary>
+    /// <remarks>It also takes the listed keys as exact, without <see cref="RaftMove.WithKeys"/>.</remarks>
     public bool AllowUnlisted { get; init; }
 
     /// <summary>
