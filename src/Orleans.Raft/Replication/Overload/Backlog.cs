@@ -3,11 +3,11 @@ namespace Orleans.Raft.Replication;
 /// <summary>Tells a lasting overload from a burst, and limits the length of a <see cref="RequestLine"/> in it.</summary>
 /// <remarks>
 /// <para>
-/// The two look alike at first, so a line has no limit until it has been long for half of the callers' timeout. A burst that
-/// can be done in time needs at most the other half from then on. So a line that would take two thirds of the timeout,
-/// at the rate at which the group answers, is no such burst, and further requests are rejected. This does not depend on
-/// what is scarce: processors, a disk or the network. Callers that wait for their answers keep a line too, but
-/// it stays short.
+/// The two look alike at first, so a line has no limit until it has been long for half of the callers' timeout. A burst
+/// that can be done in time needs at most the other half from then on. So a line that would take two thirds of the
+/// timeout, at the rate at which the group answers, is no such burst, and further requests are rejected. This does not
+/// depend on what is scarce: processors, a disk or the network. Callers that wait for their answers keep a line too,
+/// but it stays short.
 /// </para>
 /// <para>
 /// In a lasting overload a long line only costs time and memory. So while requests are rejected, the time that the line
