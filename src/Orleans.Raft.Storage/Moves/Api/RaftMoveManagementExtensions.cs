@@ -22,4 +22,38 @@ public static class RaftMoveManagementExtensions
         ArgumentNullException.ThrowIfNull(move);
         return move.CompareAsync(progress: null, cancellationToken);
     }
+
+    /// <inheritdoc cref="IRaftMoveManagement.RepairAsync" path="/*[not(self::param[@name='progress'])]"/>
+    public static Task<RaftMoveReport> RepairAsync(
+        this IRaftMoveManagement move,
+        bool force = false,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(move);
+        return move.RepairAsync(progress: null, force, cancellationToken);
+    }
+
+    /// <inheritdoc cref="IRaftMoveManagement.FetchAsync" path="/*[not(self::param[@name='progress'])]"/>
+    public static Task<RaftMoveReport> FetchAsync(
+        this IRaftMoveManagement move,
+        RaftStateId? state,
+        bool force = false,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(move);
+        return move.FetchAsync(state, progress: null, force, cancellationToken);
+    }
+
+    /// <inheritdoc cref="IRaftMoveManagement.EndAsync" path="/*[not(self::param[@name='progress'])]"/>
+    public static Task<RaftMoveReport> EndAsync(
+        this IRaftMoveManagement move,
+        RaftMoveEnd ending,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(move);
+        return move.EndAsync(ending, progress: null, cancellationToken);
+    }
 }
