@@ -74,7 +74,7 @@ public static class RaftServiceCollectionExtensions
         services.AddSingleton<RaftEndpointClient>();
         services.AddSingleton<CallRejections>();
         services.RelyOnOrleans("Raft", FilterWrapping.FindDifferences, FilterWrapping.Loss);
-        services.RelyOnOrleans("Raft", GrainCallers.FindDifferences, GrainCallers.Loss);
+        services.RelyOnOrleans("Overload control", GrainCallers.FindDifferences, GrainCallers.Loss);
         services.AddGrainService<RaftEndpoint>();
         services.TryAddSingleton(Platform.Current);
         services.TryAddSingleton(Platform.Current.Time);
