@@ -57,6 +57,12 @@ public static class RaftClusteringClientBuilderExtensions
             ));
             services.TryAddSingleton(TimeProvider.System);
             ClusteringTls.AddTo(services);
+            services.RelyOnOrleans(
+                OrleansConnections.Feature,
+                OrleansConnections.FindDifferences,
+                OrleansConnections.Loss
+            );
+            services.Configure<GatewayOptions>(RaftGatewayListProvider.RefreshOften);
             services.AddSingleton<IGatewayListProvider>(static services => new RaftGatewayListProvider(
                 new ClusteringNode(
                     ClusteringNodeSettings.From(
@@ -70,7 +76,7 @@ public static class RaftClusteringClientBuilderExtensions
                     SiloTime.Of(services),
                     services.GetRequiredService<ILoggerFactory>()
                 ),
-                services.GetRequiredService<IOptions<GatewayOptions>>()
+                new OrleansConnections(services)
             ));
         });
     }

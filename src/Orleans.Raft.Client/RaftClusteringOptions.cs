@@ -17,6 +17,9 @@ public sealed class RaftClusteringOptions
     /// <summary>Default of <see cref="OperationTimeout"/>.</summary>
     public static readonly TimeSpan DefaultOperationTimeout = TimeSpan.FromSeconds(10);
 
+    /// <summary>The time that applies unless <see cref="EvictAfter"/> is set.</summary>
+    public static readonly TimeSpan DefaultEvictAfter = TimeSpan.FromSeconds(15);
+
     /// <summary>The silo's stable name: the same after each restart, no other silo's.</summary>
     /// <value>Default: <see cref="SiloOptions.SiloName"/>, which a voter must then set. Clients need none.</value>
     [EditorBrowsable(EditorBrowsableState.Never)]
@@ -69,6 +72,16 @@ public sealed class RaftClusteringOptions
     /// <value>Default: empty: only <see cref="Secret"/> is accepted.</value>
     [Redact]
     public string AlternateSecret { get; set; } = "";
+
+    /// <summary>
+    /// How long a silo may be silent before the others evict it and take over its grains; 3 s to 3 min. A silo that was
+    /// only paused for so long exits, and must be restarted. A crashed process is evicted within seconds in any case. The
+    /// option has no effect if the application sets the probes of <see cref="ClusterMembershipOptions"/> or
+    /// <see cref="RaftOptions.SilentConnectionTimeout"/>. Clients do not use it.
+    /// </summary>
+    /// <value>Default: null, which means 15 s, and in the Development environment no limit for silos on the same
+    /// machine.</value>
+    public TimeSpan? EvictAfter { get; set; }
 
     /// <summary>
     /// Time between two heartbeats of the leading voter; at least 10 ms, at most a fifth of

@@ -94,6 +94,14 @@ internal sealed class RaftClusteringOptionsValidator(RaftClusteringOptions optio
             options.OperationTimeout,
             $"ElectionTimeout ({options.ElectionTimeout}) to one hour"
         );
+
+        // A joining silo waits for the eviction of a lost one, and Orleans ends its start after five minutes.
+        Require(
+            options.EvictAfter is null or { TotalSeconds: >= 3 and <= 180 },
+            nameof(options.EvictAfter),
+            $"{options.EvictAfter}",
+            "three seconds to three minutes"
+        );
     }
 
     private void ValidateTlsHalves() =>

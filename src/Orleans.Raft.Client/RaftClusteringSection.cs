@@ -23,6 +23,11 @@ internal static class RaftClusteringSection
         options.HeartbeatInterval = Time(section, nameof(options.HeartbeatInterval), options.HeartbeatInterval);
         options.ElectionTimeout = Time(section, nameof(options.ElectionTimeout), options.ElectionTimeout);
         options.OperationTimeout = Time(section, nameof(options.OperationTimeout), options.OperationTimeout);
+        if (section[nameof(options.EvictAfter)] is { Length: > 0 })
+        {
+            options.EvictAfter = Time(section, nameof(options.EvictAfter), default);
+        }
+
         options.VoterCount = Number(section, nameof(options.VoterCount)) ?? options.VoterCount;
         var voters = section.GetSection(nameof(options.Voters));
         var listed = new HashSet<string>(StringComparer.OrdinalIgnoreCase);

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Messaging;
 
@@ -8,25 +7,26 @@ namespace Orleans.Raft.Storage.Clustering;
 /// Gateways for clients, from any voter that answers. The table as that voter has it is enough, so that clients find
 /// gateways also without a majority of voters.
 /// </summary>
-internal sealed class RaftGatewayListProvider(ClusteringNode node, IOptions<GatewayOptions> options)
+internal sealed class RaftGatewayListProvider(ClusteringNode node, OrleansConnections? connections = null)
     : IGatewayListProvider,
         IAsyncDisposable
 {
-    private static readonly TimeSpan LongestAvoidance = TimeSpan.FromMilliseconds(500);
+    private readonly GatewayHistory _history = new(node.Time);
 
-    private readonly GatewayOptions _options = options.Value;
-
-    /// <summary>
-    /// How long a client avoids a gateway that announced its stop or could not be reached, although the table shows the
-    /// gateway as active. Short because of rolling restarts: the client would otherwise still avoid all restarted silos
-    /// and keep calling through the last silo to stop. Calls that are under way when that silo closes get no answer
-    /// before the response timeout.
-    /// </summary>
-    public TimeSpan MaxStaleness =>
-        _options.GatewayListRefreshPeriod < LongestAvoidance ? _options.GatewayListRefreshPeriod : LongestAvoidance;
+    /// <inheritdoc cref="GatewayHistory.Avoidance"/>
+    public TimeSpan MaxStaleness => _history.Avoidance;
 
     /// <inheritdoc/>
     public bool IsUpdatable => true;
+
+    /// <summary>A client leaves a silent gateway only at a refresh, which costs one voter a read from its memory.</summary>
+    public static void RefreshOften(GatewayOptions options)
+    {
+        if (options.GatewayListRefreshPeriod == new GatewayOptions().GatewayListRefreshPeriod)
+        {
+            options.GatewayListRefreshPeriod = TimeSpan.FromSeconds(1);
+        }
+    }
 
     /// <inheritdoc/>
     public Task InitializeGatewayListProvider() => node.StartAsync(CancellationToken.None);
@@ -48,20 +48,16 @@ internal sealed class RaftGatewayListProvider(ClusteringNode node, IOptions<Gate
             )
             .ConfigureAwait(false);
         node.Learn(view);
-        return
-        [
-            .. view
-                .Rows.Values.Where(static row => row.Status == (int)SiloStatus.Active && row.ProxyPort > 0)
-                .Select(static row => Gateway(row)),
-        ];
+        var lost = _history.Follow(view);
+        if (connections is { AreKnown: true })
+        {
+            // Orleans only closes their connections, and lets the calls wait for the response timeout.
+            lost.ForEach(connections.FailCalls);
+        }
+
+        return [.. GatewayHistory.Listed(view).Select(static row => GatewayHistory.GatewayOf(row).ToGatewayUri())];
     }
 
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => node.DisposeAsync();
-
-    private static Uri Gateway(SiloRow row)
-    {
-        var silo = SiloAddress.FromParsableString(row.Silo);
-        return SiloAddress.New(silo.Endpoint.Address, row.ProxyPort, silo.Generation).ToGatewayUri();
-    }
 }

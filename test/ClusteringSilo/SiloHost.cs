@@ -107,7 +107,7 @@ public static class SiloHost
     private static void SetCluster(ClusterOptions options) =>
         (options.ClusterId, options.ServiceId) = (ClusterId, ClusterId);
 
-    // As docs/failure-detection.md recommends; what each value costs is written there.
+    // An application's own settings, which evict sooner than the shortest EvictAfter.
     internal static void DetectFailuresQuickly(ClusterMembershipOptions membership)
     {
         membership.ProbeTimeout = TimeSpan.FromMilliseconds(500);

@@ -50,6 +50,15 @@ internal sealed record SiloRow
     /// <summary>Latest time at which anything was known of the silo, as Orleans reckons it for clean-up.</summary>
     public long LastKnown => Suspicions.Select(static vote => vote.Time).Append(StartTime).Append(AliveTime).Max();
 
+    /// <summary>Whether the silo has a lease and was declared dead. Its status follows when the lease is over.</summary>
+    public bool IsMarked => FaultZone < 0;
+
+    /// <summary>Whether the silo is dead, or certain to be so soon.</summary>
+    public bool HasEnded => Status == Dead || IsMarked;
+
+    /// <summary>Whether it has ended without a regular stop, in which a silo casts the last vote against itself.</summary>
+    public bool WasEvicted => IsMarked || (Status == Dead && Suspicions.LastOrDefault().Silo != Silo);
+
     /// <summary>
     /// The row after the silo's process has ended. A silo with a lease (its fault zone is not 0) is only marked, not
     /// declared dead: it may still be serving calls (docs/internals/safety.md#single-activation).

@@ -89,6 +89,7 @@ public static class RaftClusteringHostingExtensions
             services.AddSingleton<IClusteringVote, ClusteringVote>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ClusteringLifecycle>();
             services.AddSingleton<IRaftClusteringManagement, RaftClusteringManagement>();
+            AddEvictions(services);
             services.AddSingleton<IMembershipTable>(static services => new RaftMembershipTable(
                 services.GetRequiredService<ClusteringNode>(),
                 services.GetRequiredService<ILocalSiloDetails>().SiloAddress.ToParsableString(),
@@ -97,6 +98,7 @@ public static class RaftClusteringHostingExtensions
             )
             {
                 Lifetime = services.GetService<IHostApplicationLifetime>(),
+                Admits = services.GetRequiredService<EvictionGate>().Admits,
             });
         });
     }
@@ -122,6 +124,29 @@ public static class RaftClusteringHostingExtensions
         IClientBuilder builder,
         Action<OptionsBuilder<RaftClusteringOptions>>? configure = null
     ) => RaftClusteringClientBuilderExtensions.UseRaftClustering(builder, configure);
+
+    private static void AddEvictions(IServiceCollection services)
+    {
+        // Configuration and code may both have asked for Raft clustering.
+        if (services.Any(static service => service.ServiceType == typeof(EvictionGate)))
+        {
+            return;
+        }
+
+        services.RelyOnOrleans(OrleansConnections.Feature, OrleansConnections.FindDifferences, OrleansConnections.Loss);
+        services.AddSingleton<OrleansConnections>();
+        services.AddSingleton<ProbeSettings>();
+        services.AddSingleton<IValidateOptions<ClusterMembershipOptions>>(static services =>
+            services.GetRequiredService<ProbeSettings>()
+        );
+        services
+            .AddOptions<GrainDirectoryOptions>()
+            .PostConfigure<ProbeSettings, IOptions<ClusterMembershipOptions>>(
+                static (directory, settings, membership) => settings.Configure(directory, membership.Value)
+            );
+        services.AddSingleton<EvictionGate>();
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SiloWatch>();
+    }
 
     // One object of settings serves the process and its voter.
     private static ClusteringNode NewNode(IServiceProvider services)

@@ -46,6 +46,9 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
         _logger = logger;
     }
 
+    /// <summary>Asks the <see cref="EvictionGate"/> before a mark, which the table below does not take for a vote.</summary>
+    public Func<MembershipEntry, TableVersion, bool> Admits { get; init; } = static (_, _) => true;
+
     /// <inheritdoc/>
     public Task<bool> InsertRowAsync(
         MembershipEntry entry,
@@ -95,7 +98,7 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
                 : _declarations.Remaining(entry.SiloAddress) == TimeSpan.Zero
                     ? _table.UpdateRowAsync(entry, etag, tableVersion, cancellationToken)
                 : mark.IsDeclaredDead ? Task.FromResult(false)
-                : DeclareAsync(entry.SiloAddress, etag, cancellationToken);
+                : DeclareAsync(entry, etag, cancellationToken);
         }
         else if (mark.IsDeclaredDead)
         {
@@ -184,7 +187,7 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
     /// changed. Always returns false, since the status is not <c>Dead</c> yet. <see cref="LeaseKeeper"/> asks Orleans
     /// to write that status when the lease is over.
     /// </summary>
-    private async Task<bool> DeclareAsync(SiloAddress silo, string etag, CancellationToken cancellationToken)
+    private async Task<bool> DeclareAsync(MembershipEntry entry, string etag, CancellationToken cancellationToken)
     {
         bool isSettled;
         do
@@ -193,11 +196,12 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
             // evict the silos that evicted it.
             var found = await _table.ReadAllAsync(cancellationToken).ConfigureAwait(false);
             isSettled =
-                found.TryGet(silo) is not { } row
+                found.TryGet(entry.SiloAddress) is not { } row
                 || row.Item2 != etag
                 || found.TryGet(_self) is not { } own
                 || new LeaseMark(own.Item1.FaultZone).IsDeclaredDead
                 || !_lease.MaySuspect
+                || !Admits(entry, found.Version)
                 || await MarkAsync(found, row, cancellationToken).ConfigureAwait(false);
         } while (!isSettled);
 

@@ -119,6 +119,9 @@ public static class RaftSingleActivationHostingExtensions
                     SiloTime.Of(services),
                     services.GetRequiredService<ILogger<LeasedMembershipTable>>()
                 )
+                {
+                    Admits = services.GetRequiredService<EvictionGate>().Admits,
+                }
         );
         services.AddSingleton(static services => new Deactivations(OrleansInternals.ActivationLookup(services)));
         services.AddSingleton<IActivationWorkingSetObserver>(static services =>

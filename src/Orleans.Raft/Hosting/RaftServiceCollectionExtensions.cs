@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Runtime.Hosting;
@@ -51,6 +52,9 @@ public static class RaftServiceCollectionExtensions
         );
         services.AddTransient<ISiloLinks, EndpointPeers>();
         services.AddSingleton<LocalRaft>();
+        services.AddSingleton<OpenedSilo>(static provider =>
+            () => provider.GetRequiredService<LocalRaft>() is { IsOpen: true } raft ? raft.Opened : null
+        );
         services.AddSingleton<RaftHost>();
         services.AddSingleton<IRaftGroupFactory>(provider => provider.GetRequiredService<LocalRaft>().Groups);
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>

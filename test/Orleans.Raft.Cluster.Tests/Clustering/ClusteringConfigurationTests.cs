@@ -62,6 +62,8 @@ public sealed class ClusteringConfigurationTests : IDisposable
         "Orleans:Clustering:OperationTimeout is '10'; expected hours, minutes and seconds, such as 00:00:10"
     )]
     [InlineData("Voters", "127.0.0.1:5", "RaftClusteringOptions.Voters: found a voter named ''; expected a name")]
+    [InlineData("EvictAfter", "00:00:02", "RaftClusteringOptions.EvictAfter: found 00:00:02; expected three seconds")]
+    [InlineData("EvictAfter", "6", "Orleans:Clustering:EvictAfter is '6'; expected")]
     [InlineData("VoterCount", "3", "RaftClusteringOptions.VoterCount: found 3 with 1 silos in Voters; expected 1, 3")]
     [InlineData("VoterCount", "three", "Orleans:Clustering:VoterCount is 'three'; expected a whole number")]
     [InlineData("BindAddress", "home", "RaftClusteringOptions.BindAddress: found 'home'; expected an IP address")]

@@ -18,6 +18,7 @@ public sealed class LeasedMembershipTableTests : IAsyncLifetime
     private readonly VoterCluster _cluster = new(1);
     private readonly HandClock _time = new();
     private readonly Dictionary<SiloAddress, FailingTable> _tables = [];
+    private bool _admits = true;
 
     public Task InitializeAsync() => _cluster.StartAllAsync();
 
@@ -50,6 +51,20 @@ public sealed class LeasedMembershipTableTests : IAsyncLifetime
 
         Assert.Equal(SiloStatus.Dead, await StatusAsync(table, One));
         Assert.Equal(isTooMuch, lease.IsValid);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_silo_is_marked_only_if_the_gate_admits_its_eviction(bool admits)
+    {
+        await JoinAsync(One, 1);
+        var (others, _) = await JoinAsync(Other, 1);
+        _admits = admits;
+
+        Assert.False(await KillAsync(others, One));
+        var row = (await others.ReadAllAsync(None)).TryGet(One)!.Item1;
+        Assert.Equal(admits, new LeaseMark(row.FaultZone).IsDeclaredDead);
     }
 
     [Theory]
@@ -263,7 +278,10 @@ public sealed class LeasedMembershipTableTests : IAsyncLifetime
             silo,
             TimeProvider.System,
             NullLogger<LeasedMembershipTable>.Instance
-        );
+        )
+        {
+            Admits = (_, _) => _admits,
+        };
         return (table, lease);
     }
 

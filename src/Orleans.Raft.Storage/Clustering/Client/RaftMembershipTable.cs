@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
@@ -32,6 +33,9 @@ internal sealed partial class RaftMembershipTable(
 
     /// <summary>Tells a stop of the host from a timeout of its start.</summary>
     public IHostApplicationLifetime? Lifetime { get; init; }
+
+    /// <inheritdoc cref="EvictionGate.Admits"/>
+    public Func<MembershipEntry, TableVersion, bool> Admits { get; init; } = static (_, _) => true;
 
     /// <summary>
     /// Waits until the group exists and answers, without a time limit: the first start of a cluster waits for all
@@ -150,6 +154,7 @@ internal sealed partial class RaftMembershipTable(
         if (entry.Status is SiloStatus.Created or SiloStatus.Joining && entry.SiloAddress.ToParsableString() == ownSilo)
         {
             entry.StartTime = node.Time.GetUtcNow().UtcDateTime;
+            entry.UpdateZone = Debugger.IsAttached ? EvictionGate.Debugged : entry.UpdateZone;
         }
 
         return ChangeAsync(TableMapping.ToCommand(TableCommandKind.Insert, entry, tableVersion), cancellationToken);
@@ -161,7 +166,10 @@ internal sealed partial class RaftMembershipTable(
         string etag,
         TableVersion tableVersion,
         CancellationToken cancellationToken
-    ) => ChangeAsync(TableMapping.ToCommand(TableCommandKind.Update, entry, tableVersion, etag), cancellationToken);
+    ) =>
+        Admits(entry, tableVersion)
+            ? ChangeAsync(TableMapping.ToCommand(TableCommandKind.Update, entry, tableVersion, etag), cancellationToken)
+            : Task.FromResult(false);
 
     /// <inheritdoc/>
     public async Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken)

@@ -1,5 +1,4 @@
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
+using Microsoft.Extensions.Time.Testing;
 using Orleans.Raft.Storage.Clustering;
 using Xunit;
 
@@ -7,25 +6,50 @@ namespace Orleans.Raft.Storage.Tests.Clustering;
 
 public sealed class GatewayTests
 {
-    /// <summary>
-    /// Else, when silos restart one after the other, a client knows of no gateway but the last one that stops, and what
-    /// it calls through that when it closes waits for the response timeout.
-    /// </summary>
-    [Theory]
-    [InlineData(60_000, 500)]
-    [InlineData(100, 100)]
-    public async Task A_client_avoids_a_gateway_that_has_stopped_for_no_longer_than_a_silo_takes_to_restart(
-        int refreshMilliseconds,
-        int expectedMilliseconds
-    )
+    private readonly FakeTimeProvider _time = new();
+    private readonly SiloTable _table = new(3, 3);
+    private readonly GatewayHistory _history;
+
+    public GatewayTests() => (_history = new(_time)).Follow(_table.View);
+
+    [Fact]
+    public void A_client_avoids_a_stopping_gateway_until_its_silo_has_restarted()
     {
-        await using var cluster = new VoterCluster(1);
-        var gateways = new RaftGatewayListProvider(
-            await cluster.ClientAsync(),
-            Options.Create(
-                new GatewayOptions { GatewayListRefreshPeriod = TimeSpan.FromMilliseconds(refreshMilliseconds) }
-            )
-        );
-        Assert.Equal(TimeSpan.FromMilliseconds(expectedMilliseconds), gateways.MaxStaleness);
+        Refresh(after: 20);
+        Assert.Equal(60, _history.Avoidance.TotalSeconds);
+        _table.End(1, by: 1);
+        Refresh(after: 1);
+        _table.Start(1);
+        Refresh(after: 3);
+
+        // What s1 has announced is older, and what the next silo announces stays younger.
+        Assert.Equal(3, _history.Avoidance.TotalSeconds);
+        Refresh(after: 20);
+        Assert.Equal(23, _history.Avoidance.TotalSeconds);
+    }
+
+    [Fact]
+    public void Calls_fail_through_an_evicted_gateway_but_not_through_a_stopped_or_restarted_one()
+    {
+        _table.End(2, by: 2);
+        _table.End(3, by: 1);
+        Assert.Equal(["127.0.0.3:30000@0"], Refresh(after: 1));
+        Assert.Equal(["127.0.0.3:30000@0"], Refresh(after: 1));
+        _table.Start(3);
+        Assert.Empty(Refresh(after: 1));
+    }
+
+    [Fact]
+    public void A_client_leaves_a_marked_silo_before_its_lease_is_over()
+    {
+        _table[3] = _table[3] with { FaultZone = -5001 };
+        Assert.Equal([_table[1], _table[2]], GatewayHistory.Listed(_table.View));
+        Assert.Single(Refresh(after: 1));
+    }
+
+    private List<string> Refresh(int after)
+    {
+        _time.Advance(TimeSpan.FromSeconds(after));
+        return _history.Follow(_table.View).ConvertAll(static gateway => gateway.ToParsableString());
     }
 }

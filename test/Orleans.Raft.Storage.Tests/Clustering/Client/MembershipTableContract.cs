@@ -201,10 +201,7 @@ public abstract class MembershipTableContract(int voters) : IAsyncLifetime
         await InsertAsync(open);
         await InsertAsync(closed);
         await InsertAsync(dead);
-        var provider = new RaftGatewayListProvider(
-            _cluster["client"],
-            Microsoft.Extensions.Options.Options.Create(new Configuration.GatewayOptions())
-        );
+        var provider = new RaftGatewayListProvider(_cluster["client"]);
         await provider.InitializeGatewayListProvider();
 
         IList<Uri> gateways = [];

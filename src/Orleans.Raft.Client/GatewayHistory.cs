@@ -1,0 +1,91 @@
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// Follows the gateways from one refresh of a client's list to the next. Orleans knows a gateway only by its address
+/// and port, which a restarted silo shares with its predecessor. This class tells the two apart, to decide which calls
+/// are lost, and when a gateway that Orleans avoids may be used again.
+/// </summary>
+internal sealed class GatewayHistory(TimeProvider time)
+{
+    private static readonly TimeSpan LongestAvoidance = TimeSpan.FromMinutes(1);
+
+    private readonly Lock _lock = new();
+
+    // The silo that last had each gateway, and since when it is missing from the list.
+    private readonly Dictionary<SiloAddress, (string Silo, long? LeftAt)> _gateways = [];
+    private long? _outdatedBefore;
+
+    /// <summary>
+    /// For how long Orleans avoids a listed gateway that has announced its stop or could not be reached. That must
+    /// outlast the seconds for which a stopping silo is still active: Orleans would use it again, and then close its
+    /// connection with calls in flight. But a restarted silo must be used at once, or a rolling restart leaves no
+    /// gateway. So the time reaches back only to the departure of the last gateway that has returned.
+    /// </summary>
+    public TimeSpan Avoidance
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _outdatedBefore is { } at && time.GetElapsedTime(at) is var age && age < LongestAvoidance
+                    ? age
+                    : LongestAvoidance;
+            }
+        }
+    }
+
+    /// <summary>The rows whose gateways take calls.</summary>
+    public static IEnumerable<SiloRow> Listed(TableView table) =>
+        table.Rows.Values.Where(static row =>
+            row is { Status: (int)SiloStatus.Active, ProxyPort: > 0, HasEnded: false }
+        );
+
+    /// <summary>The address of a row's gateway, with the generation of its silo.</summary>
+    public static SiloAddress GatewayOf(SiloRow row)
+    {
+        var silo = SiloAddress.FromParsableString(row.Silo);
+        return SiloAddress.New(silo.Endpoint.Address, row.ProxyPort, silo.Generation);
+    }
+
+    /// <summary>
+    /// Notes a table, and returns the gateways of evicted silos. It names each repeatedly, since Orleans sends calls
+    /// until it has applied the new list. A silo that has stopped itself is not among them: other gateways deliver the
+    /// answers to the calls that it has forwarded.
+    /// </summary>
+    public List<SiloAddress> Follow(TableView table)
+    {
+        lock (_lock)
+        {
+            var now = time.GetTimestamp();
+            var listed = new HashSet<SiloAddress>();
+            foreach (var row in Listed(table))
+            {
+                var gateway = SiloAddress.New(GatewayOf(row).Endpoint, 0);
+                if (_gateways.TryGetValue(gateway, out var former) && former.Silo != row.Silo)
+                {
+                    _outdatedBefore = Math.Max(_outdatedBefore ?? long.MinValue, former.LeftAt ?? now);
+                }
+
+                _gateways[gateway] = (row.Silo, null);
+                listed.Add(gateway);
+            }
+
+            var lost = new List<SiloAddress>();
+            foreach (var (gateway, (silo, leftAt)) in _gateways.Where(one => !listed.Contains(one.Key)).ToList())
+            {
+                _gateways[gateway] = (silo, leftAt ?? now);
+                if (time.GetElapsedTime(leftAt ?? now, now) > LongestAvoidance)
+                {
+                    _gateways.Remove(gateway);
+                }
+
+                if (table.Rows.GetValueOrDefault(silo) is { WasEvicted: true })
+                {
+                    lost.Add(gateway);
+                }
+            }
+
+            return lost;
+        }
+    }
+}

@@ -1,0 +1,92 @@
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// Decides whether a silo may be evicted (docs/internals/safety.md#evictions). Orleans assumes that a wrong eviction
+/// costs only a restart. Here the evicted silo exits with its replicas and its vote, so a wrong one can take a majority
+/// away, or pass the load that silenced one silo on to the next.
+/// </summary>
+internal static class EvictionRules
+{
+    /// <summary>The silence after which a doubtful eviction is allowed, as it is with Orleans' own defaults.</summary>
+    public static readonly TimeSpan LongSilence = TimeSpan.FromMinutes(1);
+
+    private static readonly TimeSpan Lately = TimeSpan.FromMinutes(5);
+
+    /// <summary>Why the eviction has to wait; null if it may proceed.</summary>
+    public static Reprieve? Judge(EvictionCase facts)
+    {
+        var (contact, answers) = (facts.Contact, facts.Heard.Any(voter => IsOn(voter, facts.Target)));
+
+        // The table lists replicas that do not vote yet. If it has long worked without the target, it does not need it.
+        if (TableNeeds(facts) && (answers || facts.SuspectedFor < LongSilence))
+        {
+            return Reprieve.TableNeedsIt;
+        }
+
+        var hasCrashed = contact.WasClosed && !answers;
+        return facts.EvictAfter is null || hasCrashed ? null
+            : contact.Silence < facts.EvictAfter ? Reprieve.RecentlyHeard
+            : contact.IsOpen && facts.MayBeDebugged ? Reprieve.Breakpoint
+            : contact.Silence >= LongSilence ? null
+            // After a network fault, the voters' links are back long before TCP resends on Orleans' connections.
+            : answers ? Reprieve.VoterAnswers
+            : contact.IsOpen ? JudgeLoss(facts)
+            : null;
+    }
+
+    /// <summary>
+    /// Whether a write is a vote of Orleans' probes, or the eviction that the last vote causes. That lists its writer
+    /// twice with the same time. <c>TryKill</c> and a silo that ends its predecessor list it once.
+    /// </summary>
+    public static bool IsVote(SiloRow written) =>
+        !written.IsMarked
+        && (written.Status != SiloRow.Dead || written.Suspicions.Distinct().Count() < written.Suspicions.Length);
+
+    /// <summary>
+    /// Whether most voters have no active silo, as after a power cut. Only then may a joining silo evict: otherwise a
+    /// newcomer behind a firewall would evict a healthy cluster.
+    /// </summary>
+    public static bool IsRestarting(TableView table) =>
+        2
+            * table.Voters.Values.Count(voter =>
+                Living(table).Any(row => row.Status == (int)SiloStatus.Active && IsOn(voter, row))
+            )
+        < table.Voters.Count;
+
+    private static bool TableNeeds(EvictionCase facts)
+    {
+        var (table, target) = (facts.Table, facts.Target);
+        var left = facts.Heard.Count(voter =>
+            !IsOn(voter, target) && table.Rows.GetValueOrDefault(voter.OwnSilo) is not { HasEnded: true }
+        );
+        return table.Voters.Values.Any(voter => IsOn(voter, target)) && left < Majority(table.Voters.Count);
+    }
+
+    private static Reprieve? JudgeLoss(EvictionCase facts)
+    {
+        var living = Living(facts.Table).Select(static row => row.SiloName).ToHashSet();
+        var evicted = facts
+            .Table.Rows.Values.Where(row => row.WasEvicted && !living.Contains(row.SiloName))
+            .Where(row => facts.Now.UtcTicks - row.LastKnown < Lately.Ticks)
+            .DistinctBy(static row => row.SiloName)
+            .Count();
+        return facts.Groups.Any(NeedsTarget) ? Reprieve.GroupNeedsIt
+            : 3 * evicted >= evicted + living.Count ? Reprieve.TooManyEvicted
+            : null;
+
+        // A group of one or two replicas tolerates no loss, and would delay every eviction.
+        bool NeedsTarget(string[] silos) =>
+            silos.Length >= 3
+            && silos.Contains(facts.Target.SiloName)
+            && silos.Count(living.Contains) <= Majority(silos.Length);
+    }
+
+    private static int Majority(int count) => (count / 2) + 1;
+
+    private static IEnumerable<SiloRow> Living(TableView table) => table.Rows.Values.Where(static row => !row.HasEnded);
+
+    private static bool IsOn(VoterBinding voter, SiloRow row) =>
+        voter.OwnSilo.Length > 0
+            ? voter.OwnSilo == row.Silo
+            : string.Equals(voter.Name, row.SiloName, StringComparison.OrdinalIgnoreCase);
+}

@@ -1,0 +1,160 @@
+using Orleans.Raft.Storage.Clustering;
+using Orleans.Runtime;
+using Xunit;
+using static Orleans.Raft.Storage.Clustering.EvictionRules;
+
+namespace Orleans.Raft.Storage.Tests.Clustering;
+
+public sealed class EvictionRulesTests
+{
+    private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+    private static readonly Contact Closed = new(Second, IsOpen: false, WasClosed: true);
+
+    [Fact]
+    public void A_silent_silo_gets_its_time_and_a_crashed_one_does_not()
+    {
+        var lost = Case(new(3, 3), 3, heard: [1, 2]);
+        Assert.Null(Judge(lost));
+        Assert.Null(Judge(lost with { Contact = Closed }));
+        Assert.Equal(Reprieve.RecentlyHeard, Judge(lost with { Contact = Silent(14) }));
+        Assert.Equal(Reprieve.RecentlyHeard, Judge(lost with { Contact = default }));
+        Assert.Null(Judge(lost with { Contact = Silent(1), EvictAfter = null }));
+    }
+
+    [Fact]
+    public void A_silo_whose_voter_answers_has_not_crashed_and_gets_a_minute()
+    {
+        var alive = Case(new(3, 3), 3, heard: [1, 2, 3]);
+        Assert.Equal(Reprieve.VoterAnswers, Judge(alive));
+        Assert.Equal(Reprieve.RecentlyHeard, Judge(alive with { Contact = Closed }));
+        Assert.Null(Judge(alive with { Contact = Silent(60) }));
+    }
+
+    [Fact]
+    public void A_breakpoint_evicts_nothing_until_the_process_ends()
+    {
+        var debugged = Case(new(3, 3), 3, heard: [1, 2]) with { MayBeDebugged = true };
+        Assert.Equal(Reprieve.Breakpoint, Judge(debugged with { Contact = Silent(3600) }));
+        Assert.Null(Judge(debugged with { Contact = Closed }));
+        Assert.Null(Judge(debugged with { Contact = Silent(15) with { IsOpen = false } }));
+    }
+
+    [Fact]
+    public void A_voter_that_the_table_needs_stays_whatever_the_settings()
+    {
+        var table = new SiloTable(4, 3);
+        var waking = Case(table, 2, heard: [1]) with { Contact = Silent(3600), EvictAfter = null };
+        Assert.Equal(Reprieve.TableNeedsIt, Judge(waking));
+        Assert.Null(Judge(waking with { SuspectedFor = LongSilence }));
+        Assert.Equal(Reprieve.TableNeedsIt, Judge(Case(table, 2, heard: [1, 2]) with { SuspectedFor = LongSilence }));
+        Assert.Null(Judge(Case(table, 4, heard: [1])));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(5001)]
+    public void An_evicted_voter_that_has_yet_to_exit_is_no_part_of_the_majority(int lease)
+    {
+        var table = new SiloTable(3, 3);
+        table[3] = (table[3] with { FaultZone = lease }).Ended(1);
+        Assert.Equal(Reprieve.TableNeedsIt, Judge(Case(table, 2, heard: [1, 3])));
+        table.Start(3, SiloStatus.Joining);
+        Assert.Null(Judge(Case(table, 2, heard: [1, 3])));
+    }
+
+    [Fact]
+    public void A_silo_that_a_group_needs_gets_a_minute()
+    {
+        var table = new SiloTable(9, 3);
+        table.End(4, by: 4);
+        var needed = Case(table, 5, heard: [1, 2, 3]) with
+        {
+            Groups =
+            [
+                ["s4", "s5", "s6"],
+            ],
+        };
+        Assert.Equal(Reprieve.GroupNeedsIt, Judge(needed));
+        Assert.Null(Judge(needed with { Contact = Silent(60) }));
+        Assert.Null(Judge(needed with { Contact = Closed }));
+        Assert.Null(
+            Judge(
+                needed with
+                {
+                    Groups =
+                    [
+                        ["s5"],
+                        ["s5", "s6", "s7"],
+                        ["s4", "s6", "s7"],
+                    ],
+                }
+            )
+        );
+    }
+
+    [Fact]
+    public void A_lost_zone_is_evicted_and_a_cascade_ends_there()
+    {
+        var table = new SiloTable(9, 3);
+        foreach (var silo in (int[])[3, 6, 9])
+        {
+            Assert.Null(Judge(Case(table, silo, heard: [1, 2])));
+            table.End(silo, by: 1);
+        }
+
+        var next = Case(table, 5, heard: [1, 2]);
+        Assert.Equal(Reprieve.TooManyEvicted, Judge(next));
+        Assert.Null(Judge(next with { Now = next.Now.AddMinutes(5) }));
+        table.Start(9);
+        table.End(8, by: 8);
+        Assert.Null(Judge(next with { Table = table.View }));
+    }
+
+    [Fact]
+    public void Silence_grows_only_while_this_silo_runs_and_hears_the_voters()
+    {
+        Assert.Equal(Silent(3), Silent(2).After(30 * Second, 32 * Second, hasWitness: false, hearsVoters: true));
+        Assert.Equal(Silent(2), Silent(2).After(Second, 32 * Second, hasWitness: false, hearsVoters: false));
+        Assert.Equal(Silent(0), Silent(9).After(Second, TimeSpan.Zero, hasWitness: false, hearsVoters: true));
+    }
+
+    [Fact]
+    public void A_silo_that_a_witness_reaches_is_neither_silent_nor_crashed()
+    {
+        Assert.Equal(Closed, Silent(0).After(Second, null, hasWitness: false, hearsVoters: true));
+        Assert.Equal(default, Closed.After(Second, null, hasWitness: true, hearsVoters: true));
+        Assert.False(default(Contact).After(Second, null, hasWitness: false, hearsVoters: true).WasClosed);
+    }
+
+    [Fact]
+    public void A_joining_silo_evicts_only_after_most_voters_have_restarted()
+    {
+        var table = new SiloTable(5, 3);
+        foreach (var silo in (int[])[1, 2])
+        {
+            Assert.False(IsRestarting(table.View));
+            table[silo] = table[silo].Ended(1);
+            table.Start(silo, SiloStatus.Joining);
+        }
+
+        Assert.True(IsRestarting(table.View));
+    }
+
+    [Fact]
+    public void A_kill_on_request_and_a_mark_are_no_votes()
+    {
+        var (vote, row) = (new Suspicion("s1", 1), new SiloTable(1, 1)[1]);
+        Assert.True(IsVote(row with { Suspicions = [vote] }));
+        Assert.True(IsVote(row with { Status = SiloRow.Dead, Suspicions = [vote, new("s2", 1), vote] }));
+        Assert.False(IsVote(row with { Status = SiloRow.Dead, Suspicions = [vote, vote with { Time = 2 }] }));
+        Assert.False(IsVote(row with { FaultZone = -1 }));
+    }
+
+    private static Contact Silent(int seconds) => new(seconds * Second, IsOpen: true, WasClosed: false);
+
+    private static EvictionCase Case(SiloTable table, int target, int[] heard) =>
+        new(table.View, table[target], Silent(15), [.. heard.Select(voter => table.View.Voters[voter])], 15 * Second)
+        {
+            Now = SiloTable.Now,
+        };
+}
