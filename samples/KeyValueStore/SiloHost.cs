@@ -40,7 +40,6 @@ internal static class SiloHost
                 node.GatewayPort,
                 listenOnAnyHostAddress: !node.IsLoopback
             );
-            orleans.Configure<ClusterMembershipOptions>(DetectFailuresQuickly);
             orleans.UseRaftClustering(clustering =>
             {
                 clustering.Voters = options.Voters.ToDictionary(
@@ -48,14 +47,14 @@ internal static class SiloHost
                     voter => $"{voter.Host}:{voter.ClusteringPort}"
                 );
                 clustering.DataDirectory = data;
+
+                // Shorter than the default, since an evicted silo is started again at once.
+                clustering.EvictAfter = TimeSpan.FromSeconds(6);
             });
             orleans.AddRaft(raft =>
             {
                 raft.InitialSilos = [.. options.Founders.Select(founder => founder.Name)];
                 raft.DataDirectory = data;
-
-                // A little less than the three missed probes after which a silo is declared dead.
-                raft.SilentConnectionTimeout = TimeSpan.FromSeconds(2.5);
             });
             orleans.AddRaftAdmin();
 
@@ -63,25 +62,6 @@ internal static class SiloHost
             orleans.AddRaftGrainStorage(Provider, storage => storage.DeleteStateOnClear = true);
         });
         return builder.Build();
-    }
-
-    /// <summary>
-    /// A dead silo's keys are served again within seconds, not minutes. The price: a silo that is only slow (a long
-    /// garbage collection, a frozen machine) is declared dead as quickly, and starts again under a new generation; its
-    /// data stays.
-    /// </summary>
-    private static void DetectFailuresQuickly(ClusterMembershipOptions membership)
-    {
-        membership.ProbeTimeout = TimeSpan.FromSeconds(1);
-        membership.MinProbeTimeout = TimeSpan.FromSeconds(1);
-        membership.MaxProbeTimeout = TimeSpan.FromSeconds(1);
-        membership.NumMissedProbesLimit = 3;
-        membership.ExtendProbeTimeoutDuringDegradation = false;
-        membership.TableRefreshTimeout = TimeSpan.FromSeconds(5);
-        membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(3);
-
-        // It would spare a silo whose connections are open and silent, as a paused one's are, for a minute.
-        membership.EnableConnectionLivenessCheck = false;
     }
 
     /// <summary>
