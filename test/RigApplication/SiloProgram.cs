@@ -18,7 +18,11 @@ internal static class SiloProgram
         var builder = Host.CreateApplicationBuilder();
         builder.UseOrleans(silo =>
         {
-            silo.AddRaftAdmin();
+            if (builder.Configuration["Orleans:GrainStorage:raft:ProviderType"] == "Raft")
+            {
+                silo.AddRaftAdmin();
+            }
+
             if (builder.Configuration.GetSection("Orleans:Journaling").Exists())
             {
                 silo.UseRaftDurableJobs();
@@ -61,6 +65,7 @@ internal static class SiloProgram
         {
             ["processors"] => Environment.ProcessorCount,
             ["members"] => members.Count(static member => member.Status != SiloStatus.Dead),
+            ["leads"] => LocalVoter.Leads(services) ? 1 : 0,
             ["weak-groups"] => (await management.GetGroupsAsync()).Count(static group => !group.IsWhole),
             ["written", var batch] => store.CountWritten(batch),
             ["stored", var type, var batch, var count, var times] => await store.CountStoredAsync(

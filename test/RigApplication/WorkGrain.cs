@@ -10,6 +10,9 @@ public interface IWorkGrain : IGrainWithStringKey
     /// <summary>Works now, and stores so many random bytes with the number.</summary>
     Task WorkAsync(int bytes = 0);
 
+    /// <summary>Works after a wait, as for another service.</summary>
+    Task WorkSlowlyAsync(TimeSpan wait);
+
     Task WorkOnDeactivationAsync(int bytes);
 
     /// <summary>Registers a daily reminder, and deactivates.</summary>
@@ -53,6 +56,13 @@ internal class WorkGrain(IGrainContext context, WorkStore store) : Grain, IWorkG
         {
             store.NoteWritten(this.GetPrimaryKeyString());
         }
+    }
+
+    public async Task WorkSlowlyAsync(TimeSpan wait)
+    {
+        using var timer = new PeriodicTimer(wait);
+        await timer.WaitForNextTickAsync();
+        await WorkAsync();
     }
 
     public Task WorkOnDeactivationAsync(int bytes)
