@@ -151,6 +151,8 @@ spec:
               value: shop-0=shop-0.shop-silos:11311,shop-1=shop-1.shop-silos:11311,shop-2=shop-2.shop-silos:11311
             - name: Orleans__Clustering__VoterCount
               value: "3"
+            - name: Orleans__Clustering__EvictAfter
+              value: "00:00:06"
             - name: Orleans__Clustering__Secret
               valueFrom:
                 secretKeyRef: { name: shop, key: clustering-secret }

@@ -57,6 +57,9 @@ workers:
   # Null leaves the number to an autoscaler.
   replicas: 2
 
+# How long a silo may be silent before the others take over its grains. If it was only paused, its container restarts.
+evictAfter: "00:00:06"
+
 # The labels of the pods in this namespace that are Orleans clients. With any, the silos open their gateway.
 clients: {}
 

@@ -40,6 +40,8 @@ containers:
         value: {{ include "raft.voters" . }}
       - name: Orleans__Clustering__VoterCount
         value: "{{ .Values.voters | default (ternary 3 1 (ge (int .Values.silos) 3)) }}"
+      - name: Orleans__Clustering__EvictAfter
+        value: "{{ .Values.evictAfter }}"
       - name: Orleans__Clustering__Secret
         valueFrom:
           secretKeyRef: { name: {{ $secret }}, key: clustering-secret }
