@@ -22,6 +22,9 @@ internal sealed record EvictionCase(
     /// <summary>The target may stand at a breakpoint.</summary>
     public bool MayBeDebugged { get; init; }
 
+    /// <summary>The addresses of the silos that have been silent for some seconds, and so may be lost too.</summary>
+    public IReadOnlyCollection<string> Silent { get; init; } = [];
+
     /// <summary>For each Raft group, the names of the silos with its replicas.</summary>
     public IEnumerable<string[]> Groups { get; init; } = [];
 }

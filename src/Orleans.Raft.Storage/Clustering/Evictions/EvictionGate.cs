@@ -30,6 +30,9 @@ internal sealed partial class EvictionGate(
     // Longer than the time between two probes with Orleans' defaults.
     private static readonly TimeSpan BetweenVotes = TimeSpan.FromSeconds(30);
 
+    // Every silo sends its load to all others once per second.
+    private static readonly TimeSpan Overdue = TimeSpan.FromSeconds(2.5);
+
     private readonly TimeSpan _longestJoin = membership.Value.MaxJoinAttemptTime;
     private readonly Lock _lock = new();
     private readonly Dictionary<SiloAddress, Watched> _silos = [];
@@ -64,7 +67,7 @@ internal sealed partial class EvictionGate(
             }
 
             watched.LastVote = watched.LookedAt;
-            var reprieve = EvictionRules.Judge(CaseOf(silo, row, table, watched));
+            var reprieve = EvictionRules.Judge(CaseOf_NeedsLock(silo, row, table, watched));
             if (reprieve is { } reason && reason != watched.Logged)
             {
                 watched.Logged = reason;
@@ -132,7 +135,7 @@ internal sealed partial class EvictionGate(
         return watched;
     }
 
-    private EvictionCase CaseOf(SiloAddress silo, SiloRow row, TableView table, Watched watched)
+    private EvictionCase CaseOf_NeedsLock(SiloAddress silo, SiloRow row, TableView table, Watched watched)
     {
         // Orleans also votes against a silo that answers, if that has been joining for too long.
         var now = node.Time.GetUtcNow();
@@ -142,6 +145,10 @@ internal sealed partial class EvictionGate(
             Now = now,
             SuspectedFor = node.Time.GetElapsedTime(watched.FirstVote),
             MayBeDebugged = row.UpdateZone == Debugged || IsOnDevelopersMachine(silo.Endpoint.Address),
+            Silent =
+            [
+                .. from one in _silos where one.Value.Contact.Silence > Overdue select one.Key.ToParsableString(),
+            ],
             Groups = storage?.Invoke()?.Catalog.Current is { } catalog
                 ? CatalogGroups
                     .Placements(catalog)

@@ -70,6 +70,10 @@ internal static class EvictionRules
             .Where(row => facts.Now.UtcTicks - row.LastKnown < Lately.Ticks)
             .DistinctBy(static row => row.SiloName)
             .Count();
+        var remaining = Living(facts.Table)
+            .Where(row => row.Silo != facts.Target.Silo && !facts.Silent.Contains(row.Silo))
+            .Select(static row => row.SiloName)
+            .ToHashSet();
         return facts.Groups.Any(NeedsTarget) ? Reprieve.GroupNeedsIt
             : 3 * evicted >= evicted + living.Count ? Reprieve.TooManyEvicted
             : null;
@@ -78,7 +82,7 @@ internal static class EvictionRules
         bool NeedsTarget(string[] silos) =>
             silos.Length >= 3
             && silos.Contains(facts.Target.SiloName)
-            && silos.Count(living.Contains) <= Majority(silos.Length);
+            && silos.Count(remaining.Contains) < Majority(silos.Length);
     }
 
     private static int Majority(int count) => (count / 2) + 1;

@@ -93,6 +93,21 @@ public sealed class EvictionRulesTests
     }
 
     [Fact]
+    public void A_second_silent_silo_is_no_part_of_the_majority_of_a_group()
+    {
+        var table = new SiloTable(5, 3);
+        var paused = Case(table, 5, heard: [1, 2, 3]) with
+        {
+            Groups =
+            [
+                ["s1", "s4", "s5"],
+            ],
+        };
+        Assert.Null(Judge(paused));
+        Assert.Equal(Reprieve.GroupNeedsIt, Judge(paused with { Silent = [table[4].Silo] }));
+    }
+
+    [Fact]
     public void A_lost_zone_is_evicted_and_a_cascade_ends_there()
     {
         var table = new SiloTable(9, 3);
