@@ -9,17 +9,21 @@ internal sealed class GatewayHistory(TimeProvider time)
 {
     private static readonly TimeSpan LongestAvoidance = TimeSpan.FromMinutes(1);
 
+    // Longer than a stop and the avoidance that follows it.
+    private static readonly TimeSpan Memory = TimeSpan.FromMinutes(3);
+
     private readonly Lock _lock = new();
 
-    // The silo that last had each gateway, and since when it is missing from the list.
-    private readonly Dictionary<SiloAddress, (string Silo, long? LeftAt)> _gateways = [];
+    // The silo that last had each gateway, and when the gateway was last listed.
+    private readonly Dictionary<SiloAddress, (string Silo, long ListedAt)> _gateways = [];
+    private long _refreshedAt;
     private long? _outdatedBefore;
 
     /// <summary>
     /// For how long Orleans avoids a listed gateway that has announced its stop or could not be reached. That must
-    /// outlast the seconds for which a stopping silo is still active: Orleans would use it again, and then close its
-    /// connection with calls in flight. But a restarted silo must be used at once, or a rolling restart leaves no
-    /// gateway. So the time reaches back only to the departure of the last gateway that has returned.
+    /// outlast the time for which a stopping silo is still active, or Orleans would use it again just before its end.
+    /// But a restarted silo must be used at once, or a rolling restart leaves no gateway. So the time reaches back only
+    /// to the last refresh before a gateway returned.
     /// </summary>
     public TimeSpan Avoidance
     {
@@ -39,6 +43,14 @@ internal sealed class GatewayHistory(TimeProvider time)
         table.Rows.Values.Where(static row =>
             row is { Status: (int)SiloStatus.Active, ProxyPort: > 0, HasEnded: false }
         );
+
+    /// <summary>The gateways that take no more calls, but still deliver answers.</summary>
+    public static List<SiloAddress> Stopping(TableView table) =>
+        [
+            .. from row in table.Rows.Values
+            where row is { Status: (int)SiloStatus.ShuttingDown or (int)SiloStatus.Stopping, ProxyPort: > 0 }
+            select SiloAddress.New(GatewayOf(row).Endpoint, 0),
+        ];
 
     /// <summary>The address of a row's gateway, with the generation of its silo.</summary>
     public static SiloAddress GatewayOf(SiloRow row)
@@ -63,18 +75,21 @@ internal sealed class GatewayHistory(TimeProvider time)
                 var gateway = SiloAddress.New(GatewayOf(row).Endpoint, 0);
                 if (_gateways.TryGetValue(gateway, out var former) && former.Silo != row.Silo)
                 {
-                    _outdatedBefore = Math.Max(_outdatedBefore ?? long.MinValue, former.LeftAt ?? now);
+                    // If no refresh has missed it, its predecessor may have stopped at any time until now.
+                    _outdatedBefore = Math.Max(
+                        _outdatedBefore ?? long.MinValue,
+                        former.ListedAt == _refreshedAt ? now : _refreshedAt
+                    );
                 }
 
-                _gateways[gateway] = (row.Silo, null);
+                _gateways[gateway] = (row.Silo, now);
                 listed.Add(gateway);
             }
 
             var lost = new List<SiloAddress>();
-            foreach (var (gateway, (silo, leftAt)) in _gateways.Where(one => !listed.Contains(one.Key)).ToList())
+            foreach (var (gateway, (silo, listedAt)) in _gateways.Where(one => !listed.Contains(one.Key)).ToList())
             {
-                _gateways[gateway] = (silo, leftAt ?? now);
-                if (time.GetElapsedTime(leftAt ?? now, now) > LongestAvoidance)
+                if (time.GetElapsedTime(listedAt, _refreshedAt) > Memory)
                 {
                     _gateways.Remove(gateway);
                 }
@@ -85,6 +100,7 @@ internal sealed class GatewayHistory(TimeProvider time)
                 }
             }
 
+            _refreshedAt = now;
             return lost;
         }
     }

@@ -24,16 +24,19 @@ internal sealed class OrleansConnections(IServiceProvider services)
         "BreakOutstandingMessagesToSilo",
         typeof(void)
     );
+    private static readonly Member Mask = new(
+        "Orleans.Messaging.GatewayManager",
+        "MarkAsUnavailableForSend",
+        typeof(void)
+    );
 
     /// <summary>Whether this release of Orleans has all that the class uses.</summary>
     public bool AreKnown { get; } = !FindDifferences(services).Any();
 
     /// <summary>For the <see cref="OrleansCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
-        from member in (Member[])[Silence, Close, Break]
-        where
-            member.Method?.ReturnType != member.Result
-            || services.GetService<IServiceProviderIsService>()?.IsService(member.Method.ReflectedType!) is false
+        from member in (Member[])(Has(services, typeof(ILocalSiloDetails)) ? [Silence, Close, Break] : [Break, Mask])
+        where member.Method?.ReturnType != member.Result || !Has(services, member.Method.ReflectedType!)
         select $"no service {member.Service} has {member.Name}(SiloAddress)";
 
     /// <summary>The time since a silo's last message; null if no open connection has brought one.</summary>
@@ -44,6 +47,12 @@ internal sealed class OrleansConnections(IServiceProvider services)
 
     /// <summary>Ends the pending calls to a silo or through a gateway with a <see cref="SiloUnavailableException"/>.</summary>
     public void FailCalls(SiloAddress silo) => Call(Break, silo);
+
+    /// <summary>Makes a client send no more calls through a gateway, but keep its connection for the answers.</summary>
+    public void Drain(SiloAddress gateway) => Call(Mask, gateway);
+
+    private static bool Has(IServiceProvider services, Type service) =>
+        services.GetService<IServiceProviderIsService>()?.IsService(service) is not false;
 
     // Resolved late, because these services depend on the membership table or on the list of gateways.
     private object? Call(Member member, SiloAddress silo) =>

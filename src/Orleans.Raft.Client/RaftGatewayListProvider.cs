@@ -48,13 +48,14 @@ internal sealed class RaftGatewayListProvider(ClusteringNode node, OrleansConnec
             )
             .ConfigureAwait(false);
         node.Learn(view);
-        var lost = _history.Follow(view);
-        if (connections is { AreKnown: true })
-        {
-            // Orleans only closes their connections, and lets the calls wait for the response timeout.
-            lost.ForEach(connections.FailCalls);
-        }
+        var known = connections is { AreKnown: true } ? connections : null;
 
+        // Orleans closes the connection to a gateway that has left the list, unless it has announced its stop. The
+        // table can be faster than that announcement.
+        GatewayHistory.Stopping(view).ForEach(gateway => known?.Drain(gateway));
+
+        // It lets the calls on a closed connection wait for the response timeout.
+        _history.Follow(view).ForEach(gateway => known?.FailCalls(gateway));
         return [.. GatewayHistory.Listed(view).Select(static row => GatewayHistory.GatewayOf(row).ToGatewayUri())];
     }
 

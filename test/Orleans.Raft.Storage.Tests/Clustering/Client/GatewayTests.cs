@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using Orleans.Raft.Storage.Clustering;
+using Orleans.Runtime;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Clustering;
@@ -17,6 +18,9 @@ public sealed class GatewayTests
     {
         Refresh(after: 20);
         Assert.Equal(60, _history.Avoidance.TotalSeconds);
+        _table[1] = _table[1] with { Status = (int)SiloStatus.ShuttingDown };
+        Assert.Equal("127.0.0.1:30000@0", Assert.Single(GatewayHistory.Stopping(_table.View)).ToParsableString());
+        Assert.Empty(Refresh(after: 1));
         _table.End(1, by: 1);
         Refresh(after: 1);
         _table.Start(1);
