@@ -115,10 +115,11 @@ internal sealed class OutageBenchmark : IBenchmark
             rig.Settings[setting.Split('=')[0]] = setting[(setting.IndexOf('=') + 1)..];
         }
 
-        foreach (var section in redis is null ? [] : (string[])["Orleans:Clustering", "Orleans:GrainStorage:raft"])
+        if (redis is not null)
         {
-            rig.Settings[$"{section}:ProviderType"] = "Redis";
-            rig.Settings[$"{section}:ConnectionString"] = $"127.0.0.1:{redis!.Port}";
+            // A client refuses a grain storage that it does not know.
+            UseRedis(rig.Settings, "Orleans:Clustering", redis);
+            Array.ForEach(rig.Voters, silo => UseRedis(rig[silo].Settings, "Orleans:GrainStorage:raft", redis));
         }
 
         await rig.StartAsync(rig.Voters);
@@ -127,6 +128,12 @@ internal sealed class OutageBenchmark : IBenchmark
         var outage = await row.PlayAsync(new OutageScenes(rig, () => ChooseAsync(rig, victim)));
         Console.Error.WriteLine($"{row.Name}, {(onRedis ? "Redis" : "Raft")}: {outage.Text}");
         return outage;
+    }
+
+    private static void UseRedis(Dictionary<string, string> settings, string section, ServerProcess redis)
+    {
+        settings[$"{section}:ProviderType"] = "Redis";
+        settings[$"{section}:ConnectionString"] = $"127.0.0.1:{redis.Port}";
     }
 
     private static Task<int> ChooseAsync(SiloRig rig, string victim) =>

@@ -50,6 +50,7 @@ internal sealed class OutageScenes(SiloRig rig, Func<Task<int>> chooseVictim)
             number => number % 20 == 0 ? slow[number].WorkSlowlyAsync(SlowCall) : WorkAsync(number),
             async _ =>
             {
+                await Pause.ForAsync(SlowCall);
                 foreach (var silo in rig.Voters)
                 {
                     await rig[silo].StopAsync();
