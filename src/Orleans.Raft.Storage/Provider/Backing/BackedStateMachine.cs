@@ -118,6 +118,9 @@ internal sealed partial class BackedStateMachine(
     /// <inheritdoc/>
     public bool IsFetching => _searched != _place;
 
+    /// <summary>Ends with the search for missing payloads that was started last.</summary>
+    public Task Rebuilding => _rebuilding;
+
     /// <inheritdoc/>
     public byte[] FactsOf(byte[] key, byte[] value) =>
         RecordRow.IsRecord(key) ? RecordRow.Encode(RecordRow.Decode(value), withPayload: false) : value;

@@ -65,6 +65,12 @@ internal sealed class BackedReplica
         );
         _state = ReplicaState.Of(machine, store, 1, new ReplicaHome(new Guid(home, 0, 0, new byte[8]), 1));
         _index = _state.Load(1).Position.Index;
+
+        // If the search of a new replica ran late, it would put back rows that the test has taken away.
+        if (_index == 0 && !SpinWait.SpinUntil(() => machine.Rebuilding.IsCompleted, Until.Limit))
+        {
+            throw new TimeoutException("The search of an empty replica has not ended.");
+        }
     }
 
     /// <summary>What the storage does not take.</summary>
