@@ -52,6 +52,19 @@ public sealed class BurstTests(BurstTests.Silos silos, ITestOutputHelper output)
     [Fact]
     public Task All_grains_of_a_crashed_silo_are_activated_again_at_once() => AssertFlawlessAsync(_scenes.CrashAsync);
 
+    [Fact]
+    public async Task Without_a_majority_all_calls_of_a_burst_fail_before_their_caller_gives_up()
+    {
+        // More than a silo keeps under way, so that some wait in line.
+        const int Calls = 1500;
+        var calls = await _scenes.CallWithoutMajorityAsync(Calls);
+        output.WriteLine($"{calls}; the last ended after {calls.Ended.Max(static call => call.Duration)}");
+        Assert.Equal(
+            Calls,
+            calls.Ended.Count(static call => call.Error is RaftUnavailableException or OutcomeUnknownException)
+        );
+    }
+
     private async Task AssertFlawlessAsync(Func<int, Task<BurstResult>> scene, int grains = Grains)
     {
         try

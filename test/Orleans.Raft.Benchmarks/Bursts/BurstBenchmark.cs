@@ -31,11 +31,23 @@ internal sealed class BurstBenchmark : IBenchmark
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
         var table = new StringBuilder()
+            .AppendLine("## Bursts\n")
+            .AppendLine(
+                "Each burst meets new silo processes with default options, and no caller retries. The semaphore"
+            )
+            .AppendLine(
+                "stands before the same provider on each silo, as a pool of connections does before a database.\n"
+            )
             .AppendLine(
                 $"| Burst | Grains | Done | Time | Done behind a semaphore of {LimitedStorage.Limit} | Time | Ratio of times |"
             )
             .AppendLine("| --- | ---: | ---: | ---: | ---: | ---: | ---: |");
-        foreach (var burst in arguments.Option("--only")?.Split(',').Select(Find).ToArray() ?? All)
+        var bursts = arguments.Option("--only")?.Split(',').Select(Find).ToArray() ?? All;
+
+        // Otherwise the first measurement alone would pay for compiling the client, and for a virtual machine's first
+        // use of its memory.
+        await MeasureAsync(bursts[0], LimitedStorage.Name, arguments);
+        foreach (var burst in bursts)
         {
             List<BurstResult> plain = [];
             List<BurstResult> limited = [];

@@ -18,10 +18,10 @@ internal sealed record OverloadStep(double Factor, double Peak, Measurement Load
 internal sealed class OverloadBenchmark : IBenchmark
 {
     private const string Chart = "overload.svg";
-    private const string DefaultSteps = "0.25,0.5,0.75,1,1.25,1.5,2";
+    private const string DefaultSteps = "0.5,1,2";
     private const string Columns =
         "| Offered (× peak) | Done per second (× peak) | p50 (ms) | p99 (ms) | `RaftBusyException`s | Their p50 (ms) "
-        + "| Their p99 (ms) | Other failures | Unknown | Resident (MB) |";
+        + "| Their p99 (ms) | Other failures | Unknown | Resident (MB) | Done in the second half (× peak) |";
 
     public string Name => "overload";
 
@@ -31,7 +31,7 @@ internal sealed class OverloadBenchmark : IBenchmark
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
-        var (settings, length) = (new ScaleSettings(arguments), TimeSpan.FromSeconds(arguments.Seconds ?? 10));
+        var (settings, length) = (new ScaleSettings(arguments), TimeSpan.FromSeconds(arguments.Seconds ?? 90));
         var size = DataSize.Parse(arguments.Option("--size") ?? "20k");
         var (operation, calls) = (arguments.Option("--calls") ?? "inserts") switch
         {
@@ -51,7 +51,7 @@ internal sealed class OverloadBenchmark : IBenchmark
         await cluster.StartAsync();
         await cluster.FillAsync((tenth, load) => Console.Error.WriteLine($"{SizeResults.Tenth(tenth)}: {load}"));
         await cluster.WarmUpAsync();
-        var (stream, rounds, all) = (20, arguments.Rounds ?? 3, new List<OverloadStep>());
+        var (stream, rounds, all) = (20, arguments.Rounds ?? 1, new List<OverloadStep>());
         for (var round = 0; round < rounds; round++)
         {
             var peak = arguments.Option("--peak") is null ? await FindPeakAsync() : arguments.Number("--peak", 0);
@@ -124,15 +124,17 @@ internal sealed class OverloadBenchmark : IBenchmark
             ## Overload
 
             {setup}
-            Each of {rounds} rounds measures the peak rate, and then offers multiples of it
+            A round measures the peak rate, and then offers multiples of it
             for {length.TotalSeconds} s each, at fixed arrival times.
-            Each row is from the round with the median share of the peak. Latency is counted from the
+            {(
+                rounds == 1 ? "There was one round" : $"Each row is the median of {rounds} rounds"
+            )}. Latency is counted from the
             time at which a call was due.
 
             ![Latency and completed calls against the offered load]({Chart})
 
             {Columns}
-            | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |
+            | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |
 
             """
         );
@@ -143,7 +145,8 @@ internal sealed class OverloadBenchmark : IBenchmark
                 $"| {factor:0.00} | {load.PerSecond:N0} ({load.PerSecond / peak:0.00}) | {load.P50:N1} | {load.P99:N1} "
                     + $"| {busy.Count:N0} "
                     + (busy.Count == 0 ? "| – | – " : $"| {busy.Percentile(0.5):N1} | {busy.Percentile(0.99):N1} ")
-                    + $"| {load.Tally.Failed:N0} | {load.Tally.Unknown:N0} | {load.Used.Resident / 1e6:N0} |"
+                    + $"| {load.Tally.Failed:N0} | {load.Tally.Unknown:N0} | {load.Used.Resident / 1e6:N0} "
+                    + $"| {load.LatePerSecond / peak:0.00} |"
             );
         }
 

@@ -6,6 +6,9 @@ namespace Orleans.Raft.Benchmarks.Silos;
 /// <param name="Used">What the silos' processes used meanwhile; the sizes are the largest that were seen.</param>
 internal sealed record Measurement(Tally Tally, double PerSecond, Usage Used)
 {
+    /// <summary>The rate in about the second half of a load that has lasted for 30 s or more; else that of all of it.</summary>
+    public double LatePerSecond { get; init; } = PerSecond;
+
     public double P50 => Tally.Done.Percentile(0.5);
 
     public double P99 => Tally.Done.Percentile(0.99);

@@ -137,6 +137,7 @@ internal sealed class SiloCluster(
         silos ??= First;
         var (before, clock, tally) = (await GetUsageAsync(), Stopwatch.StartNew(), new Tally());
         var (resident, heap, reported) = (before.Resident, before.Heap, (At: TimeSpan.Zero, Done: 0L));
+        List<(TimeSpan At, long Done)> reports = [reported];
         var load = RunAsync(order, silos);
         var end = meanwhile?.Invoke() ?? load;
         using var pace = new PeriodicTimer(TimeSpan.FromSeconds(1));
@@ -148,7 +149,7 @@ internal sealed class SiloCluster(
             {
                 await TakeAsync(tally, silos);
                 var rate = (tally.Done.Count - reported.Done) / (clock.Elapsed - reported.At).TotalSeconds;
-                reported = (clock.Elapsed, tally.Done.Count);
+                reports.Add(reported = (clock.Elapsed, tally.Done.Count));
                 Console.Error.WriteLine(
                     $"    {reported.At.TotalSeconds:N0} s: {rate:N0}/s, resident {now.Resident / 1e6:N0} MB; so far "
                         + $"{tally.Failed:N0} failed, {tally.Busy.Count:N0} busy, {tally.Unknown:N0} unknown"
@@ -160,6 +161,8 @@ internal sealed class SiloCluster(
         await Task.WhenAll(silos.Select(silo => WorkerOf(silo).AskAsync(Verb.EndLoad, silo)));
         await TakeAsync(tally, silos);
         var perSecond = tally.Done.Count / clock.Elapsed.TotalSeconds;
+        var half = reports.FindLast(report => report.At <= clock.Elapsed * 0.55);
+        var late = (tally.Done.Count - half.Done) / (clock.Elapsed - half.At).TotalSeconds;
         await load;
         await TakeAsync(tally, silos);
         var after = await GetUsageAsync();
@@ -178,7 +181,10 @@ internal sealed class SiloCluster(
                 Written = after.Written - before.Written,
                 FileReads = after.FileReads - before.FileReads,
             }
-        );
+        )
+        {
+            LatePerSecond = late,
+        };
     }
 
     /// <summary>Ends all silos with SIGKILL. They can be started again.</summary>

@@ -101,6 +101,18 @@ internal sealed class BurstScenes(SiloRig rig, string type)
         return await MeasureAsync(batch, count, () => CallAsync(count, number => batch[number].WorkAsync()), times: 2);
     }
 
+    /// <summary>All silos but the last are killed, and its active grains write. No silo runs afterwards.</summary>
+    public async Task<Arrivals> CallWithoutMajorityAsync(int count)
+    {
+        var batch = await BeginAsync(LastSiloGrain.Type);
+        await PrepareAsync(count, number => batch[number].WorkAsync());
+        await rig.KillAsync(rig.Voters[..^1]);
+        await rig.ConnectAsync();
+        var calls = await Arrivals.AtOnceAsync(count, number => batch[number].WorkAsync());
+        await Last.KillAsync();
+        return calls;
+    }
+
     private static Task PrepareAsync(int count, Func<int, Task> call) =>
         Parallel.ForAsync(0, count, WorkBatch.Gently, async (number, _) => await call(number));
 

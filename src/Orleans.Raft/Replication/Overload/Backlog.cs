@@ -11,7 +11,7 @@ namespace Orleans.Raft.Replication;
 /// </para>
 /// <para>
 /// In a lasting overload a long line only costs time and memory. So while requests are rejected, the time that the line
-/// may take falls by half a second each second. If it fell at once, no request would be admitted until the line is gone.
+/// may take falls by 0.8 s each second. If it fell at once, no request would be admitted until the line is gone.
 /// </para>
 /// </remarks>
 /// <param name="timeout">How long callers usually wait.</param>
@@ -19,6 +19,8 @@ internal sealed class Backlog(TimeSpan timeout)
 {
     // Enough to keep a group busy, so that a low limit can't lower the rate from which the next limit is computed.
     private const int LeastLimit = 16;
+
+    private const double Fall = 0.8;
 
     private static readonly TimeSpan LeastWait = TimeSpan.FromMilliseconds(500);
 
@@ -65,7 +67,7 @@ internal sealed class Backlog(TimeSpan timeout)
         _rejections = now - _rejections?.Last < Memory ? _rejections : null;
         var isLong = length * _seconds > _answered * timeout.TotalSeconds / 10;
         _standingSince = isLong || IsShedding ? _standingSince ?? now : null;
-        var wait = (timeout * 2 / 3) - (_rejections is var (first, last) ? (last - first) / 2 : TimeSpan.Zero);
+        var wait = (timeout * 2 / 3) - (_rejections is var (first, last) ? (last - first) * Fall : TimeSpan.Zero);
         var seconds = Math.Max(wait.TotalSeconds, LeastWait.TotalSeconds);
         Limit =
             now - _standingSince >= timeout / 2 && _seconds > 0
