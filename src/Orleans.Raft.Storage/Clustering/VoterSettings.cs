@@ -153,7 +153,11 @@ internal sealed record VoterSettings
 
         if (!IPAddress.TryParse(host, out var ip))
         {
-            ip = host.Equals("localhost", StringComparison.OrdinalIgnoreCase) ? IPAddress.Loopback : IPAddress.Any;
+            // A name may resolve to either family, and the listener on all addresses of IPv6 takes both.
+            ip =
+                host.Equals("localhost", StringComparison.OrdinalIgnoreCase) ? IPAddress.Loopback
+                : Socket.OSSupportsIPv6 ? IPAddress.IPv6Any
+                : IPAddress.Any;
         }
 
         // There are many loopback addresses: a connection to one does not reach a listener on another.

@@ -109,6 +109,7 @@ internal sealed record VoterPort(IPEndPoint? Listen)
         && (
             Listen.Address.Equals(other.Address)
             || Listen.Address.Equals(IPAddress.Any)
+            || Listen.Address.Equals(IPAddress.IPv6Any)
             || other.Address.Equals(IPAddress.Any)
         );
 }

@@ -41,6 +41,11 @@ internal sealed partial class Listener(
     {
         _socket?.Dispose();
         _socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        if (address.Address.Equals(IPAddress.IPv6Any))
+        {
+            _socket.DualMode = true;
+        }
+
         _socket.Bind(address);
         _socket.Listen(128);
         _accepting = Task.Run(AcceptAsync);
