@@ -19,6 +19,14 @@ internal sealed class ClusteringTls(TlsFiles files) : IPostConfigureOptions<Raft
     /// <inheritdoc/>
     public void PostConfigure(string? name, RaftClusteringOptions options)
     {
+        if (files.Rights.HasNames && (options.ServerTls is not null || options.ClientTls is not null))
+        {
+            throw new OrleansConfigurationException(
+                $"{TlsFiles.Section}:SiloNames would not apply to the clustering port, because code sets "
+                    + "RaftClusteringOptions.ServerTls or ClientTls. Remove those."
+            );
+        }
+
         if (files.Current is not null)
         {
             options.ServerTls ??= files.Server;

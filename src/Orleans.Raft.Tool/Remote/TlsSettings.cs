@@ -106,7 +106,8 @@ internal sealed record TlsSettings(
             : peer.MatchesHostname(ServerName);
         var fault =
             errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors)
-                ? $"{Authorities.Describe(chain)}. --ca-file names the authorities to trust"
+            && Authorities.FindFault(chain) is { } untrusted
+                ? $"{untrusted}. --ca-file names the authorities to trust"
             : isNamed ? null
             : $"is not valid for the name '{ServerName ?? ((SslStream)sender).TargetHostName}'. Give one of its names with "
                 + $"--server-name: {string.Join(", ", names.DefaultIfEmpty(peer.GetNameInfo(X509NameType.SimpleName, forIssuer: false)))}";

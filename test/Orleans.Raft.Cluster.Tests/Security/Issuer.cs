@@ -19,11 +19,16 @@ internal sealed record Issuer(X509Certificate2 Certificate, AsymmetricAlgorithm 
     public X509Certificate2 WithKey =>
         Key is RSA rsa ? Certificate.CopyWithPrivateKey(rsa) : Certificate.CopyWithPrivateKey((ECDsa)Key);
 
-    public static Issuer NewAuthority(string name, Issuer? parent = null, TimeSpan? left = null) =>
+    public static Issuer NewAuthority(
+        string name,
+        Issuer? parent = null,
+        TimeSpan? left = null,
+        AsymmetricAlgorithm? key = null
+    ) =>
         Create(
             name,
             parent,
-            NewKey(),
+            key ?? NewKey(),
             TimeSpan.FromDays(100),
             left ?? TimeSpan.FromDays(100),
             X509BasicConstraintsExtension.CreateForCertificateAuthority()
@@ -33,7 +38,15 @@ internal sealed record Issuer(X509Certificate2 Certificate, AsymmetricAlgorithm 
     public Issuer Issue(string name, TimeSpan? left = null, string[]? usages = null, AsymmetricAlgorithm? key = null)
     {
         var names = new SubjectAlternativeNameBuilder();
-        names.AddDnsName(name);
+        if (Uri.TryCreate(name, UriKind.Absolute, out var uri))
+        {
+            names.AddUri(uri);
+        }
+        else
+        {
+            names.AddDnsName(name);
+        }
+
         var oids = new OidCollection();
         Array.ForEach(usages ?? [Server, Client], usage => oids.Add(new Oid(usage)));
         var half = TimeSpan.FromHours(12);
@@ -43,8 +56,7 @@ internal sealed record Issuer(X509Certificate2 Certificate, AsymmetricAlgorithm 
             key ?? NewKey(),
             half,
             left ?? half,
-            names.Build(),
-            new X509EnhancedKeyUsageExtension(oids, critical: false)
+            usages is [] ? [names.Build()] : [names.Build(), new X509EnhancedKeyUsageExtension(oids, critical: false)]
         );
     }
 

@@ -4,6 +4,9 @@ using System.Net.Sockets;
 using System.Runtime.Versioning;
 using System.Security.Authentication;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 using Orleans.Raft.Cluster.Tests.Provider;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Tool;
@@ -85,6 +88,55 @@ public sealed class TlsClusterTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Below_the_root_of_a_company_only_the_listed_names_of_one_intermediate_authority_get_in()
+    {
+        var (issuing, theirs) = (Issuer.NewAuthority("issuing", _root), Issuer.NewAuthority("theirs", _root));
+        _silos.Settings["Orleans:Raft:Tls:SiloNames:0"] = TlsSilos.Name;
+        _silos.Settings["Orleans:Raft:Tls:ClientNames"] = "web, client";
+        await StartAsync(issuing);
+        _silos.Mount("client", issuing.Issue("client", usages: []), issuing);
+        await _silos.StartAsync("client");
+        await WriteAsync("client", 1);
+
+        Assert.Equal((true, true), await FindOpenAsync(issuing.Issue(TlsSilos.Name)));
+        Assert.Equal((false, true), await FindOpenAsync(issuing.Issue("client", usages: [])));
+        Assert.Equal((false, false), await FindOpenAsync(issuing.Issue("*.example.internal")));
+        Assert.Equal((false, false), await FindOpenAsync(theirs.Issue(TlsSilos.Name, usages: [])));
+        _silos.Mount("foreign", ClientOf(theirs), _root);
+        await Assert.ThrowsAsync<ConnectionFailedException>(() => _silos.StartAsync("foreign", gatewayOf: "s1"));
+        _silos.Mount("unlisted", issuing.Issue("batch"), issuing);
+        await Assert.ThrowsAsync<ConnectionFailedException>(() => _silos.StartAsync("unlisted", gatewayOf: "s1"));
+
+        // The client knows the secret, and still can't change the membership table.
+        using var stop = new CancellationTokenSource();
+        var settings = ClusteringNodeSettings.From(
+            Get<RaftClusteringOptions>(),
+            Get<ClusterOptions>(),
+            "client",
+            isSilo: false,
+            ownSilo: ""
+        );
+        await using var node = new ClusteringNode(
+            settings,
+            opener: null,
+            TimeProvider.System,
+            NullLoggerFactory.Instance
+        );
+        await node.StartAsync(stop.Token);
+        Task change = node.Client.AskAsync(FrameKind.Submit, default, stop.Token);
+        await Until.TrueAsync(() => change.IsCompleted || _silos.Warnings.Lines.Any(IsRefusal));
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<Exception>(() => change);
+        Assert.Contains(_silos.Warnings.Lines, IsRefusal);
+
+        T Get<T>()
+            where T : class => _silos["client"].GetRequiredService<IOptions<T>>().Value;
+
+        static bool IsRefusal(string line) =>
+            line.Contains("it acts as a silo, but its certificate 'CN=client'", StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task An_expired_certificate_is_reported_and_a_silo_of_another_authority_says_that_it_is_rejected()
     {
         await StartAsync();
@@ -99,7 +151,7 @@ public sealed class TlsClusterTests(ITestOutputHelper output) : IAsyncLifetime
         await _silos.StopAsync("s3");
         _silos.Mount("s3", foreign.Issue(TlsSilos.Name), foreign);
         var start = _silos.StartAsync("s3");
-        await AssertRejectedAsync("is issued by 'CN=ours', which leads to no root certificate that is trusted here");
+        await AssertRejectedAsync("is issued by 'CN=ours', which leads to no authority that is trusted here");
         _silos.Mount("s3", foreign.Issue(TlsSilos.Name), foreign, _root);
         await AssertRejectedAsync(
             "rejected this process's certificate 'CN=silos.example.internal', which is issued by 'CN=foreign'"
@@ -269,9 +321,10 @@ public sealed class TlsClusterTests(ITestOutputHelper output) : IAsyncLifetime
         Assert.Equal(code, run.Code);
     }
 
-    private async Task StartAsync()
+    private async Task StartAsync(Issuer? authority = null)
     {
-        Array.ForEach(TlsSilos.All, silo => _silos.Mount(silo, _root.Issue(TlsSilos.Name), _root));
+        authority ??= _root;
+        Array.ForEach(TlsSilos.All, silo => _silos.Mount(silo, authority.Issue(TlsSilos.Name), authority));
         await Task.WhenAll(TlsSilos.All.Select(silo => _silos.StartAsync(silo)));
         await _silos.AwaitToolAsync("s1", "status", ExitCode.Done);
     }

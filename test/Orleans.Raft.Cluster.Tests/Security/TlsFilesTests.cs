@@ -71,13 +71,15 @@ public sealed class TlsFilesTests : IDisposable
         AssertRefused("tls.crt expired at", Write(Root.Issue("silo", left: TimeSpan.FromHours(-1))));
         AssertRefused("lacks the usage clientAuth", Write(Root.Issue("silo", usages: [Issuer.Server])));
         AssertRefused("lacks the usage serverAuth", Write(Root.Issue("silo", usages: [Issuer.Client])));
-        AssertRefused("is issued by 'CN=other', which leads to no root", Write(Other.Issue("silo")));
-        AssertRefused("is issued by 'CN=middle', which leads to no root", Write(Silo.Pem, Silo.KeyPem, Root.Pem));
+        AssertRefused("is issued by 'CN=other', which leads to no authority", Write(Other.Issue("silo")));
+        AssertRefused("is issued by 'CN=middle', which leads to no authority", Write(Silo.Pem, Silo.KeyPem, Root.Pem));
         AssertRefused(
             "depends on 'CN=old', which is expired",
             Write(Issuer.NewAuthority("old", Root, TimeSpan.FromDays(-1)).Issue("silo"))
         );
-        AssertRefused("ca.crt has no root certificate", Write(Silo.Chain, Silo.KeyPem, Middle.Pem));
+        AssertRefused("ca.crt has no certificate of an authority", Write(Silo.Chain, Silo.KeyPem, Silo.Pem));
+        AssertRefused("SiloNames lists. It has 'silo'", Write(Silo), options => options.SiloNames.Add("*"));
+        AssertRefused("needs SiloNames too", Write(Silo), options => options.ClientNames.Add("web"));
         AssertRefused("ca.crt is incomplete", Write(Silo.Chain, Silo.KeyPem, Root.Pem + Other.Pem[..100]));
         AssertRefused("ca.crt is damaged", Write(Silo.Chain, Silo.KeyPem, "text"));
         AssertRefused("tls.key is empty", Write(Silo.Chain, "", Root.Pem));
@@ -185,6 +187,22 @@ public sealed class TlsFilesTests : IDisposable
         );
         Assert.Single(CertificateFindings.WhyNotStop(reports, "s1"));
         Assert.Empty(CertificateFindings.WhyNotStop(reports, "s2"));
+    }
+
+    [Fact]
+    public void A_root_beside_its_intermediate_gets_a_warning_and_silos_with_either_or_both_trust_each_other()
+    {
+        using var narrow = Open(Write(Silo.Chain + Root.Pem, Silo.KeyPem, Middle.Pem));
+        using var wide = Open(Write(Silo));
+        Assert.Empty(_lines.Lines);
+        using var both = Open(Write(Silo.Pem, Silo.KeyPem, Middle.Pem + Root.Pem));
+        Assert.Contains(
+            $"'CN=root' (SHA-256 {BitConverter.ToString(Root.Certificate.GetCertHash(HashAlgorithmName.SHA256)).Replace('-', ':')}) above it",
+            Assert.Single(_lines.Lines),
+            StringComparison.Ordinal
+        );
+        Assert.Equal(["CN=silo", "CN=middle"], narrow.Current!.Chain.Select(one => one.Subject));
+        Assert.Empty(CertificateFindings.Of([ReportOf("s1", narrow), ReportOf("s2", wide), ReportOf("s3", both)]));
     }
 
     private static RaftTlsOptions Rewrite(string form, Issuer silo, RaftTlsOptions options)

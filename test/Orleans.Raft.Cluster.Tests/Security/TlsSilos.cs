@@ -25,6 +25,9 @@ internal sealed class TlsSilos : IAsyncDisposable
 
     public (string Own, string Alternate) Secrets { get; set; } = ("first", "");
 
+    /// <summary>Further settings of all silos and clients.</summary>
+    public Dictionary<string, string?> Settings { get; } = [];
+
     public IServiceProvider this[string name] => _hosts[name].Host.Services;
 
     public static async Task<(int Code, string Text)> RunToolAsync(string line)
@@ -65,6 +68,7 @@ internal sealed class TlsSilos : IAsyncDisposable
         builder.Logging.AddProvider(new FileLoggerProvider(name)).AddProvider(Warnings);
         builder
             .Configuration.AddInMemoryCollection(_files[name])
+            .AddInMemoryCollection(Settings)
             .AddInMemoryCollection(gatewayOf is null ? SettingsOf(name) : []);
         var host = (
             All.Contains(name) ? builder.UseOrleans(silo => silo.AddRaftAdmin()) : builder.UseOrleansClient(Connect)

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Replication;
 
@@ -114,12 +115,14 @@ internal sealed partial class Listener(
                 await SecureAsync(ssl, RestOfHandshake(begun)).ConfigureAwait(false);
             }
 
-            var frames = new FrameStream(secured);
+            var (frames, readOnly) = (new FrameStream(secured), WhyReadOnly(secured));
             peer = await RestOfHandshake(begun)
-                .RunAsync(token => handshake.AcceptAsync(frames, Admit, token))
+                .RunAsync(token => handshake.AcceptAsync(frames, one => Admit(one, readOnly), token))
                 .ConfigureAwait(false);
             hadRoom = _pending.Remove(pending);
-            await new ServerConnection(frames, peer, handler, time).ServeAsync(_stopping.Token).ConfigureAwait(false);
+            await new ServerConnection(frames, peer, handler, time) { WhyReadOnly = readOnly }
+                .ServeAsync(_stopping.Token)
+                .ConfigureAwait(false);
         }
         catch (Exception) when (_stopping.IsCancellationRequested)
         {
@@ -161,11 +164,18 @@ internal sealed partial class Listener(
         }
     }
 
+    private string? WhyReadOnly(Stream secured) =>
+        tls is ClusteringPortTls files
+        && secured is SslStream { RemoteCertificate: X509Certificate2 certificate }
+        && files.Rights.WhyReadOnly(certificate) is { } reason
+            ? $"it acts as a silo, but its certificate '{certificate.Subject}' {reason}."
+            : null;
+
     // Clients are refused before the listener is full, so that voters and silos still get a connection.
-    private string? Admit(PeerIdentity peer) =>
-        peer.IsVoter || peer.IsSilo || _connections.Count <= TransportLimits.MaxClientConnections
-            ? handler.Admit(peer)
-            : $"{TransportLimits.MaxClientConnections} connections are open.";
+    private string? Admit(PeerIdentity peer, string? readOnly) =>
+        peer.IsVoter || peer.IsSilo ? readOnly ?? handler.Admit(peer)
+        : _connections.Count <= TransportLimits.MaxClientConnections ? handler.Admit(peer)
+        : $"{TransportLimits.MaxClientConnections} connections are open.";
 
     [LoggerMessage(
         Level = LogLevel.Warning,

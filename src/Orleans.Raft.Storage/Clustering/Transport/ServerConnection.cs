@@ -16,6 +16,9 @@ internal sealed class ServerConnection(
     private readonly FrameConnection _frames = new(stream, time);
     private readonly SemaphoreSlim _requests = new(TransportLimits.MaxRequestsPerConnection);
 
+    /// <summary>Why the peer may only read the table; null if it has a silo's rights.</summary>
+    public string? WhyReadOnly { get; init; }
+
     /// <summary>Serves the peer until the connection ends. Returns when the peer closed it in order.</summary>
     public Task ServeAsync(CancellationToken cancellationToken) =>
         _frames.RunAsync(OnFrame, "No complete frame arrived", cancellationToken);
@@ -23,6 +26,15 @@ internal sealed class ServerConnection(
     // Never waits: the next frame may be the Raft message that earlier requests need for their answers.
     private void OnFrame(Frame frame, CancellationToken cancellationToken)
     {
+        // A longer read announces a write, and holds up the silos' writes.
+        if (
+            WhyReadOnly is not null
+            && frame is not ({ Kind: FrameKind.Heartbeat } or { Kind: FrameKind.Read, Body.Length: <= 1 })
+        )
+        {
+            throw new TransportException(WhyReadOnly);
+        }
+
         switch (frame.Kind)
         {
             case FrameKind.Heartbeat:

@@ -81,12 +81,13 @@ internal static class CertificateFindings
     // A silo whose certificate comes from code reports no authorities.
     private static IEnumerable<(string Silo, string Rejected)> FindDistrust((string Silo, CertificateReport Own)[] all)
     {
-        var issued = all.Where(static one => one.Own.Authority != "")
-            .ToLookup(static one => one.Own.Authority, static one => one.Silo);
+        var issued = all.Where(static one => one.Own.Authority != "").ToArray();
         return from one in all
             where one.Own.Trusted.Count > 0
+            let trusted = one.Own.Trusted.Concat(one.Own.Intermediates).ToHashSet()
             from authority in issued
-            where !one.Own.Trusted.Contains(authority.Key)
+                .Where(other => !trusted.Contains(other.Own.Authority) && !trusted.Overlaps(other.Own.Intermediates))
+                .GroupBy(static other => other.Own.Authority, static other => other.Silo)
             select (one.Silo, Words.List(authority));
     }
 }

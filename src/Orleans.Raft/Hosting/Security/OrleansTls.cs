@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
@@ -19,10 +20,10 @@ internal sealed class OrleansTls(TlsFiles files)
         }
 
         // Only a silo's certificate opens the silo port, behind which all states can be read and changed.
-        var ofSilos = Accepting(files.SiloDnsName, Authorities.ClientUsage, Authorities.ServerUsage);
+        var ofSilos = Accepting(files.Rights.WhyNoSilo, Authorities.ClientUsage, Authorities.ServerUsage);
         options.ConfigureSiloInboundConnection(builder => builder.UseServerTls(ofSilos));
         options.ConfigureGatewayInboundConnection(builder =>
-            builder.UseServerTls(Accepting(name: null, Authorities.ClientUsage))
+            builder.UseServerTls(Accepting(files.Rights.WhyNoClient, Authorities.ClientUsage))
         );
         options.ConfigureSiloOutboundConnection(builder => builder.UseClientTls(Dialing()));
     }
@@ -37,12 +38,12 @@ internal sealed class OrleansTls(TlsFiles files)
     }
 
     // Orleans' own options can't send a certificate's chain, so each handshake's options of .NET are set instead.
-    private TlsOptions Accepting(string? name, params string[] usages) =>
+    private TlsOptions Accepting(Func<X509Certificate2, string?> check, params string[] usages) =>
         new()
         {
             LocalServerCertificateSelector = (_, _) => files.Current!.Context.TargetCertificate,
             RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
-            RemoteCertificateValidation = (peer, chain, errors) => Authorities.Accept(peer, chain, errors, name),
+            RemoteCertificateValidation = (peer, chain, errors) => Authorities.Accept(peer, chain, errors, check),
             OnAuthenticateAsServer = (_, server) =>
                 files.Apply((SslServerAuthenticationOptions)server.SslServerAuthenticationOptions, usages),
         };
@@ -54,7 +55,7 @@ internal sealed class OrleansTls(TlsFiles files)
             ClientCertificateMode = RemoteCertificateMode.NoCertificate,
             RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
             RemoteCertificateValidation = (peer, chain, errors) =>
-                Authorities.Accept(peer, chain, errors, files.SiloDnsName),
+                Authorities.Accept(peer, chain, errors, files.Rights.WhyNoSilo),
             OnAuthenticateAsClient = (_, client) =>
                 files.Apply((SslClientAuthenticationOptions)client.SslClientAuthenticationOptions),
         };

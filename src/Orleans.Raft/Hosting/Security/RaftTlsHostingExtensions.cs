@@ -92,5 +92,18 @@ public static class RaftTlsHostingExtensions
         }
 
         section?.Bind(options);
+        BindNames(section?.GetSection(nameof(options.SiloNames)), options.SiloNames);
+        BindNames(section?.GetSection(nameof(options.ClientNames)), options.ClientNames);
+    }
+
+    // The binder ignores a text in place of an array, and an element that is no text. An empty list lets all names in.
+    private static void BindNames(IConfigurationSection? section, IList<string> names)
+    {
+        var elements = section?.GetChildren().Select(static element => element.Value ?? "") ?? [];
+        names.Clear();
+        foreach (var name in string.IsNullOrEmpty(section?.Value) ? elements : section.Value.Split(','))
+        {
+            names.Add(name.Trim());
+        }
     }
 }

@@ -18,8 +18,8 @@ public sealed class RaftTlsOptions
     public string? KeyFile { get; set; }
 
     /// <summary>
-    /// The path of the root certificates whose certificates are accepted. No other authority is trusted, not even those
-    /// of the operating system.
+    /// The path of the authorities whose certificates are accepted, roots or intermediate ones. No other authority is
+    /// trusted, not even those of the operating system or those above an intermediate one.
     /// </summary>
     public string? AuthorityFile { get; set; }
 
@@ -31,4 +31,16 @@ public sealed class RaftTlsOptions
     /// <summary>A DNS name that a certificate must have to be accepted as a silo's. It need not resolve.</summary>
     /// <value>Default: null, which accepts each certificate of the authorities that allows server authentication.</value>
     public string? SiloDnsName { get; set; }
+
+    /// <summary>
+    /// The names of the silos' certificates. Any other certificate is at most a client's, and can't change the membership
+    /// table. A certificate's names are its DNS names and URIs, or its common name if it has no alternative names. They
+    /// are matched exactly, without wildcards.
+    /// </summary>
+    /// <value>Default: empty, which accepts any name. In a configuration, an array or a text with commas.</value>
+    public IList<string> SiloNames { get; } = [];
+
+    /// <summary>The names of the clients' certificates, matched like <see cref="SiloNames"/>, which must be set too.</summary>
+    /// <value>Default: empty, which accepts each certificate of the authorities that allows client authentication.</value>
+    public IList<string> ClientNames { get; } = [];
 }

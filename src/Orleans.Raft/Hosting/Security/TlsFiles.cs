@@ -41,6 +41,7 @@ internal sealed partial class TlsFiles : IDisposable
     public TlsFiles(RaftTlsOptions options, bool isSilo, TimeProvider time, ILogger<TlsFiles> logger)
     {
         (_options, _isSilo, _time, _logger) = (options, isSilo, time, logger);
+        Server = new(new PeerRights(options));
         string?[] given =
         [
             options.CertificateFile,
@@ -48,6 +49,8 @@ internal sealed partial class TlsFiles : IDisposable
             options.KeyFile,
             options.Password,
             options.SiloDnsName,
+            .. options.SiloNames,
+            .. options.ClientNames,
         ];
         if (given.All(string.IsNullOrEmpty))
         {
@@ -61,14 +64,9 @@ internal sealed partial class TlsFiles : IDisposable
             );
         }
 
-        if (
-            !string.IsNullOrEmpty(options.SiloDnsName)
-            && Uri.CheckHostName(options.SiloDnsName) is UriHostNameType.Unknown
-        )
+        if (Rights.FindMistake() is { } mistake)
         {
-            throw new OrleansConfigurationException(
-                $"{Section}:SiloDnsName is '{options.SiloDnsName}', which is no DNS name."
-            );
+            throw new OrleansConfigurationException($"{Section}:{mistake}");
         }
 
         try
@@ -90,19 +88,13 @@ internal sealed partial class TlsFiles : IDisposable
     public string? Trouble => _trouble;
 
     /// <summary>For the clustering port. Its properties follow the files, and each handshake copies them.</summary>
-    public SslServerAuthenticationOptions Server { get; } =
-        new()
-        {
-            ClientCertificateRequired = true,
-            RemoteCertificateValidationCallback = static (_, peer, chain, errors) =>
-                Authorities.Accept(peer, chain, errors, name: null),
-        };
+    public ClusteringPortTls Server { get; }
 
     /// <summary>For connections to the clustering port, likewise.</summary>
     public SslClientAuthenticationOptions Client { get; } = new();
 
-    /// <inheritdoc cref="RaftTlsOptions.SiloDnsName"/>
-    public string? SiloDnsName => _options.SiloDnsName;
+    /// <summary>Which certificates are accepted as what.</summary>
+    public PeerRights Rights => Server.Rights;
 
     /// <summary>Gives the server's side of a handshake the present certificate, and accepts peers with these usages.</summary>
     public void Apply(SslServerAuthenticationOptions server, params string[] usages)
@@ -120,7 +112,7 @@ internal sealed partial class TlsFiles : IDisposable
     public void Apply(SslClientAuthenticationOptions client)
     {
         var identity = _current!;
-        client.TargetHost = SiloDnsName ?? "";
+        client.TargetHost = _options.SiloDnsName ?? "";
         client.ClientCertificateContext = identity.Context;
         client.CertificateChainPolicy = identity.Trusted.Trust(Authorities.ServerUsage);
         client.AllowTlsResume = false;
@@ -144,13 +136,17 @@ internal sealed partial class TlsFiles : IDisposable
         Apply(Server, Authorities.ClientUsage);
         Apply(Client);
         Client.RemoteCertificateValidationCallback ??= (_, peer, chain, errors) =>
-            Authorities.Accept(peer, chain, errors, SiloDnsName);
+            Authorities.Accept(peer, chain, errors, Rights.WhyNoSilo);
         _used = HashOf(files);
         LogUsed(
             identity.Chain[0].Subject,
             Authorities.Show(identity.Chain.Min(static one => one.NotAfter)),
-            string.Join("', '", identity.Trusted.Certificates.Select(static one => one.Subject))
+            string.Join(", ", identity.Trusted.Certificates.Select(Authorities.Show))
         );
+        if (identity.FindWiderTrust() is var (upper, lower))
+        {
+            LogWiderTrust(identity.Trusted.Path, lower.Subject, Authorities.Show(upper));
+        }
     }
 
     private void Reload()
@@ -191,7 +187,7 @@ internal sealed partial class TlsFiles : IDisposable
     [LoggerMessage(
         EventId = (int)RaftEvent.CertificateUsed,
         Level = LogLevel.Information,
-        Message = "TLS uses the certificate '{Subject}', which is valid until {Expires}, and trusts '{Trusted}'."
+        Message = "TLS uses the certificate '{Subject}', which is valid until {Expires}, and trusts {Trusted}."
     )]
     private partial void LogUsed(string subject, string expires, string trusted);
 
@@ -201,4 +197,12 @@ internal sealed partial class TlsFiles : IDisposable
         Message = "The TLS files have changed and are not used, so the former certificate and authorities stay: {Reason}"
     )]
     private partial void LogNotUsed(string reason);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.WiderTrust,
+        Level = LogLevel.Warning,
+        Message = "{File} has the authority '{Lower}' and also {Upper} above it, so the certificates of all other "
+            + "authorities below the latter are trusted too. Keep only the one that you mean to trust."
+    )]
+    private partial void LogWiderTrust(string file, string lower, string upper);
 }

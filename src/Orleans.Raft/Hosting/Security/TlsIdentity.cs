@@ -6,13 +6,13 @@ namespace Orleans.Raft;
 
 /// <summary>A certificate with its key, and the authorities that a process trusts: one checked version of its files.</summary>
 /// <param name="Context">What a TLS handshake sends.</param>
-/// <param name="Chain">The certificate first. That of a silo ends with its root.</param>
+/// <param name="Chain">The certificate first. That of a silo ends with its highest trusted authority.</param>
 /// <param name="Trusted">The authorities.</param>
 internal sealed record TlsIdentity(SslStreamCertificateContext Context, X509Certificate2[] Chain, Authorities Trusted)
 {
     /// <summary>Refuses files with which connections would fail.</summary>
     /// <param name="files">The certificate's file, the authorities', and the key's if it has its own.</param>
-    /// <param name="options">Has the password and the silos' name.</param>
+    /// <param name="options">Has the password and the silos' names.</param>
     /// <param name="isSilo">False for a client, whose certificate may be of an authority that only the silos trust.</param>
     /// <param name="now">The time.</param>
     /// <exception cref="InvalidDataException">The message says what is wrong with which file.</exception>
@@ -24,19 +24,19 @@ internal sealed record TlsIdentity(SslStreamCertificateContext Context, X509Cert
         var fault =
             now > own.NotAfter ? $"expired at {Authorities.Show(own.NotAfter)}"
             : now < own.NotBefore ? $"is not valid before {Authorities.Show(own.NotBefore)}"
-            : Lacks(own, Authorities.ClientUsage) ? "lacks the usage clientAuth, which it needs to open connections"
-            : !isSilo ? null
-            : Lacks(own, Authorities.ServerUsage) ? "lacks the usage serverAuth, which a silo needs"
-            : Authorities.FindWrongName(own, options.SiloDnsName);
+            : PeerRights.Lacks(own, Authorities.ClientUsage)
+                ? "lacks the usage clientAuth, which it needs to open connections"
+            : isSilo ? new PeerRights(options).WhyNoSilo(own)
+            : null;
         if (fault is not null)
         {
             throw new InvalidDataException($"{subject} {fault}.");
         }
 
-        if (!trusted.Certificates.Any(static one => one.Subject == one.Issuer))
+        if (!trusted.Certificates.Any(static one => one.Subject == one.Issuer || Authorities.IsIntermediate(one)))
         {
             throw new InvalidDataException(
-                $"{trusted.Path} has no root certificate. Add that of '{trusted.Certificates[^1].Issuer}'."
+                $"{trusted.Path} has no certificate of an authority. It needs that of '{trusted.Certificates[^1].Issuer}'."
             );
         }
 
@@ -47,21 +47,47 @@ internal sealed record TlsIdentity(SslStreamCertificateContext Context, X509Cert
         };
         chain.ChainPolicy.ExtraStore.AddRange(others);
         chain.ChainPolicy.VerificationTime = now.UtcDateTime;
-        if (isSilo && !chain.Build(own))
+        if (isSilo && !chain.Build(own) && Authorities.FindFault(chain) is { } untrusted)
         {
             throw new InvalidDataException(
-                $"{subject} {Authorities.Describe(chain)}. {trusted.Path} must have its root certificate, and one of "
-                    + "the two files its intermediate certificates."
+                $"{subject} {untrusted}. {trusted.Path} needs the authority that issues this cluster's certificates, "
+                    + $"which need not be a root. Any authorities between the two belong in {files[0].Path}."
             );
         }
 
         return new(
             SslStreamCertificateContext.Create(own, others, offline: true),
-            isSilo ? [.. chain.ChainElements.Select(static one => one.Certificate)] : [own],
+            isSilo ? UpToAnchor(chain, trusted) : [own],
             trusted
         );
     }
 
-    private static bool Lacks(X509Certificate2 certificate, string usage) =>
-        certificate.Extensions.OfType<X509EnhancedKeyUsageExtension>().Any(one => one.EnhancedKeyUsages[usage] is null);
+    /// <summary>Two trusted authorities of which one stands above the other, and so makes that one pointless.</summary>
+    public (X509Certificate2 Upper, X509Certificate2 Lower)? FindWiderTrust()
+    {
+        foreach (var lower in Trusted.Certificates.Where(Authorities.IsIntermediate))
+        {
+            // An authority between the two may be missing from the file.
+            string[] above =
+            [
+                lower.Issuer,
+                .. Chain.SkipWhile(one => one.Subject != lower.Subject).Select(static one => one.Issuer),
+            ];
+            if (Trusted.Certificates.FirstOrDefault(one => above.Contains(one.Subject)) is { } upper)
+            {
+                return (upper, lower);
+            }
+        }
+
+        return null;
+    }
+
+    // The dates that count are those of the anchor in the authorities' file.
+    private static X509Certificate2[] UpToAnchor(X509Chain chain, Authorities trusted)
+    {
+        var links = chain.ChainElements.Select(static one => one.Certificate).ToArray();
+        var anchors = trusted.Certificates.ToLookup(Authorities.IdOf);
+        var last = Array.FindLastIndex(links, one => anchors.Contains(Authorities.IdOf(one)));
+        return [.. links[..last], anchors[Authorities.IdOf(links[last])].MaxBy(static one => one.NotAfter)!];
+    }
 }

@@ -267,6 +267,9 @@ internal enum RaftEvent
     /// <summary>Every user of the machine may read the data directory.</summary>
     DirectoryOpenToAll = 181852,
 
+    /// <summary>The authorities' file has an intermediate authority and one above it.</summary>
+    WiderTrust = 181853,
+
     /// <summary>A configuration key names no option.</summary>
     UnknownSetting = 181080,
 

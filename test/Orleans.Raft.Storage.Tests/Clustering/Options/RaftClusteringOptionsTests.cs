@@ -208,7 +208,6 @@ public sealed class RaftClusteringOptionsTests
     [InlineData("LOCALHOST:1", null, "127.0.0.1:1")]
     [InlineData("[::1]:1", null, "[::1]:1")]
     [InlineData("10.0.0.1:1", null, "0.0.0.0:1")]
-    [InlineData("some.host:1", null, "0.0.0.0:1")]
     [InlineData("[fd00::1]:1", null, "[::]:1")]
     [InlineData("10.0.0.1:1", "10.0.0.5:2", "10.0.0.5:2")]
     [InlineData("10.0.0.1:1", "10.0.0.5", "10.0.0.5:1")]
@@ -220,6 +219,13 @@ public sealed class RaftClusteringOptionsTests
         (options.Voters["s1"], options.BindAddress) = (own, bind);
         Assert.Equal(expected, VoterOf(options)!.Listen!.ToString());
     }
+
+    [Fact]
+    public void A_voter_with_a_DNS_name_listens_on_IPv6_too_where_the_machine_has_it() =>
+        Assert.Equal(
+            System.Net.Sockets.Socket.OSSupportsIPv6 ? "[::]:1" : "0.0.0.0:1",
+            $"{VoterSettings.Bind(null, "some.host:1")}"
+        );
 
     [Theory]
     [InlineData(null, null, "raft-data/s1")]

@@ -1,0 +1,17 @@
+using System.Net.Security;
+
+namespace Orleans.Raft;
+
+/// <summary>The clustering port's options as <see cref="TlsFiles"/> makes them. Silos and clients share that port.</summary>
+internal sealed class ClusteringPortTls : SslServerAuthenticationOptions
+{
+    public ClusteringPortTls(PeerRights rights)
+    {
+        (Rights, ClientCertificateRequired) = (rights, true);
+        RemoteCertificateValidationCallback = (_, peer, chain, errors) =>
+            Authorities.Accept(peer, chain, errors, rights.WhyNoClient);
+    }
+
+    /// <summary>Tells them apart after the handshake.</summary>
+    public PeerRights Rights { get; }
+}
