@@ -35,17 +35,6 @@ spec:
     - ports:
         - port: http
 ---
-# A node is drained only while all other silos are ready.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: shop
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: shop
----
 # Gives each pod a DNS name. The pods must find each other before any of them is ready.
 apiVersion: v1
 kind: Service
@@ -71,12 +60,24 @@ spec:
   ports:
     - { name: http, port: 80, targetPort: http }
 ---
+# A node is drained only while all other silos are ready.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: shop
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: shop
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: shop
   # The chart's next upgrade compares its values with these.
   annotations:
+    orleans-raft/chart: orleans-raft
     orleans-raft/silos: "3"
     orleans-raft/scheme: http
 spec:

@@ -9,5 +9,6 @@ cat <<'HEAD'
 # create the two Secrets. In your copy, CHANGE the image, the memory, and the size and the storageClassName of the volume.
 # For anything else, render the chart with your own values. eng/render-kubernetes.sh renders this file.
 HEAD
-helm template shop deploy/chart --no-hooks --set image=shop:1,existingSecret=shop,backups.secret=shop-backups |
+helm template shop deploy/chart --show-only templates/network.yaml --show-only templates/silos.yaml \
+  --set image=shop:1,existingSecret=shop,backups.secret=shop-backups |
   grep -v -e '^# Source: ' -e '^$' | tail -n +2

@@ -1,7 +1,13 @@
-# All objects and silos are named after the release. docs/deployment.md has the procedures.
+# docs/deployment.md has the procedures.
+
+# All objects and silos are named after the release, or RELEASE-nameOverride, or fullnameOverride. The volumes belong to
+# that name, so it can't change later. In a subchart, set one to keep the names apart from the parent's.
+nameOverride: ""
+fullnameOverride: ""
 
 # Your silo's image, built like deploy/Dockerfile: it needs orleans-raft and sh on its PATH.
 image: ""
+imagePullPolicy: ""
 imagePullSecrets: []
 
 # The number of silos with a volume. Never autoscale it, and remove a silo before you lower it.
@@ -13,8 +19,8 @@ voters: null
 stopped: false
 
 # A Secret with the keys admin-token, view-token, clustering-secret and, while that is being changed,
-# alternate-clustering-secret. By default the chart generates one. Name your own if you use "helm template",
-# which would generate other values each time.
+# alternate-clustering-secret. By default the chart generates one. Name your own if you use Argo CD or
+# "helm template", which would generate other values each time.
 existingSecret: ""
 
 volume:
@@ -38,6 +44,8 @@ tls:
     # An issuer of a private authority, which fills in ca.crt.
     issuer: ""
     kind: Issuer
+    # For an external issuer, such as awspca.cert-manager.io with the kind AWSPCAClusterIssuer.
+    group: ""
     duration: 2160h
   # A ConfigMap whose key ca.crt is trusted in place of the Secret's. It can hold two authorities during a change.
   authorityConfigMap: ""
@@ -56,6 +64,12 @@ workers:
   enabled: false
   # Null leaves the number to an autoscaler.
   replicas: 2
+  # Null means the same as the silos'.
+  nodeSelector: null
+  tolerations: null
+  affinity: null
+  priorityClassName: null
+  resources: null
 
 # How long a silo may be silent before the others take over its grains. If it was only paused, its container restarts.
 evictAfter: "00:00:06"
@@ -72,11 +86,11 @@ monitoring:
     namespace: monitoring
     name: prometheus
 
-# What "helm upgrade" asks the cluster before it changes anything.
+# What an upgrade, or a sync of Argo CD, asks the cluster before it changes anything.
 guard:
   # That each silo can be stopped.
   canStop: true
-  # That the silos which a lower number of silos takes away have no replicas and no vote.
+  # That the silos which a lower number of silos takes away have no replicas and no vote. A rollback asks this too.
   canRemove: true
 
 # At least 512 MiB, plus what your grains keep in memory. The caches follow the limit.
@@ -87,6 +101,43 @@ resources:
 
 # For silos and workers, as in a pod.
 env: []
-serviceAccountName: ""
+envFrom: []
+podLabels: {}
+podAnnotations: {}
 nodeSelector: {}
 tolerations: []
+affinity: {}
+priorityClassName: ""
+extraVolumes: []
+extraVolumeMounts: []
+# A sidecar that the silo needs until it has stopped belongs in initContainers, with restartPolicy: Always.
+extraContainers: []
+initContainers: []
+# Merged into the chart's, which meet the Pod Security level "restricted" as the user 1654. The value $delete removes a key, as
+# OpenShift needs for runAsUser, runAsGroup and fsGroup.
+podSecurityContext: {}
+securityContext: {}
+
+serviceAccount:
+  create: false
+  # The default is the silos' name if the chart creates the account.
+  name: ""
+  annotations: {}
+  # Mounts its token for the Kubernetes API, which Orleans.Raft does not need.
+  automount: false
+# The same as serviceAccount.name.
+serviceAccountName: ""
+
+# The application's Service.
+service:
+  type: ""
+  port: 80
+  annotations: {}
+
+# For all objects. Pods get podLabels.
+commonLabels: {}
+
+# Anything else, by object: all, statefulSet, workers, service, headlessService, networkPolicy, podDisruptionBudget,
+# serviceAccount, secret, certificate, podMonitor, prometheusRule, guard and configMap. Maps are merged by key, and lists of
+# named items by name. Any other value replaces the chart's, and $delete removes it. The silo's container is named "silo".
+merge: {}

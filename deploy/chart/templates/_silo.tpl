@@ -5,8 +5,11 @@
 # 5 s for preStop, and the 30 s that .NET gives a host to stop.
 terminationGracePeriodSeconds: 45
 {{ include "raft.pod" . }}
-{{- with .Values.serviceAccountName }}
+{{- with include "raft.serviceAccount" . }}
 serviceAccountName: {{ . }}
+{{- end }}
+{{- with .Values.initContainers }}
+initContainers: {{ toJson . }}
 {{- end }}
 containers:
   - name: silo
@@ -19,6 +22,9 @@ containers:
       {{- if .Values.clients }}
       - { name: gateway, containerPort: 30000 }
       {{- end }}
+    {{- with .Values.envFrom }}
+    envFrom: {{ toJson . }}
+    {{- end }}
     env:
       - name: ASPNETCORE_URLS
         value: http://*:8080
@@ -98,7 +104,7 @@ containers:
         valueFrom:
           secretKeyRef: { name: {{ . }}, key: secret-key, optional: true }
       {{- end }}
-      # For "kubectl exec {{ .Release.Name }}-0 -- orleans-raft status".
+      # For "kubectl exec {{ include "raft.name" $ }}-0 -- orleans-raft status".
       - name: ORLEANS_RAFT_URL
         value: {{ include "raft.scheme" . }}://localhost:8081
       - name: ORLEANS_RAFT_TOKEN
@@ -134,8 +140,8 @@ containers:
         sleep: { seconds: 5 }
     # The caches follow the memory limit. A processor limit would delay Raft's heartbeats.
     resources:
-      {{- toYaml .Values.resources | nindent 6 }}
-    {{- include "raft.containerSecurity" . | nindent 4 }}
+      {{- toYaml (and .isWorker .Values.workers.resources | default .Values.resources) | nindent 6 }}
+    {{- include "raft.container" . | nindent 4 }}
     volumeMounts:
       - { name: data, mountPath: /data }
       - { name: tmp, mountPath: /tmp }
@@ -143,6 +149,8 @@ containers:
       # A whole volume, because Kubernetes does not renew the files of a subPath.
       - { name: tls, mountPath: /tls, readOnly: true }
       {{- end }}
+      {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 6 }}{{ end }}
+  {{- with .Values.extraContainers }}{{ toYaml . | nindent 2 }}{{ end }}
 volumes:
   - name: tmp
     emptyDir: {}
@@ -159,4 +167,5 @@ volumes:
         - secret: { name: {{ $tls }}, items: [{ key: tls.crt, path: tls.crt }, { key: tls.key, path: tls.key }] }
         - {{ include "raft.authority" . }}
   {{- end }}
+  {{- with .Values.extraVolumes }}{{ toYaml . | nindent 2 }}{{ end }}
 {{- end }}

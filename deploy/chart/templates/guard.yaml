@@ -2,8 +2,11 @@
 A rolling update ignores the disruption budget, and stops a pod although another one is down. So this pod asks the cluster
 before an upgrade changes anything, and Helm gives up if it fails. A cluster that is stopped can't be asked, and needs no
 majority: then only the values are compared with those of the StatefulSet.
+
+Argo CD renders without a view of the cluster, and a rollback runs a guard that was rendered long ago. In both cases the pod
+learns what is deployed from a ConfigMap, which changes only after the guard has passed. Without it, this is the first sync.
 */}}
-{{- $name := .Release.Name }}
+{{- $name := include "raft.name" . }}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $isStopped := and $set (eq (add (dig "spec" "replicas" 0 $set) (dig "status" "replicas" 0 $set)) 0) }}
 {{- $scheme := include "raft.scheme" . }}
@@ -16,21 +19,61 @@ majority: then only the values are compared with those of the StatefulSet.
 {{- $canStop := and .Values.guard.canStop (not .Values.stopped) }}
 {{- $mayShrink := or (not $set) (lt (int .Values.silos) (int (dig "spec" "replicas" 0 $set))) }}
 {{- $canRemove := and .Values.guard.canRemove $mayShrink }}
-{{- if and (not $isStopped) (or $canStop $canRemove) -}}
+{{- $account := include "raft.serviceAccount" . }}
+{{- /* Helm creates a new account only after the guard. */}}
+{{- $isNewAccount := and $set $account (not (lookup "v1" "ServiceAccount" .Release.Namespace $account)) }}
+{{- $guard := dict "Values" .Values "Release" .Release "isGuard" true }}
+{{- if and (not $isStopped) (or $canStop $canRemove) }}
+---
+{{ include "raft.object" (list (merge (dict "canStop" $canStop "canRemove" $canRemove "isRunning" (not (empty $set)) "account" (ternary $account "" (not $isNewAccount))) $guard) "guard") }}
+{{- end }}
+{{- /* A rollback mends a failed update, so it may go on while a silo is down. */}}
+{{- if .Values.guard.canRemove }}
+---
+{{ include "raft.object" (list (merge (dict "isRollback" true "canRemove" true "account" $account) $guard) "guard") }}
+{{- end }}
+---
+{{ include "raft.object" (list . "configMap") }}
+
+{{- define "raft.object.configMap" -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "raft.name" . }}-deployed
+data:
+  DEPLOYED_SILOS: "{{ int .Values.silos }}"
+  DEPLOYED_STOPPED: "{{ .Values.stopped }}"
+  DEPLOYED_SCHEME: {{ include "raft.scheme" . }}
+{{- end }}
+
+{{- define "raft.object.guard" -}}
+{{- $name := include "raft.name" . }}
+{{- $scheme := include "raft.scheme" . -}}
 apiVersion: v1
 kind: Pod
 metadata:
-  name: {{ $name }}-guard
+  name: {{ $name }}{{ if .isRollback }}-rollback{{ end }}-guard
   labels:
     app.kubernetes.io/name: {{ $name }}-guard
+    {{- /* With a sidecar, it would never end. */}}
+    {{- with omit (.Values.podLabels | default dict) "sidecar.istio.io/inject" }}{{ toYaml . | nindent 4 }}{{ end }}
   annotations:
-    helm.sh/hook: pre-upgrade
+    helm.sh/hook: {{ if .isRollback }}pre-rollback{{ else }}pre-upgrade{{ end }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
+    argocd.argoproj.io/hook: {{ if .isRollback }}Skip{{ else }}Sync{{ end }}
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+    argocd.argoproj.io/sync-wave: "-1"
 spec:
   restartPolicy: Never
   activeDeadlineSeconds: 280
   {{- include "raft.pod" . | nindent 2 }}
+  {{- with .account }}
+  serviceAccountName: {{ . }}
+  {{- end }}
+  {{- with (.Values.affinity).nodeAffinity }}
+  affinity: { nodeAffinity: {{ toJson . }} }
+  {{- end }}
   containers:
     - name: guard
       image: {{ .Values.image | quote }}
@@ -38,34 +81,65 @@ spec:
         - sh
         - -c
         - |
-          refuse() { echo "The upgrade is refused: $1. To upgrade anyway, set $2=false."; exit 1; }
-          silos=$(orleans-raft silo list) || refuse "the cluster does not answer" "guard.{{ ternary "canStop" "canRemove" $canStop }}"
+          {{- if .isRollback }}
+          refuse() { echo "The rollback is refused: $1. To roll back anyway, run helm rollback with --no-hooks."; exit 1; }
+          {{- else }}
+          refuse() { echo "The upgrade is refused: $1.${2:+ To upgrade anyway, set $2=false.}"; exit 1; }
+          {{- end }}
+          {{- if not .Values.existingSecret }}
+          [ -n "$ORLEANS_RAFT_TOKEN" ] || refuse "only helm install generates the Secret {{ $name }}. Create your own, and name it in existingSecret"
+          {{- end }}
+          {{- if not .isRunning }}
+          shrinks() { [ {{ .canRemove }} = true ] && [ "$DEPLOYED_SILOS" -gt {{ int .Values.silos }} ]; }
+          if [ -z "$DEPLOYED_SILOS" ]; then
+            {{- if or .isRollback .Release.IsUpgrade }}
+            echo "The ConfigMap {{ $name }}-deployed is missing, so the cluster must answer."
+            {{- else }}
+            orleans-raft silo list >/dev/null 2>&1 || { echo "No cluster is deployed yet."; exit 0; }
+            {{- end }}
+          elif [ "$DEPLOYED_STOPPED" = true ]; then
+            shrinks || exit 0
+            refuse "the cluster is stopped, so it can't say whether the silos that would go still have replicas" guard.canRemove
+          {{- if not .Values.stopped }}
+          elif [ "$DEPLOYED_SCHEME" != {{ $scheme }} ]; then
+            refuse "silos with and without TLS can't talk to each other. Set stopped=true first, and wait until all pods are gone"
+          {{- end }}
+          {{- if not .canStop }}
+          elif ! shrinks; then
+            exit 0
+          {{- end }}
+          fi
+          {{- end }}
+          silos=$(orleans-raft silo list) || refuse "the cluster does not answer" guard.{{ if .canStop }}canStop{{ else }}canRemove{{ end }}
           numbers=$(echo "$silos" | sed -n 's/^{{ $name }}-\([0-9][0-9]*\) .*/\1/p')
-          [ -n "$numbers" ] || refuse "the cluster lists no silo {{ $name }}-N" "guard.{{ ternary "canStop" "canRemove" $canStop }}"
+          [ -n "$numbers" ] || refuse "the cluster lists no silo {{ $name }}-N" guard.{{ if .canStop }}canStop{{ else }}canRemove{{ end }}
           for number in $numbers; do
             silo={{ $name }}-$number
-            {{- if $canRemove }}
+            {{- if .canRemove }}
             if [ "$number" -ge {{ int .Values.silos }} ]; then
               orleans-raft silo can-remove "$silo" || refuse "run 'orleans-raft silo remove $silo' first" guard.canRemove
             fi
             {{- end }}
-            {{- if $canStop }}
+            {{- if .canStop }}
             orleans-raft silo can-stop "$silo" || refuse "$silo can't be stopped now" guard.canStop
             {{- end }}
           done
+      # At the first sync, neither this nor the Secrets exist.
+      envFrom:
+        - configMapRef: { name: {{ $name }}-deployed, optional: true }
       env:
         - name: ORLEANS_RAFT_URL
           value: {{ range $i := until (int (min .Values.silos 9)) }}{{ if $i }},{{ end }}{{ $scheme }}://{{ $name }}-{{ $i }}.{{ $name }}-silos:8081{{ end }}
         - name: ORLEANS_RAFT_TOKEN
           valueFrom:
-            secretKeyRef: { name: {{ include "raft.secret" . }}, key: view-token }
+            secretKeyRef: { name: {{ include "raft.secret" . }}, key: view-token, optional: true }
         {{- if eq $scheme "https" }}
         {{- include "raft.toolTls" . | nindent 8 }}
         {{- end }}
       resources:
         requests: { cpu: 100m, memory: 256Mi }
         limits: { memory: 256Mi }
-      {{- include "raft.containerSecurity" . | nindent 6 }}
+      {{- include "raft.container" . | nindent 6 }}
       volumeMounts:
         - { name: tmp, mountPath: /tmp }
         {{- if eq $scheme "https" }}

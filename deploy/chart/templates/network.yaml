@@ -1,4 +1,11 @@
-{{- $name := .Release.Name -}}
+{{ include "raft.object" (list . "headlessService") }}
+---
+{{ include "raft.object" (list . "service") }}
+---
+{{ include "raft.object" (list . "networkPolicy") }}
+
+{{- define "raft.object.headlessService" -}}
+{{- $name := include "raft.name" . -}}
 # Gives each pod a DNS name. The pods must find each other before any of them is ready.
 apiVersion: v1
 kind: Service
@@ -12,18 +19,30 @@ spec:
   ports:
     - { name: clustering, port: 11311, targetPort: clustering }
     - { name: admin, port: 8081, targetPort: admin }
----
+{{- end }}
+
+{{- define "raft.object.service" -}}
+{{- $name := include "raft.name" . -}}
 # The application, on the pods that are ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
+  {{- with (.Values.service).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
+  {{- with (.Values.service).type }}
+  type: {{ . }}
+  {{- end }}
   selector:
     {{ if .Values.workers.enabled }}orleans-raft/cluster{{ else }}app.kubernetes.io/name{{ end }}: {{ $name }}
   ports:
-    - { name: http, port: 80, targetPort: http }
----
+    - { name: http, port: {{ (.Values.service).port | default 80 }}, targetPort: http }
+{{- end }}
+
+{{- define "raft.object.networkPolicy" -}}
+{{- $name := include "raft.name" . -}}
 # A process that is let in at the silo port can read and change all states, so only silos may reach it.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -63,3 +82,4 @@ spec:
         - port: admin
     - ports:
         - port: http
+{{- end }}

@@ -1,6 +1,17 @@
-{{- $name := .Release.Name }}
+{{- $name := include "raft.name" . }}
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,39}$" $name) }}
-{{- fail "The release's name becomes part of DNS names: use a letter, and then up to 39 letters, digits and hyphens." }}
+{{- fail "The release's name, or its override, becomes part of DNS names: use a letter, and then up to 39 letters, digits and hyphens." }}
+{{- end }}
+{{- if not (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
+{{- range and .Release.IsUpgrade (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items | default list }}
+{{- $notes := .metadata.annotations | default dict }}
+{{- if and (hasKey $notes "orleans-raft/silos") (eq (get $notes "meta.helm.sh/release-name") $.Release.Name) (eq (dig "orleans-raft/chart" $.Chart.Name $notes) $.Chart.Name) }}
+{{- fail (printf "The silos are named %s. As %s they would start with empty volumes. Set fullnameOverride to %s." .metadata.name $name .metadata.name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range $label, $_ := pick (.Values.podLabels | default dict) "app.kubernetes.io/name" "orleans-raft/cluster" }}
+{{- fail (printf "The chart selects its pods by the label %s. Remove it from podLabels." $label) }}
 {{- end }}
 {{- if gt (int .Values.voters) (int .Values.silos) }}
 {{- fail "voters is more than silos." }}
@@ -11,12 +22,19 @@
 {{- if and (or .Values.tls.authorityConfigMap .Values.tls.dnsName) (not (include "raft.tlsSecret" .)) }}
 {{- fail "TLS needs tls.secret or tls.certManager.issuer." }}
 {{- end -}}
+{{ include "raft.object" (list . "statefulSet") }}
+---
+{{ include "raft.object" (list . "podDisruptionBudget") }}
+
+{{- define "raft.object.statefulSet" -}}
+{{- $name := include "raft.name" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   # The chart's next upgrade compares its values with these.
   annotations:
+    orleans-raft/chart: {{ .Chart.Name }}
     orleans-raft/silos: "{{ int .Values.silos }}"
     orleans-raft/scheme: {{ include "raft.scheme" . }}
 spec:
@@ -33,6 +51,7 @@ spec:
       labels:
         app.kubernetes.io/name: {{ $name }}
         orleans-raft/cluster: {{ $name }}
+        {{- include "raft.podMetadata" . }}
     spec:
       {{- if .Values.zones.spread }}
       # Strict, because a volume usually ties its pod to the zone in which it first ran.
@@ -44,14 +63,9 @@ spec:
             matchLabels:
               app.kubernetes.io/name: {{ $name }}
       {{- end }}
-      {{- if .Values.zones.onePerNode }}
+      {{- with include "raft.merged" (list (include "raft.onePerNode" .) .Values.affinity) }}
       affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/name: {{ $name }}
+        {{- nindent 8 . }}
       {{- end }}
       {{- include "raft.silo" (dict "Values" .Values "Release" .Release "isWorker" false) | nindent 6 }}
   volumeClaimTemplates:
@@ -65,7 +79,10 @@ spec:
         resources:
           requests:
             storage: {{ .Values.volume.size }}
----
+{{- end }}
+
+{{- define "raft.object.podDisruptionBudget" -}}
+{{- $name := include "raft.name" . -}}
 # A node is drained only while all other silos are ready.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -76,3 +93,18 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: {{ $name }}
+{{- end }}
+
+{{- define "raft.onePerNode" }}
+{{- if .Values.zones.onePerNode -}}
+podAntiAffinity:
+  requiredDuringSchedulingIgnoredDuringExecution:
+    - topologyKey: kubernetes.io/hostname
+      labelSelector:
+        matchLabels:
+          app.kubernetes.io/name: {{ include "raft.name" . }}
+    {{- with ((.Values.affinity).podAntiAffinity).requiredDuringSchedulingIgnoredDuringExecution }}
+    {{- fail "The required podAntiAffinity in affinity replaces that of zones.onePerNode. Include that rule in yours, and set zones.onePerNode=false." }}
+    {{- end }}
+{{- end }}
+{{- end }}

@@ -1,8 +1,12 @@
 {{- if .Values.workers.enabled -}}
+{{ include "raft.object" (list . "workers") }}
+{{- end }}
+
+{{- define "raft.object.workers" -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ .Release.Name }}-workers
+  name: {{ include "raft.name" $ }}-workers
 spec:
   {{- if .Values.stopped }}
   replicas: 0
@@ -11,13 +15,17 @@ spec:
   {{- end }}
   selector:
     matchLabels:
-      app.kubernetes.io/name: {{ .Release.Name }}-workers
+      app.kubernetes.io/name: {{ include "raft.name" $ }}-workers
   template:
     metadata:
       labels:
         # Not the silos' name, so that the disruption budget does not count the workers.
-        app.kubernetes.io/name: {{ .Release.Name }}-workers
-        orleans-raft/cluster: {{ .Release.Name }}
+        app.kubernetes.io/name: {{ include "raft.name" $ }}-workers
+        orleans-raft/cluster: {{ include "raft.name" $ }}
+        {{- include "raft.podMetadata" . }}
     spec:
+      {{- with ternary .Values.affinity .Values.workers.affinity (kindIs "invalid" .Values.workers.affinity) }}
+      affinity: {{ toJson . }}
+      {{- end }}
       {{- include "raft.silo" (dict "Values" .Values "Release" .Release "isWorker" true) | nindent 6 }}
 {{- end }}

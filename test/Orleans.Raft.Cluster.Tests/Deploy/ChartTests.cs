@@ -23,6 +23,8 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
 
     private readonly KubernetesServer _server = new();
 
+    private delegate Dictionary<string, string> ToLocal(Dictionary<string, string> variables);
+
     public Task InitializeAsync() => Task.CompletedTask;
 
     public async Task DisposeAsync() => await _server.DisposeAsync();
@@ -113,7 +115,8 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
 
         // A rollback keeps a rotated secret.
         await _server.RunAsync("""kubectl patch secret shop -p {"data":{"clustering-secret":"bmV3"}}""");
-        await _server.RunAsync("helm rollback shop 1");
+        await AssertGuardedAsync("helm rollback shop 1", "with and without TLS");
+        await AssertGuardedAsync("helm rollback shop 2", refusal: null);
         Assert.Equal("bmV3", (await _server.GetAsync("secret shop"))["data"]!.Text("clustering-secret"));
     }
 
@@ -122,7 +125,12 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
     {
         const string Values = $"{Chart},tls.secret=tls,workers.enabled=true,workers.replicas=1";
         await _server.StartAsync();
-        await _server.RunAsync($"helm install {Values},silos=4");
+        await _server.RunAsync($"helm install {Values}");
+        await _server.RunAsync($"helm upgrade {Values},silos=4,guard.canStop=false");
+
+        // Without nodes, no rolling update gives the first pods the longer list of voters.
+        await _server.AwaitPodsAsync(6);
+        await _server.RunAsync("kubectl delete replicasets,pods --all");
         var pods = Array.ConvertAll(await _server.AwaitPodsAsync(5), Deployment.ContainerOf);
         var authority = Issuer.NewAuthority("shop");
         authority.Issue("shop-silos").Mount(_server.PathOf("tls"), authority);
@@ -139,26 +147,28 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
                 "(?s)^HEALTHY.*5 live.*\nTLS .*shop-3 +live +holder .*shop-workers-\\S+ +live +worker "
             );
             output.WriteLine(status);
-            await AssertUpgradeAsync(
-                local,
-                pods[0],
-                $"{Values},silos=3",
-                "run 'orleans-raft silo remove shop-3' first"
-            );
+            const string RemoveFirst = "run 'orleans-raft silo remove shop-3' first";
+            await AssertGuardedAsync("helm rollback shop 1", RemoveFirst, Map);
+            await AssertGuardedAsync($"helm upgrade {Values},silos=3", RemoveFirst, Map);
+            Assert.Matches(RemoveFirst, (await SyncAsync($"{Values},silos=3", Map)).Text);
             await ExecAsync("silo remove shop-3 --yes", "");
             await ExecAsync("silo can-remove shop-3", "");
             await ExecAsync("status --wait 60", "^HEALTHY");
-            await AssertUpgradeAsync(local, pods[0], $"{Values},silos=3", refusal: null);
+            await AssertGuardedAsync($"helm upgrade {Values},silos=3", refusal: null, Map);
 
             await local.Processes[1].KillAsync();
-            await AssertUpgradeAsync(local, pods[0], $"{Values},image=shop:2", "shop-0 can't be stopped now");
+            await AssertGuardedAsync($"helm upgrade {Values},image=shop:2", "shop-0 can't be stopped now", Map);
             await _server.RunAsync($"helm upgrade {Values},image=shop:2,guard.canStop=false");
             Assert.Contains("shop:2", await ReadSpecAsync(), StringComparison.Ordinal);
+            await AssertGuardedAsync("helm rollback shop 1", refusal: null, Map);
         }
         finally
         {
             Array.ForEach(local.Processes, process => output.WriteLine($"{process}\n"));
         }
+
+        Dictionary<string, string> Map(Dictionary<string, string> variables) =>
+            local.VariablesOf(pods[0] with { Variables = variables });
 
         async Task<string> ExecAsync(string line, string pattern) =>
             (
@@ -167,6 +177,51 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
                     run => run.Code == 0 && Regex.IsMatch(run.Text, pattern)
                 )
             ).Text;
+    }
+
+    [SkippableFact]
+    public async Task Rendered_without_a_cluster_the_guard_passes_the_first_sync_and_the_start_of_a_stopped_cluster()
+    {
+        const string Values = $"{Chart},existingSecret=ours";
+        await _server.StartAsync();
+        Assert.Equal(0, (await SyncAsync(Values)).Code);
+        await _server.RunAsync($"helm install {Values},silos=4");
+        Assert.Matches("refused: the cluster does not answer", (await SyncAsync($"{Values},silos=4")).Text);
+        Assert.Equal(0, (await SyncAsync($"{Values},silos=4,stopped=true")).Code);
+        await _server.RunAsync($"helm upgrade {Values},silos=4,stopped=true");
+        Assert.Equal(0, (await SyncAsync($"{Values},silos=4,tls.secret=tls")).Code);
+        Assert.Matches("refused: the cluster is stopped", (await SyncAsync(Values)).Text);
+    }
+
+    [SkippableFact]
+    public async Task As_a_subchart_with_the_usual_values_of_a_team_the_pods_are_admitted_and_keep_their_name()
+    {
+        var parent = _server.PathOf("parent");
+        var release = $"shop {parent} -f test/Orleans.Raft.Cluster.Tests/Deploy/team-values.yaml";
+        await _server.StartAsync();
+        await DefineAsync("cert-manager.io", "Certificate");
+        await _server.RunAsync("kubectl create priorityclass high --value 1");
+        await _server.RunAsync($"helm package deploy/chart -d {parent}/charts");
+        await File.WriteAllTextAsync($"{parent}/Chart.yaml", "{ apiVersion: v2, name: parent, version: 1.0.0 }");
+        await _server.RunAsync($"helm install {release}");
+
+        var pods = await _server.AwaitPodsAsync(4);
+        Assert.Equal(
+            ["disks", "disks", "disks", "spot"],
+            pods.Select(pod => pod["spec"]!["nodeSelector"]!.Text("pool"))
+        );
+        Assert.All(pods, pod => Assert.Equal("shop-state", pod["spec"]!.Text("serviceAccountName")));
+        Assert.All(pods, pod => Assert.Equal("sales", pod["metadata"]!["labels"]!.Text("team")));
+        Assert.All(pods, pod => Assert.Null(pod["spec"]!["securityContext"]!["fsGroup"]));
+        var containers = pods[0]["spec"].Items("containers");
+        Assert.Equal(["shop:1", "agent:1"], containers.Select(one => one.Text("image")));
+        Assert.Equal("/alive", containers[0]["livenessProbe"]!["httpGet"]!.Text("path"));
+        Assert.Equal(
+            ["http", "admin", "silo", "clustering", "grpc"],
+            containers[0].Items("ports").Select(one => one.Text("name"))
+        );
+        Assert.Matches("serviceAccountName: shop-state", await _server.RunAsync("helm get hooks shop"));
+        await AssertRefusedAsync($"helm upgrade {release} --set orleans-raft.nameOverride=other", "with empty volumes");
     }
 
     private static async Task<bool> AnswersAsync(string address)
@@ -184,28 +239,51 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     // Does the work of a node for the guard's pod: runs its command, and reports how that has ended.
-    private async Task AssertUpgradeAsync(LocalContainers local, Container silo, string values, string? refusal)
+    private async Task AssertGuardedAsync(string line, string? refusal, ToLocal? map = null)
     {
         var before = await ReadSpecAsync();
-        var upgrade = _server.TryAsync($"helm upgrade {values}");
+        var upgrade = _server.TryAsync(line);
         var waiting = await Until.AsyncTrue(
             () => _server.GetAsync("pods -l app.kubernetes.io/name=shop-guard --field-selector status.phase=Pending"),
             pods => pods.Items("items") is [_] || upgrade.IsCompleted
         );
         Assert.False(upgrade.IsCompleted, upgrade.IsCompleted ? (await upgrade).Text : "");
         var guard = waiting.Items("items")[0];
-        var (code, text) = await RunInAsync(
-            local.VariablesOf(silo with { Variables = Deployment.VariablesOf(guard) }),
-            [.. guard["spec"].Items("containers")[0].Items("command").Select(word => $"{word}")]
-        );
+        var (code, text) = await RunGuardAsync(guard, map);
         output.WriteLine(text);
         await _server.RunAsync(
-            $$$"""kubectl patch pod shop-guard --subresource status -p {"status":{"phase":"{{{(code == 0 ? "Succeeded" : "Failed")}}}"}}"""
+            $$$"""kubectl patch pod {{{guard["metadata"]!["name"]}}} --subresource status -p {"status":{"phase":"{{{(code == 0 ? "Succeeded" : "Failed")}}}"}}"""
         );
         output.WriteLine((await upgrade).Text);
         Assert.Contains(refusal ?? "", text, StringComparison.Ordinal);
         Assert.Equal(refusal is null, (await upgrade).Code == 0);
         Assert.Equal(refusal is null, before != await ReadSpecAsync());
+    }
+
+    // Runs the guard as Argo CD does, which renders without a view of the cluster.
+    private async Task<(int Code, string Text)> SyncAsync(string values, ToLocal? map = null)
+    {
+        await _server.RunAsync($"helm template {values} --output-dir {_server.PathOf("rendered")}");
+        var guard = DeployFiles
+            .ReadYaml(_server.PathOf("rendered/orleans-raft/templates/guard.yaml"))
+            .Single(one => one["metadata"]!["annotations"]?.Text("argocd.argoproj.io/hook") == "Sync");
+        return await RunGuardAsync(guard, map);
+    }
+
+    // Without a map, no silo answers.
+    private async Task<(int Code, string Text)> RunGuardAsync(JsonNode guard, ToLocal? map)
+    {
+        var (container, variables) = (guard["spec"].Items("containers")[0], Deployment.VariablesOf(guard));
+        variables = map?.Invoke(variables)
+            ?? new(variables) { ["ORLEANS_RAFT_URL"] = $"http://127.0.0.1:{SiloSet.FreePorts(1)[0]}" };
+        var name = container.Items("envFrom")[0]["configMapRef"]!["name"];
+        var found = await _server.GetAsync($"configmaps --field-selector metadata.name={name}");
+        foreach (var (key, value) in found.Items("items").SelectMany(one => one["data"]!.AsObject()))
+        {
+            variables[key] = $"{value}";
+        }
+
+        return await RunInAsync(variables, [.. container.Items("command").Select(word => $"{word}")]);
     }
 
     // As in the image, the tool is on the PATH.
