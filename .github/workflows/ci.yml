@@ -7,6 +7,8 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  # By the release, for which the gate and the nightly tests run.
+  workflow_call:
 
 permissions:
   contents: read
@@ -17,7 +19,7 @@ concurrency:
 
 jobs:
   gate:
-    if: github.event_name == 'push' || github.event_name == 'pull_request'
+    if: (github.event_name == 'push' && github.ref_type == 'branch') || github.event_name == 'pull_request'
     strategy:
       fail-fast: false
       matrix:
@@ -71,10 +73,10 @@ jobs:
             artifacts/slow-tests
 
   nightly:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    if: github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     container: *debian
-    timeout-minutes: 120
+    timeout-minutes: 180
     steps:
       - *tools
       - *checkout

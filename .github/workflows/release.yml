@@ -1,4 +1,4 @@
-# Publishes the packages when a tag such as v0.4.0 is pushed. It needs the secret NUGET_API_KEY, and has never been run.
+# Publishes the packages and the chart when a tag such as v0.4.0 is pushed. It needs the secret NUGET_API_KEY, and has never been run.
 name: Release
 
 on:
@@ -9,7 +9,13 @@ permissions:
   contents: write
 
 jobs:
+  test:
+    permissions:
+      contents: read
+    uses: ./.github/workflows/ci.yml
+
   publish:
+    needs: test
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
@@ -25,11 +31,11 @@ jobs:
           git merge-base --is-ancestor HEAD origin/main
           test "$GITHUB_REF_NAME" = "v$(dotnet msbuild src/Orleans.Raft -getProperty:Version)"
 
-      - run: bash test/run
-      - run: dotnet pack Orleans.Raft.sln -c Release -p:ContinuousIntegrationBuild=true -o artifacts/packages
+      - uses: azure/setup-helm@v4
+      - run: bash eng/pack.sh
       - run: dotnet nuget push "artifacts/packages/*.nupkg" --source nuget.org --api-key "$NUGET_API_KEY" --skip-duplicate
         env:
           NUGET_API_KEY: ${{ secrets.NUGET_API_KEY }}
-      - run: gh release create "$GITHUB_REF_NAME" artifacts/packages/*.nupkg --notes "See CHANGELOG.md."
+      - run: gh release create "$GITHUB_REF_NAME" artifacts/packages/* --notes "See CHANGELOG.md."
         env:
           GH_TOKEN: ${{ github.token }}
