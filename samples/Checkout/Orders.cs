@@ -60,9 +60,7 @@ public sealed class CarefulOrder(
         {
             await payments.ChargeAsync(this.GetPrimaryKeyString(), cents);
             order.State.IsPaid = true;
+            await order.WriteStateAsync();
         }
-
-        // After a failed write, IsPaid is true only in memory. So a repeated call writes too.
-        await order.WriteStateAsync();
     }
 }

@@ -14,7 +14,7 @@ var data = args.Length > 0 ? args[0] : "order-data";
 var port = args.Length > 1 ? int.Parse(args[1]) : 13411;
 
 await using var silos = new ThreeSilos(data, port, silo =>
-    silo.AddRaftGrainStorage("raft", storage => storage.Groups = 4)
+    silo.AddRaftGrainStorage("raft", storage => (storage.Groups, storage.DeactivateOnFailedWrite) = (4, true))
         .AddRaftStreams("events")
         // Orleans reports each call that the kill breaks.
         .ConfigureLogging(logging => logging.SetMinimumLevel(LogLevel.Critical))

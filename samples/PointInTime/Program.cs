@@ -40,7 +40,8 @@ await using (var silos = Cluster("new", waitsForRestore: true))
 }
 
 ThreeSilos Cluster(string folder, bool waitsForRestore) =>
-    new(Path.Combine(data, folder), port, silo => silo.AddRaftGrainStorage("raft")
+    new(Path.Combine(data, folder), port, silo =>
+        silo.AddRaftGrainStorage("raft", storage => storage.DeactivateOnFailedWrite = true)
             .ConfigureRaftBackups(options =>
             {
                 options.Directory = $"{backups}";
@@ -49,7 +50,8 @@ ThreeSilos Cluster(string folder, bool waitsForRestore) =>
                 options.Keys["first"] = key;
                 options.EncryptWith = "first";
                 options.WaitForRestore = waitsForRestore;
-            }));
+            })
+    );
 
 // Waits for the next mark, because the moments between two marks cannot be restored.
 async Task SetPriceAsync(ThreeSilos silos, int cents)

@@ -19,17 +19,7 @@ public sealed class CounterGrain([PersistentState("count", "raft")] IPersistentS
     public async Task<long> Add()
     {
         count.State.Value++;
-        try
-        {
-            await count.WriteStateAsync();
-        }
-        catch
-        {
-            // The number in memory may not be the stored one. The next activation reads it again.
-            this.DeactivateOnIdle();
-            throw;
-        }
-
+        await count.WriteStateAsync();
         return count.State.Value;
     }
 }

@@ -105,7 +105,7 @@ public sealed class ExplorationTests(SharedCluster shared)
         }
 
         Assert.Contains(
-            "charged 2 times.\nPlan: carelessorder/order-7 write 1: Conflict",
+            "charged 2 times.\nPlan: carelessorder/order-7 write 1: Unavailable",
             $"{printed}",
             StringComparison.Ordinal
         );

@@ -19,10 +19,15 @@ namespace Orleans.Raft.Storage.Provider;
 internal static class RaftGrainStorageFactory
 {
     /// <summary>Creates the grain storage: the provider, behind its move if it declares one.</summary>
-    public static IGrainStorage CreateForGrains(IServiceProvider services, string name) =>
-        MoveHost.Find(services, name) is { } host
+    public static IGrainStorage CreateForGrains(IServiceProvider services, string name)
+    {
+        IGrainStorage storage = MoveHost.Find(services, name) is { } host
             ? new MovingGrainStorage(Create(services, name), host.Move)
             : Create(services, name);
+        return services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name).DeactivateOnFailedWrite
+            ? new DeactivatingStorage(storage, services.GetRequiredService<IGrainContextAccessor>())
+            : storage;
+    }
 
     /// <summary>Creates what the parts of the provider's move share.</summary>
     public static ProviderMove CreateMove(IServiceProvider services, string name)

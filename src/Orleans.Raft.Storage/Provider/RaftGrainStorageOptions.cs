@@ -48,6 +48,14 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions,
     public int MaxStateSize { get; set; } = DefaultMaxStateSize;
 
     /// <summary>
+    /// True: a grain whose write or clear has failed is deactivated when its running calls have ended, so its next call
+    /// sees the stored state. Unless the outcome is unknown, further writes of that state are refused until it is read.
+    /// Transactional and event-sourced states, and writes through an outbox, recover by themselves instead.
+    /// </summary>
+    /// <value>False by default: as with other providers, the change stays in memory, and a retry makes it again.</value>
+    public bool DeactivateOnFailedWrite { get; set; }
+
+    /// <summary>
     /// How long a read or write may take, elections included, before it fails with a timeout. Keep it
     /// below the caller's own response timeout.
     /// </summary>

@@ -110,6 +110,18 @@ public static class RaftGrainStorageServiceCollectionExtensions
         {
             services.AddSummarizedLog<RaftGrainStorage>(["Name", "GrainType"]);
             services.AddSummarizedLog<BackedStateMachine>(["Backing", "Group"]);
+            services.RelyOnOrleans(nameof(RaftGrainStorageOptions.DeactivateOnFailedWrite), static provider =>
+                provider
+                    .GetServices<Added>()
+                    .Any(one =>
+                        provider
+                            .GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>()
+                            .Get(one.Name)
+                            .DeactivateOnFailedWrite
+                    )
+                    ? DeactivatingStorage.FindDifferences()
+                    : []
+            );
             services.AddSingleton<BackingGate>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
                 provider.GetRequiredService<BackingGate>()

@@ -32,7 +32,15 @@ public sealed class OrleansInternalsTests
             .Build();
         var all = host.Services.GetServices<OrleansReliance>().ToArray();
         Assert.Equal(
-            ["AddRaftStreams", "Expiry", "Overload control", "Raft", "The outbox", "The reminder service"],
+            [
+                "AddRaftStreams",
+                "DeactivateOnFailedWrite",
+                "Expiry",
+                "Overload control",
+                "Raft",
+                "The outbox",
+                "The reminder service",
+            ],
             all.Select(static one => one.Feature).Order(StringComparer.Ordinal)
         );
         Assert.Empty(all.SelectMany(one => one.FindDifferences(host.Services)));

@@ -1,0 +1,118 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Storage;
+using RigApplication;
+using Xunit;
+
+namespace Orleans.Raft.Testing.Tests;
+
+/// <summary>What docs/retries.md promises.</summary>
+[Collection(nameof(SharedCluster))]
+public sealed class RetryTests(SharedCluster shared)
+{
+    private readonly RaftTestCluster _test = shared.Test;
+
+    private IJarGrain Jar { get; } = shared.Test.Client.GetGrain<IJarGrain>($"{Guid.NewGuid()}");
+
+    [Fact]
+    public async Task A_refused_change_is_neither_seen_by_the_next_call_nor_stored_on_deactivation()
+    {
+        _test.Faults.FailNextWrite(Jar, RaftWriteFault.Busy);
+        await Assert.ThrowsAsync<RaftBusyException>(() => Jar.DepositAsync(Guid.CreateVersion7()));
+        Assert.Equal(0, await Jar.GetCentsAsync());
+    }
+
+    [Fact]
+    public Task A_deposit_with_an_id_counts_once_under_every_fault()
+    {
+        var id = Guid.CreateVersion7();
+        return _test.ExploreAsync(
+            () => RaftTestCluster.RetryAsync(() => Jar.DepositAsync(id)),
+            async () => Assert.Equal(10, await Jar.GetCentsAsync())
+        );
+    }
+
+    [Fact]
+    public async Task A_deposit_and_a_transfer_over_the_outbox_count_once_under_every_fault()
+    {
+        await using var test = await RaftTestCluster.StartAsync(1, silo =>
+            silo.AddRaftGrainStorage("raft", options => (options.Groups, options.DeactivateOnFailedWrite) = (1, true))
+                .AddRaftStreams("events", options => options.Groups = 1)
+        );
+        var (payer, payee) = (test.Client.GetGrain<IWalletGrain>("a"), test.Client.GetGrain<IWalletGrain>("b"));
+        var (deposit, transfer) = (Guid.CreateVersion7(), Guid.CreateVersion7());
+        await test.ExploreAsync(
+            async () =>
+            {
+                await RaftTestCluster.RetryAsync(() => payer.DepositAsync(deposit, 7));
+                await RaftTestCluster.RetryAsync(() => payer.TransferAsync(transfer, 5, "b"));
+            },
+            async () => Assert.Equal((2, 5), (await payer.GetCentsAsync(), await payee.GetCentsAsync()))
+        );
+    }
+
+    [Fact]
+    public void An_id_that_may_have_been_forgotten_is_refused_with_every_serializer()
+    {
+        Guid[] ids =
+        [
+            .. Enumerable.Range(1, 4).Select(day => Guid.CreateVersion7(DateTimeOffset.UnixEpoch.AddDays(day))),
+        ];
+        var calls = new RecentCalls();
+        Assert.All([2, 0, 3], index => Assert.True(calls.TryAdd(ids[index], capacity: 2)));
+        RecentCalls[] copies =
+        [
+            Copy<JsonGrainStorageSerializer>(),
+            Copy<OrleansGrainStorageSerializer>(),
+            System.Text.Json.JsonSerializer.Deserialize<RecentCalls>(System.Text.Json.JsonSerializer.Serialize(calls))!,
+        ];
+        Assert.All(copies, copy =>
+        {
+            Assert.Equal(ids[2..], copy.Ids);
+            Assert.False(copy.TryAdd(ids[2]));
+            Assert.Throws<OutcomeUnknownException>(() => copy.TryAdd(ids[0]));
+            Assert.True(copy.TryAdd(ids[1]));
+        });
+        Assert.Throws<ArgumentException>(() => calls.TryAdd(Guid.NewGuid()));
+
+        RecentCalls Copy<T>()
+            where T : IGrainStorageSerializer
+        {
+            var serializer = ActivatorUtilities.CreateInstance<T>(_test.Services);
+            return serializer.Deserialize<RecentCalls>(serializer.Serialize(calls))!;
+        }
+    }
+}
+
+public interface IJarGrain : IGrainWithStringKey
+{
+    Task DepositAsync(Guid id, SiloAddress? migratesTo = null);
+
+    Task<int> GetCentsAsync();
+}
+
+/// <summary>Tries on deactivation to store what a failed write has left in memory.</summary>
+public sealed class JarGrain([PersistentState("jar", "careful")] IPersistentState<Wallet> jar) : Grain, IJarGrain
+{
+    private bool _writesOnDeactivation;
+
+    public async Task DepositAsync(Guid id, SiloAddress? migratesTo = null)
+    {
+        if (migratesTo is not null)
+        {
+            RequestContext.Set(Runtime.Placement.IPlacementDirector.PlacementHintKey, migratesTo);
+            MigrateOnIdle();
+        }
+
+        if (jar.State.Calls.TryAdd(id))
+        {
+            (jar.State.Cents, _writesOnDeactivation) = (jar.State.Cents + 10, migratesTo is null);
+            await jar.WriteStateAsync();
+            _writesOnDeactivation = false;
+        }
+    }
+
+    public Task<int> GetCentsAsync() => Task.FromResult(jar.State.Cents);
+
+    public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) =>
+        _writesOnDeactivation ? jar.WriteStateAsync(cancellationToken) : Task.CompletedTask;
+}
