@@ -42,6 +42,12 @@ public sealed class RaftTestCluster : IAsyncDisposable
     /// <summary>Makes single writes and deliveries fail.</summary>
     public RaftFaults Faults { get; }
 
+    /// <summary>
+    /// The writes that the last <see cref="ExploreAsync"/> has seen and could not try with each fault, with the reasons.
+    /// It also prints them to the standard error.
+    /// </summary>
+    public IReadOnlyList<string> UnexploredWrites { get; private set; } = [];
+
     /// <summary>How long each wait of this class may take before it throws a <see cref="TimeoutException"/>.</summary>
     /// <value>1 minute by default; more than zero, and up to a day.</value>
     public TimeSpan Timeout
@@ -229,13 +235,13 @@ public sealed class RaftTestCluster : IAsyncDisposable
         _silos.WaitUntilHealedAsync(cancellationToken);
 
     /// <summary>
-    /// Runs a story without faults, and then once for each of its writes and deliveries with each fault. Every run begins
-    /// with <see cref="ResetAsync"/> and ends with the check.
+    /// Runs a story without faults, and then once for each of its writes, deliveries and answers with each fault. Every
+    /// run begins with <see cref="ResetAsync"/> and ends with the check.
     /// </summary>
     /// <param name="story">What the application's callers do. If it throws an <see cref="OrleansException"/> after a fault,
     /// they have given up, and the check still runs.</param>
     /// <param name="check">Throws if an invariant is broken. It runs when the events have drained, and again after the
-    /// grains with a state were deactivated. So it must change nothing.</param>
+    /// grains with a state have crashed. So it must change nothing.</param>
     /// <param name="arrange">Runs before the story, without faults. Seed states and reset your fakes here. May be
     /// null.</param>
     /// <param name="maxFaults">How many faults one run may have, 1 to 3. Each further one multiplies the runs.</param>
@@ -253,7 +259,18 @@ public sealed class RaftTestCluster : IAsyncDisposable
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(maxFaults, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(maxFaults, 3);
-        return ExplorerOf(story, check, arrange).ExploreAsync(maxFaults, cancellationToken);
+        return RunAsync(ExplorerOf(story, check, arrange));
+
+        async Task<IReadOnlyList<string>> RunAsync(Explorer explorer)
+        {
+            UnexploredWrites = [];
+            var plans = await explorer.ExploreAsync(maxFaults, cancellationToken);
+            UnexploredWrites = [.. explorer.Unexplored];
+            await Console.Error.WriteAsync(
+                string.Concat(UnexploredWrites.Select(static one => $"Not explored: {one}\n"))
+            );
+            return plans;
+        }
     }
 
     /// <summary>Runs a story once, with the faults of a plan.</summary>

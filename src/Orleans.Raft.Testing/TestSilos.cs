@@ -80,8 +80,11 @@ internal sealed class TestSilos
             .Where(name => Services.GetKeyedService<IRaftStorageCatalog>(name) is not null);
 
     /// <summary>Whether a grain is the application's, and not one that Orleans or the storage keeps for itself.</summary>
-    public bool IsOfApplication(GrainId grain) =>
-        ClassOf(grain)?.Assembly is { } assembly
+    public bool IsOfApplication(GrainId grain) => IsOfApplication(ClassOf(grain));
+
+    /// <summary>The same for a class or an interface.</summary>
+    public static bool IsOfApplication(Type? type) =>
+        type?.Assembly is { } assembly
         && assembly != typeof(LocalRaft).Assembly
         && assembly != typeof(GroupRouter).Assembly
         && ProductOf(assembly) != ProductOf(typeof(GrainId).Assembly);
@@ -119,17 +122,31 @@ internal sealed class TestSilos
         DeactivateAsync(id => id == grain, cancellationToken);
 
     /// <summary>Ends the activations of some grains, and returns those that had one.</summary>
-    public async Task<GrainId[]> DeactivateAsync(Func<GrainId, bool> isChosen, CancellationToken cancellationToken)
+    public Task<GrainId[]> DeactivateAsync(Func<GrainId, bool> isChosen, CancellationToken cancellationToken) =>
+        EndAsync(
+            isChosen,
+            static activation =>
+            {
+                var reason = new DeactivationReason(
+                    DeactivationReasonCode.ApplicationRequested,
+                    "The test asks for it."
+                );
+                activation.Deactivate(reason, CancellationToken.None);
+                return activation.Deactivated;
+            },
+            cancellationToken
+        );
+
+    /// <summary>The same, with a given way to end one.</summary>
+    public async Task<GrainId[]> EndAsync(
+        Func<GrainId, bool> isChosen,
+        Func<IGrainContext, Task> end,
+        CancellationToken cancellationToken
+    )
     {
         IGrainContext[] chosen = [.. Running.SelectMany(ActivationsOf).Where(one => isChosen(one.GrainId))];
-        foreach (var activation in chosen)
-        {
-            var reason = new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The test asks for it.");
-            activation.Deactivate(reason, CancellationToken.None);
-        }
-
         var grains = string.Join(", ", chosen.Take(5).Select(static one => one.GrainId));
-        var ended = Task.WhenAll(chosen.Select(static one => one.Deactivated));
+        var ended = Task.WhenAll(chosen.Select(end));
         await _waits.ForAsync(ended, $"The grains {grains} have not all deactivated", cancellationToken);
         return [.. chosen.Select(static one => one.GrainId)];
     }
@@ -215,13 +232,17 @@ internal sealed class TestSilos
     {
         services.AddRaft();
         services.RelyOnOrleans(nameof(RaftTestCluster), static one =>
-            FindDifferences(one).Concat(SubscriptionLog.FindDifferences())
+            FindDifferences(one).Concat(SubscriptionLog.FindDifferences()).Concat(Crashes.FindDifferences())
         );
         services.PostConfigure<RaftOptions>(raft =>
             (raft.InMemory, raft.InitialSilos, raft.ReplacementDelay) = (true, [.. _names], TimeSpan.Zero)
         );
         RealTime.Keep(services);
-        services.AddSingleton<IWriteInterceptor>(new WriteFaults(faults, this));
+        services.AddSingleton<IWriteInterceptor>(one => new WriteFaults(
+            faults,
+            this,
+            one.GetRequiredService<IGrainContextAccessor>()
+        ));
         services.AddSingleton<IOutgoingGrainCallFilter>(new DeliveryFaults(faults, this));
         services.AddSingleton<IIncomingGrainCallFilter>(Subscriptions);
         services.AddSingleton<IJobObserver>(Jobs);

@@ -13,7 +13,7 @@ public sealed class ExplorationTests(SharedCluster shared)
     public async Task A_story_with_an_outbox_and_an_idempotent_handler_passes_every_fault()
     {
         var plans = await _test.ExploreAsync(() => SellAsync("unique"), CheckTallyAsync);
-        Assert.Equal(1 + 9 + 2 + 9, plans.Distinct().Count());
+        Assert.Equal(1 + 11 + 1 + 2 + 11, plans.Distinct().Count());
         Assert.Contains("basket/b write 1: Late, then deactivated", plans);
         Assert.Contains("tally/all delivery 1: Held", plans);
     }
@@ -41,7 +41,7 @@ public sealed class ExplorationTests(SharedCluster shared)
             )
         );
         Assert.Equal("plain/p; q write 1: Unavailable", found.Plan);
-        Assert.Contains("after the deactivation of plain/p; q", found.Message, StringComparison.Ordinal);
+        Assert.Contains("after the crash of plain/p; q", found.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -87,7 +87,7 @@ public sealed class ExplorationTests(SharedCluster shared)
         var error = await Assert.ThrowsAsync<InvalidOperationException>(() =>
             _test.ExploreAsync(() => ++runs <= 2 ? Plain.AddAsync("a") : Task.CompletedTask, nothing)
         );
-        Assert.Contains("9 plans could not be tried", error.Message, StringComparison.Ordinal);
+        Assert.Contains("11 plans could not be tried", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -109,7 +109,7 @@ public sealed class ExplorationTests(SharedCluster shared)
             $"{printed}",
             StringComparison.Ordinal
         );
-        Assert.Contains("The careful order has passed 10 runs", $"{printed}", StringComparison.Ordinal);
+        Assert.Contains("The careful order has passed 13 runs", $"{printed}", StringComparison.Ordinal);
     }
 
     private Task SellAsync(string streamNamespace) =>

@@ -2,15 +2,26 @@ using Orleans.CodeGeneration;
 
 namespace Orleans.Raft.Testing;
 
-/// <summary>Reports the calls of the application's grains to the run that is under way.</summary>
+/// <summary>Reports the calls of the application's grains to the run that is under way, and loses their answers.</summary>
 /// <remarks>A call lasts until its caller has the answer. A one-way call lasts until its grain has handled it.</remarks>
 internal sealed class CallWatch(RaftFaults faults, TestSilos silos) : IOutgoingGrainCallFilter, IIncomingGrainCallFilter
 {
     /// <inheritdoc/>
-    public Task Invoke(IOutgoingGrainCallContext context) =>
-        faults.Work is { } work && silos.IsOfApplication(context.TargetId)
-            ? SendAsync(context, work)
-            : context.Invoke();
+    public async Task Invoke(IOutgoingGrainCallContext context)
+    {
+        // Orleans' own calls go on, because the deactivation of a crashed grain needs them.
+        var isWatched = faults.Work is not null && silos.IsOfApplication(context.TargetId);
+        var caller = isWatched ? context.SourceContext : null;
+        await Crashes.HaltAsync(caller);
+        try
+        {
+            await (isWatched && faults.Work is { } work ? SendAsync(context, work) : context.Invoke());
+        }
+        finally
+        {
+            await Crashes.HaltAsync(caller);
+        }
+    }
 
     /// <inheritdoc/>
     public Task Invoke(IIncomingGrainCallContext context) =>
@@ -38,12 +49,44 @@ internal sealed class CallWatch(RaftFaults faults, TestSilos silos) : IOutgoingG
         }
     }
 
+    // A call without a write counts only if a grain has made it, since that may go to a fake that has no state.
+    private async Task AnswerAsync(IIncomingGrainCallContext call, RunWork work, bool hasWritten)
+    {
+        if (
+            call.SourceId is not { IsDefault: false } caller
+            || IsOneWay(call)
+            || (call.Request is IRequest request && request.Options.HasFlag(InvokeMethodOptions.ReadOnly))
+        )
+        {
+            return;
+        }
+
+        if (hasWritten)
+        {
+            work.OnEffect(caller);
+        }
+
+        if (
+            faults.Run is { } run
+            && TestSilos.IsOfApplication(call.Request.GetInterfaceType())
+            && ((silos.IsOfApplication(caller) && run.IsFirstCall(call.TargetId, call.MethodName)) || hasWritten)
+            && await run.DecideAsync(new(call.TargetId, StateName: null, Stream: null)) is { } lost
+        )
+        {
+            throw new SiloUnavailableException($"The test has injected the fault '{lost.Fault}'.");
+        }
+    }
+
     private async Task HandleAsync(IIncomingGrainCallContext call, RunWork work)
     {
         work.Enter(call.TargetId);
         try
         {
-            await call.Invoke();
+            var (effects, crash) = (work.EffectsOf(call.TargetId), Crashes.Of(call.TargetContext));
+            var handling = crash.IsCompleted ? crash : call.Invoke();
+            await Task.WhenAny(handling, crash);
+            await (crash.IsCompleted ? throw Crashes.ErrorOf(call.TargetContext) : handling);
+            await AnswerAsync(call, work, hasWritten: work.EffectsOf(call.TargetId) != effects);
         }
         finally
         {

@@ -19,11 +19,16 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
     private static readonly TimeSpan ShortRest = TimeSpan.FromMilliseconds(40);
     private static readonly TimeSpan LongRest = TimeSpan.FromSeconds(1);
 
+    private readonly List<SeenOperation> _writes = [];
+
+    /// <inheritdoc cref="RaftTestCluster.UnexploredWrites"/>
+    public SortedSet<string> Unexplored { get; } = new(StringComparer.Ordinal);
+
     public async Task<IReadOnlyList<string>> ExploreAsync(int maxFaults, CancellationToken cancellationToken)
     {
         var first = (await RunAsync(FaultPlan.None, cancellationToken)).Seen;
         var second = (await RunAsync(FaultPlan.None, cancellationToken)).Seen;
-        if (first is [])
+        if (first.All(static one => one.ByKey.Kind is OperationKind.Answer))
         {
             throw new InvalidOperationException(
                 "The story has no write to a Raft grain storage and no delivery of a Raft stream to a grain, so there "
@@ -36,35 +41,40 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
             .Intersect(second.Select(static one => one.Grain))
             .ToHashSet();
         var varying = first.Where(one => !stable.Contains(one.Grain)).Select(static one => one.Grain.Type).ToHashSet();
-        var (passed, unreached) = (new List<string> { $"{FaultPlan.None}" }, new List<FaultPlan>());
-        var open = new Queue<(FaultPlan Plan, bool IsOptional)>(Extend(FaultPlan.None, first));
+        var (passed, unreached) = (new List<FaultPlan>(), new List<(FaultPlan Plan, bool IsOptional)>());
+        var open = new Queue<(FaultPlan Plan, bool IsOptional)>(
+            Extend(FaultPlan.None, first)
+                .UnionBy(Extend(FaultPlan.None, second).Select(static one => (one.Item1, true)), static one =>
+                    one.Item1.Faults[0]
+                )
+        );
         while (open.TryDequeue(out var next))
         {
             var plan = next.Plan;
             if (await TryRunAsync(plan, cancellationToken) is not { } run)
             {
-                unreached.AddRange(next.IsOptional ? [] : [plan]);
+                unreached.Add(next);
                 continue;
             }
 
-            passed.Add($"{plan}");
+            passed.Add(plan);
+            _writes.AddRange(run.Seen.Where(static one => one.ByKey.IsWrite));
             foreach (var longer in plan.Faults.Count < maxFaults ? Extend(plan, run.Seen) : [])
             {
                 open.Enqueue(longer);
             }
         }
 
-        return unreached is []
-            ? passed
-            : throw new InvalidOperationException(
-                $"{passed.Count} runs have passed, but {unreached.Count} plans could not be tried. {Differs(unreached[0])}"
-            );
+        return Conclude(passed, unreached);
 
         // A grain that only a fault brings into the story may have a random key too.
         IEnumerable<(FaultPlan, bool)> Extend(FaultPlan plan, SeenOperation[] seen) =>
             from next in seen.Skip(Array.FindLastIndex(seen, static one => one.IsFaulted) + 1)
             let isStable = stable.Contains(next.Grain) && !varying.Contains(next.Grain.Type)
-            let isOptional = seen.Any(one => (one.IsFaulted || one == next) && silos.WritesInBatches(one.Grain))
+            let isOptional = seen.Any(one =>
+                (one.IsFaulted || one == next)
+                && (one.ByKey.Kind is OperationKind.Answer || silos.WritesInBatches(one.Grain))
+            )
             from fault in PlannedFault.AllAt(isStable ? next.ByKey : next.ByType)
             select (new FaultPlan([.. plan.Faults, fault]), isOptional);
     }
@@ -85,6 +95,34 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
         exception is OrleansException
         || (exception is AggregateException all && all.InnerExceptions.All(IsOfFault))
         || (exception is not AggregateException && exception.InnerException is { } inner && IsOfFault(inner));
+
+    // The number of a grain's batches may differ between runs. But if none of its writes got a fault, it is untested.
+    private string[] Conclude(List<FaultPlan> passed, List<(FaultPlan Plan, bool IsOptional)> unreached)
+    {
+        var hit = passed.SelectMany(static plan => plan.Faults).Select(static fault => fault.Point).ToHashSet();
+        var missed = unreached.FindAll(one =>
+            !one.IsOptional
+            || (
+                one.Plan.Faults is [{ Point: { Kind: not OperationKind.Answer } point }]
+                && !hit.Any(other => (other.Grain, other.Kind) == (point.Grain, point.Kind))
+            )
+        );
+        Unexplored.UnionWith(
+            unreached
+                .Where(static one => one.Plan.Faults[^1].Point.IsWrite)
+                .Select(static one => $"{one.Plan} (not reached)")
+        );
+        Unexplored.UnionWith(
+            from write in _writes
+            where !hit.Contains(write.ByKey) && !hit.Contains(write.ByType)
+            select $"{write.ByKey} (only after a fault; raise maxFaults)"
+        );
+        return missed is []
+            ? [.. passed.Prepend(FaultPlan.None).Select(static plan => $"{plan}")]
+            : throw new InvalidOperationException(
+                $"{passed.Count + 1} runs have passed, but {missed.Count} plans could not be tried. {Differs(missed[0].Plan)}"
+            );
+    }
 
     // Null if some fault of the plan has hit nothing.
     private async Task<StoryRun?> TryRunAsync(FaultPlan plan, CancellationToken cancellationToken)
@@ -125,13 +163,15 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
         try
         {
             test.Faults.Run = run;
+            work.Unwatched.Clear();
             try
             {
                 await story.Tell().WaitAsync(cancellationToken);
             }
             catch (Exception exception) when (IsOfFault(exception) && run.Seen.Any(static one => one.IsFaulted))
             {
-                givenUp = $"The story had ended with {exception.GetType().Name}.\n";
+                givenUp =
+                    $"The story had ended with {exception.GetType().Name}. If its caller would go on, use RetryAsync.\n";
             }
 
             await SettleAsync(work, cancellationToken);
@@ -145,18 +185,23 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
             stage = "The check has failed";
             await CheckAsync(work, cancellationToken);
 
-            // A grain may hold in memory what it has never stored.
+            NoteUnwatched(plan, work);
+
+            // A grain may hold in memory what it has never stored, or would store only on deactivation.
             var involved = run
-                .Seen.Where(static one => one.IsFaulted || one.ByKey.IsWrite)
+                .Seen.Where(static one =>
+                    one.ByKey.IsWrite || one is { IsFaulted: true, ByKey.Kind: OperationKind.Delivery }
+                )
                 .Select(static one => one.Grain)
                 .ToHashSet();
-            var ended = await silos.DeactivateAsync(
+            var ended = await silos.EndAsync(
                 id => involved.Contains(id) || silos.HasState(id),
+                Crashes.CrashAsync,
                 cancellationToken
             );
             if (ended is not [])
             {
-                stage = $"The check had passed, and has failed after the deactivation of {string.Join(" and ", ended)}";
+                stage = $"The check had passed, and has failed after the crash of {string.Join(" and ", ended)}";
                 await test.DrainAsync(cancellationToken);
                 await CheckAsync(work, cancellationToken);
             }
@@ -179,6 +224,13 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
             await run.ReleaseAllAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
+
+    private void NoteUnwatched(FaultPlan plan, RunWork work) =>
+        Unexplored.UnionWith(
+            from grain in work.Unwatched
+            where plan.Faults is [] && silos.IsOfApplication(grain)
+            select $"{grain} (written after the story had ended)"
+        );
 
     // Work in the background may publish events, and their handlers may begin more of it.
     private async Task SettleAsync(RunWork work, CancellationToken cancellationToken)

@@ -5,13 +5,15 @@ namespace Orleans.Raft.Testing;
 
 /// <summary>Names an operation in a way that holds in every run of a story.</summary>
 /// <param name="Grain">The grain's id; or its type and <see cref="AnyKey"/>, for grains whose keys differ between runs.</param>
-/// <param name="IsWrite">Whether it is a write of that grain, or else a delivery to it.</param>
+/// <param name="Kind">A write or an answer of that grain, or a delivery to it.</param>
 /// <param name="Number">Counts those, from 1.</param>
-internal sealed record StoryPoint(string Grain, bool IsWrite, int Number)
+internal sealed record StoryPoint(string Grain, OperationKind Kind, int Number)
 {
     public const string AnyKey = "/*";
 
-    public override string ToString() => $"{Grain} {(IsWrite ? "write" : "delivery")} {Number}";
+    public bool IsWrite => Kind is OperationKind.Write;
+
+    public override string ToString() => $"{Grain} {Kind.ToString().ToLowerInvariant()} {Number}";
 }
 
 /// <summary>A fault at a point of a story.</summary>
@@ -30,10 +32,15 @@ internal sealed record PlannedFault(StoryPoint Point, FaultKind Kind, bool Deact
         where
             deactivates
                 ? point.IsWrite && kind is FaultKind.UnknownApplied or FaultKind.UnknownLost or FaultKind.Late
-                : point.IsWrite != (kind is FaultKind.Repeated or FaultKind.Held)
+                : point.Kind == TargetOf(kind)
         select new PlannedFault(point, kind, deactivates);
 
     public override string ToString() => $"{Point}: {Kind}{(Deactivates ? ", then deactivated" : "")}";
+
+    private static OperationKind TargetOf(FaultKind fault) =>
+        fault is FaultKind.Lost ? OperationKind.Answer
+        : fault is FaultKind.Repeated or FaultKind.Held ? OperationKind.Delivery
+        : OperationKind.Write;
 }
 
 /// <summary>The faults of one run.</summary>
@@ -61,14 +68,18 @@ internal sealed partial record FaultPlan(IReadOnlyList<PlannedFault> Faults)
     private static PlannedFault? FaultOf(Match step)
     {
         var number = int.Parse(step.Groups[3].Value, CultureInfo.InvariantCulture);
-        var point = new StoryPoint(step.Groups[1].Value, step.Groups[2].Value == "write", number);
+        var point = new StoryPoint(
+            step.Groups[1].Value,
+            Enum.Parse<OperationKind>(step.Groups[2].Value, ignoreCase: true),
+            number
+        );
         return PlannedFault
             .AllAt(point)
             .FirstOrDefault(one => $"{one.Kind}" == step.Groups[4].Value && one.Deactivates == step.Groups[5].Success);
     }
 
     [GeneratedRegex(
-        "(.+?) (write|delivery) ([1-9][0-9]{0,8}): ([A-Za-z]+)(, then deactivated)?(?:; |$)",
+        "(.+?) (write|delivery|answer) ([1-9][0-9]{0,8}): ([A-Za-z]+)(, then deactivated)?(?:; |$)",
         RegexOptions.Singleline
     )]
     private static partial Regex Step();

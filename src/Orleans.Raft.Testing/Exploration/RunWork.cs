@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+
 namespace Orleans.Raft.Testing;
 
 /// <summary>The writes and the calls of the application's grains in one run, including those that no caller awaits.</summary>
@@ -11,6 +13,7 @@ internal sealed class RunWork
     private readonly Lock _gate = new();
     private readonly Dictionary<GrainId, int> _running = [];
     private readonly HashSet<GrainId> _toDeactivate = [];
+    private readonly ConcurrentDictionary<GrainId, int> _effects = [];
     private int _writes;
     private int _begun;
     private int _underWay;
@@ -20,6 +23,15 @@ internal sealed class RunWork
 
     /// <summary>How many writes and calls have begun.</summary>
     public int Begun => Volatile.Read(ref _begun);
+
+    /// <summary>The grains that have written while no fault could be injected.</summary>
+    public ConcurrentQueue<GrainId> Unwatched { get; } = [];
+
+    /// <summary>A grain has written, or a call of it has caused a write.</summary>
+    public void OnEffect(GrainId grain) => _effects.AddOrUpdate(grain, 1, static (_, count) => count + 1);
+
+    /// <summary>Counts <see cref="OnEffect"/>.</summary>
+    public int EffectsOf(GrainId grain) => _effects.GetValueOrDefault(grain);
 
     /// <summary>A write or a call begins.</summary>
     public void Begin(bool isWrite)

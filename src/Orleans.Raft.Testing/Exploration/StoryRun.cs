@@ -13,7 +13,8 @@ internal sealed class StoryRun(FaultPlan plan, Func<GrainId, bool> isOfApplicati
     private static readonly TimeSpan HoldAtRest = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<(string Grain, bool IsWrite), int> _counts = [];
+    private readonly Dictionary<(string Grain, OperationKind Kind), int> _counts = [];
+    private readonly HashSet<(GrainId, string)> _called = [];
     private readonly List<SeenOperation> _seen = [];
     private readonly List<(Operation Operation, RaftFault Fault)> _injected = [];
 
@@ -44,6 +45,15 @@ internal sealed class StoryRun(FaultPlan plan, Func<GrainId, bool> isOfApplicati
         }
     }
 
+    /// <summary>True once for each method of a grain.</summary>
+    public bool IsFirstCall(GrainId grain, string method)
+    {
+        lock (_gate)
+        {
+            return _called.Add((grain, method));
+        }
+    }
+
     /// <inheritdoc cref="RaftFaults.DecideAsync"/>
     public async Task<Injection?> DecideAsync(Operation operation)
     {
@@ -55,8 +65,8 @@ internal sealed class StoryRun(FaultPlan plan, Func<GrainId, bool> isOfApplicati
         await ReleaseAsync(earlier => earlier.IsWrite && earlier == operation);
         lock (_gate)
         {
-            var byKey = Count($"{operation.Grain}", operation.IsWrite);
-            var byType = Count($"{operation.Grain.Type}{StoryPoint.AnyKey}", operation.IsWrite);
+            var byKey = Count($"{operation.Grain}", operation.Kind);
+            var byType = Count($"{operation.Grain.Type}{StoryPoint.AnyKey}", operation.Kind);
             var planned = plan.Faults.FirstOrDefault(one => one.Point == byKey || one.Point == byType);
             _seen.Add(new(operation.Grain, byKey, byType, IsFaulted: planned is not null));
             if (planned is null)
@@ -96,6 +106,6 @@ internal sealed class StoryRun(FaultPlan plan, Func<GrainId, bool> isOfApplicati
         }
     }
 
-    private StoryPoint Count(string grain, bool isWrite) =>
-        new(grain, isWrite, _counts[(grain, isWrite)] = _counts.GetValueOrDefault((grain, isWrite)) + 1);
+    private StoryPoint Count(string grain, OperationKind kind) =>
+        new(grain, kind, _counts[(grain, kind)] = _counts.GetValueOrDefault((grain, kind)) + 1);
 }

@@ -11,15 +11,31 @@ internal enum FaultKind
     Late = RaftWriteFault.Late,
     Repeated,
     Held,
+    Crash,
+    CrashBefore,
+    Lost,
 }
 
-/// <summary>A write or a delivery that is about to happen.</summary>
-/// <param name="Grain">The writer, or the subscriber.</param>
-/// <param name="StateName">The state that is written; null for a delivery.</param>
-/// <param name="Stream">The stream whose events are delivered; null for a write.</param>
+/// <summary>What a fault can hit. The names appear in plans, in lower case.</summary>
+internal enum OperationKind
+{
+    Write,
+    Delivery,
+    Answer,
+}
+
+/// <summary>A write, a delivery or the answer to a call, which is about to happen.</summary>
+/// <param name="Grain">The writer, the subscriber, or the grain that answers.</param>
+/// <param name="StateName">The state that is written; null unless it is a write.</param>
+/// <param name="Stream">The stream whose events are delivered; null unless it is a delivery.</param>
 internal sealed record Operation(GrainId Grain, string? StateName, StreamId? Stream)
 {
-    public bool IsWrite => Stream is null;
+    public OperationKind Kind =>
+        IsWrite ? OperationKind.Write
+        : Stream is null ? OperationKind.Answer
+        : OperationKind.Delivery;
+
+    public bool IsWrite => StateName is not null;
 }
 
 /// <summary>What happens to an operation.</summary>

@@ -8,9 +8,13 @@ namespace Orleans.Raft.Testing;
 /// A fault only decides whether and when a command reaches the group, and what the provider hears. The real state machine
 /// decides what becomes of the command, and the real provider what the grain gets.
 /// </remarks>
-internal sealed class WriteFaults(RaftFaults faults, TestSilos silos) : IWriteInterceptor
+internal sealed class WriteFaults(RaftFaults faults, TestSilos silos, IGrainContextAccessor contexts)
+    : IWriteInterceptor
 {
     private static readonly AsyncLocal<bool> Seeding = new();
+
+    // A call that does not wait for its write answers within this, and so before the crash.
+    private static readonly TimeSpan AnswerTime = TimeSpan.FromMilliseconds(100);
 
     private volatile bool _isKilled;
 
@@ -26,7 +30,14 @@ internal sealed class WriteFaults(RaftFaults faults, TestSilos silos) : IWriteIn
         CancellationToken cancellationToken
     )
     {
-        var work = faults.Work;
+        var (work, writer) = (faults.Work, contexts.GrainContext);
+        await Crashes.HaltAsync(writer);
+        work?.OnEffect(write.Grain);
+        if (faults.Run is null)
+        {
+            work?.Unwatched.Enqueue(write.Grain);
+        }
+
         work?.Begin(isWrite: true);
         try
         {
@@ -35,6 +46,7 @@ internal sealed class WriteFaults(RaftFaults faults, TestSilos silos) : IWriteIn
         finally
         {
             work?.End();
+            await Crashes.HaltAsync(writer);
         }
     }
 
@@ -75,6 +87,18 @@ internal sealed class WriteFaults(RaftFaults faults, TestSilos silos) : IWriteIn
                 return await write.Group.ProposeAsync(write.Command, cancellationToken);
             case FaultKind.UnknownApplied:
                 await write.Group.ProposeAsync(write.Command, cancellationToken);
+                break;
+            case FaultKind.Crash or FaultKind.CrashBefore:
+                await (
+                    fault.Kind is FaultKind.Crash
+                        ? write.Group.ProposeAsync(write.Command, cancellationToken).AsTask()
+                        : Task.Delay(AnswerTime, Waits.Time, cancellationToken)
+                );
+                if (contexts.GrainContext is { } writer)
+                {
+                    Crashes.CrashAsync(writer).Ignore();
+                }
+
                 break;
         }
 
