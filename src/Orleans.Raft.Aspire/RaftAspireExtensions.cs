@@ -26,6 +26,7 @@ public static class RaftAspireExtensions
     /// <summary>
     /// Runs a project as the silos <c>s1</c>, <c>s2</c> and so on of a cluster with Raft clustering. Their resources are
     /// called <c>NAME-s1</c> and so on, and their data is in <c>raft-data/NAME</c> beside the app host's project.
+    /// Where Aspire randomizes ports, as in tests, they get free ports and a temporary directory instead.
     /// </summary>
     /// <typeparam name="TProject">A project that calls <c>UseOrleans</c>, and does not choose a clustering in code.</typeparam>
     /// <param name="builder">The app host.</param>
@@ -52,16 +53,21 @@ public static class RaftAspireExtensions
         ArgumentOutOfRangeException.ThrowIfGreaterThan(silos, MaxSilos);
         ArgumentOutOfRangeException.ThrowIfLessThan(firstPort, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(firstPort, ushort.MaxValue + 1 - (silos * PortsPerSilo));
+        var isIsolated = Isolation.IsAskedFor(builder);
+        firstPort = isIsolated ? Isolation.FindPorts() : firstPort;
         var ports = new PortRange(name, firstPort, firstPort + (silos * PortsPerSilo));
         RequireLocal(builder, ports);
 
+        var data = isIsolated
+            ? Isolation.CreateDirectory(builder)
+            : Path.Combine(builder.AppHostDirectory, "raft-data");
         var numbers = Enumerable.Range(1, silos).ToArray();
         var voters = string.Join(',', numbers.Select(number => $"s{number}={Loopback}:{ports.Of(number, Port.Voter)}"));
         var resources = Array.ConvertAll(numbers, number =>
         {
             var siloName = $"s{number}";
             var console = $"http://{Loopback}:{ports.Of(number, Port.Console)}";
-            var directory = Path.Combine(builder.AppHostDirectory, "raft-data", name, siloName);
+            var directory = Path.Combine(data, name, siloName);
             var silo = builder
                 .AddProject<TProject>($"{name}-{siloName}", launchProfileName: null)
                 .WithAnnotation(ports)

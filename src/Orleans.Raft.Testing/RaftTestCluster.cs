@@ -94,7 +94,7 @@ public sealed class RaftTestCluster : IAsyncDisposable
 
     /// <summary>
     /// Makes a call as a client does that does not give up: up to ten times, while it fails with an
-    /// <see cref="OrleansException"/>. All errors of the storage are such.
+    /// <see cref="OrleansException"/>, as all errors of the storage are, or with a <see cref="TimeoutException"/>.
     /// </summary>
     /// <param name="call">The call.</param>
     public static async Task RetryAsync(Func<Task> call)
@@ -107,7 +107,7 @@ public sealed class RaftTestCluster : IAsyncDisposable
                 await call();
                 return;
             }
-            catch (OrleansException) when (attempt < MaxAttempts)
+            catch (Exception error) when (attempt < MaxAttempts && error is OrleansException or TimeoutException)
             {
                 await Task.Delay(TimeSpan.FromMilliseconds(attempt * attempt), Waits.Time);
             }

@@ -7,6 +7,7 @@ using Orleans.Metadata;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.SingleActivation;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Streams;
 using Orleans.Raft.Wire;
@@ -23,6 +24,7 @@ internal sealed class TestSilos
     private readonly string[] _names;
     private readonly Waits _waits;
     private readonly ConcurrentQueue<string> _stopped;
+    private readonly KilledCalls _killedCalls = new();
 
     public TestSilos(
         int count,
@@ -40,6 +42,7 @@ internal sealed class TestSilos
             (options, one) =>
             {
                 options.SiloName = _stopped.TryDequeue(out var name) ? name : options.SiloName;
+                one.Services.AddSingleton<SharedGrainDirectory>();
                 silo(one);
                 Configure(one.Services, faults);
             }
@@ -51,6 +54,7 @@ internal sealed class TestSilos
             client?.Invoke(one);
             RealTime.Keep(one.Services);
             one.Services.AddSingleton<IOutgoingGrainCallFilter>(new CallWatch(faults, this));
+            one.Services.AddSingleton<IOutgoingGrainCallFilter>(_killedCalls);
             foreach (var provider in Services.GetServices<StreamQueues>())
             {
                 one.AddRaftStreams(provider.Name);
@@ -171,6 +175,7 @@ internal sealed class TestSilos
         ((WriteFaults)silo.ServiceProvider.GetRequiredService<IWriteInterceptor>()).OnKilled();
         _stopped.Enqueue(name);
         await Cluster.KillSiloAsync(silo, CancellationToken.None);
+        _killedCalls.OnKilled(name);
     }
 
     public async Task RestartAsync(CancellationToken cancellationToken)
@@ -238,6 +243,15 @@ internal sealed class TestSilos
             (raft.InMemory, raft.InitialSilos, raft.ReplacementDelay) = (true, [.. _names], TimeSpan.Zero)
         );
         RealTime.Keep(services);
+
+        // Orleans sets no timer for a reminder beyond this window, so a jump of a fake clock would pass it by.
+        services.PostConfigure<ReminderOptions>(static reminders =>
+        {
+            if (reminders.ReminderLoadingWindow == new ReminderOptions().ReminderLoadingWindow)
+            {
+                reminders.ReminderLoadingWindow = TimeSpan.FromDays(36_500);
+            }
+        });
         services.AddSingleton<IWriteInterceptor>(one => new WriteFaults(
             faults,
             this,

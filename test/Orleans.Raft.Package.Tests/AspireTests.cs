@@ -21,6 +21,7 @@ public sealed class AspireTests
             "'shop' and 'other' would share ports. Pass firstPort: 11472 or more.",
             "The client has found 3 silos.",
             "The counter is 1.",
+            "In a test, the counter is 0.",
             "Without a health path, 3 silos have an endpoint.",
             "The silos run in Development.",
             "The console answers OK.",

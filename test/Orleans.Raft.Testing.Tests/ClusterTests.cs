@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
 using Orleans.TestingHost;
 using Xunit;
@@ -58,6 +59,63 @@ public sealed class ClusterTests
         await test.Client.GetGrain<IBasketGrain>("b").AnnounceAsync("a", "sold");
         await test.DrainAsync();
         Assert.Equal(["a"], (await test.ReadStateAsync<Basket>(test.Client.GetGrain<ITallyGrain>("all")))!.Items);
+
+        var reminded = test.Client.GetGrain<IBasketGrain>("r");
+        await reminded.RemindAsync();
+
+        // Orleans sets the timer a moment after the registration. No jump ends within ten minutes of a tick.
+        time.Advance(TimeSpan.FromHours(1));
+        await Until.AsyncTrue(
+            () =>
+            {
+                time.Advance(TimeSpan.FromDays(1));
+                return reminded.ListAsync();
+            },
+            items => items is ["daily", ..]
+        );
+    }
+
+    [Fact]
+    public async Task A_migration_drops_a_refused_change_a_kill_ends_its_calls_and_a_changed_selector_is_noticed()
+    {
+        var (log, offset) = (new MistakenSilo(), 0);
+        await using var test = await RaftTestCluster.StartAsync(3, silo =>
+        {
+            var added = offset;
+            SharedCluster.Configure(silo.UseRaftSingleActivation());
+            silo.Services.AddSingleton<ILoggerProvider>(log);
+            silo.AddRaftGrainStorage("raft", options =>
+            {
+                options.Indexes.Add(
+                    RaftIndex.For<BasketGrain, Basket>("basket").On("size", one => one.Items.Count + added)
+                );
+                options.Indexes.Add(
+                    RaftIndex.For<Basket>(GrainType.Create("box`1"), "box").On("open", one => one.Items.Count)
+                );
+            });
+        });
+        var (jar, basket) = (test.Client.GetGrain<IJarGrain>("j"), test.Client.GetGrain<IBasketGrain>("b"));
+        await jar.DepositAsync(Guid.CreateVersion7());
+        var target = test.Cluster.Silos.First(silo => silo.Name != test.SiloOf(jar));
+        test.Faults.FailNextWrite(jar, RaftWriteFault.Busy);
+        await Assert.ThrowsAsync<RaftBusyException>(() => jar.DepositAsync(Guid.CreateVersion7(), target.SiloAddress));
+        Assert.Equal(10, await jar.GetCentsAsync());
+
+        var call = basket.HangAsync();
+        await Until.AsyncTrue(() => test.ReadStateAsync<Basket>(basket), stored => stored is not null);
+        await test.KillSiloAsync(test.SiloOf(basket));
+        await Assert.ThrowsAnyAsync<OrleansException>(() => call);
+
+        Assert.Contains(log.Warnings, line =>
+            line.Contains("box`1, which lacks its type arguments", StringComparison.Ordinal)
+        );
+        Assert.DoesNotContain(log.Warnings, IsOfSelector);
+        offset = 1;
+        await test.RestartSiloAsync();
+        await Until.TrueAsync(() => log.Warnings.Any(IsOfSelector));
+
+        static bool IsOfSelector(string line) =>
+            line.Contains("index 'size' has other values", StringComparison.Ordinal);
     }
 
     [Fact]

@@ -103,6 +103,25 @@ public sealed class FaultTests(SharedCluster shared) : IAsyncLifetime
         Assert.Equal("", await StoredAsync(Plain));
     }
 
+    [Fact]
+    public async Task A_fault_that_hits_nothing_does_not_hide_why_the_test_has_ended()
+    {
+        var error = await Assert.ThrowsAsync<InvalidOperationException>(async () =>
+        {
+            try
+            {
+                _test.Faults.FailNextWrite(Plain, RaftWriteFault.Busy);
+                await Plain.ListAsync();
+                throw new FormatException("Its own.");
+            }
+            finally
+            {
+                await _test.ResetAsync();
+            }
+        });
+        Assert.StartsWith("The test has thrown FormatException: Its own.", error.Message, StringComparison.Ordinal);
+    }
+
     private async Task<string> StoredAsync(IAddressable grain) =>
         string.Join(' ', (await _test.ReadStateAsync<Basket>(grain))?.Items ?? []);
 }

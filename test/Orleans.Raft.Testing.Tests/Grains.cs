@@ -49,6 +49,9 @@ public interface IBasketGrain : IGrainWithStringKey
 
     Task RemindAsync();
 
+    /// <summary>Never answers.</summary>
+    Task HangAsync();
+
     Task<int> CountRemindersAsync();
 }
 
@@ -80,11 +83,14 @@ public sealed class BasketGrain(
             .GetStream<string>("news", "all")
             .SubscribeAsync((item, _) => Task.Run(() => heard.Enqueue(item)));
 
+    public Task HangAsync() =>
+        AddAsync("hangs").ContinueWith(_ => new TaskCompletionSource().Task, TaskScheduler.Default).Unwrap();
+
     public Task RemindAsync() => this.RegisterOrUpdateReminder("daily", TimeSpan.FromDays(1), TimeSpan.FromDays(1));
 
     public async Task<int> CountRemindersAsync() => (await this.GetReminders()).Count;
 
-    public Task ReceiveReminder(string reminderName, TickStatus status) => Task.CompletedTask;
+    public Task ReceiveReminder(string reminderName, TickStatus status) => AddAsync(reminderName);
 }
 
 public interface ITallyGrain : IGrainWithStringKey;

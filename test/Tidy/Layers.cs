@@ -114,9 +114,10 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Testing",
             "Orleans.Raft.Testing",
             "Orleans.Raft.Testing",
-            $"Abstractions Wire Hosting Client Notes Backup Rows Reminders Streams States Indexes Outbox Provider {Hosts}"
+            $"Abstractions Wire Hosting Client Notes Backup Rows Reminders Streams States Indexes Outbox Provider "
+                + $"SingleActivation {Hosts}"
         ),
-        new("Aspire", "Orleans.Raft.Aspire", "Aspire.Hosting Aspire.Hosting.ApplicationModel", ""),
+        new("Aspire", "Orleans.Raft.Aspire", "Aspire.Hosting Aspire.Hosting.ApplicationModel", "Microsoft.Extensions"),
         new("S3", "Orleans.Raft.Backup.S3", "Orleans.Raft.Backup.S3", $"Abstractions Backup {Hosts}"),
         new("Azure", "Orleans.Raft.Backup.Azure", "Orleans.Raft.Backup.Azure", $"Abstractions Backup {Hosts}"),
         new(

@@ -45,6 +45,11 @@ public static class RaftSingleActivationHostingExtensions
             services.Configure(configure);
         }
 
+        if (services.Any(static service => service.ServiceType == typeof(SharedGrainDirectory)))
+        {
+            return builder;
+        }
+
         if (services.Any(static service => service.ServiceType == typeof(SiloLease)))
         {
             // Already registered, as by configuration, which runs before all code. Moves the lease filter behind the

@@ -8,6 +8,7 @@ namespace Orleans.Raft.Testing;
 public sealed class RaftFaults
 {
     private readonly Waits _waits;
+    private readonly TestErrors _errors = new();
     private readonly Lock _gate = new();
     private readonly List<(Func<Operation, bool> Matches, RaftFault Fault)> _waiting = [];
     private readonly List<RaftFault> _reached = [];
@@ -99,11 +100,14 @@ public sealed class RaftFaults
 
             _waiting.Clear();
             _reached.Clear();
+            var own = _errors.Last;
             return unused.Length == 0
                 ? null
                 : new InvalidOperationException(
-                    $"The test has asked for faults that have hit nothing: {unused}. Check that the grain writes to a "
-                        + "Raft provider or subscribes to a Raft stream, and that the test has not failed before that."
+                    (own is null ? "" : $"The test has thrown {own.GetType().Name}: {own.Message}\n")
+                        + $"The test has asked for faults that have hit nothing: {unused}. Check that the grain writes to a "
+                        + "Raft provider or subscribes to a Raft stream, and that the test has not failed before that.",
+                    own
                 );
         }
     }
@@ -116,6 +120,7 @@ public sealed class RaftFaults
     private RaftFault Add(string target, FaultKind kind, Func<Operation, bool> matches)
     {
         var fault = new RaftFault($"{target}: {kind}", kind, _waits);
+        _errors.Watch();
         lock (_gate)
         {
             _waiting.Add((matches, fault));

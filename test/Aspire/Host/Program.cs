@@ -1,5 +1,6 @@
 // Runs three silos and a client under Aspire's orchestrator, and prints what it finds. The argument is the first port.
 using System.Globalization;
+using Aspire.Hosting.Testing;
 
 var port = int.Parse(args[0], CultureInfo.InvariantCulture);
 var builder = DistributedApplication.CreateBuilder(
@@ -52,6 +53,16 @@ Console.WriteLine($"The silos run in {environment.Value}.");
 var console = silo.Snapshot.Urls.Single(static url => url.DisplayProperties.DisplayName == "Raft console").Url;
 Console.WriteLine($"The console answers {(await http.GetAsync(new Uri(console), limit.Token)).StatusCode}.");
 Console.WriteLine($"{Directory.GetDirectories(Path.Combine(data, "shop")).Length} silos have a directory.");
+
+// A test of the same app host, while the developer's cluster runs.
+await using var testing = DistributedApplicationTestingBuilder.Create();
+var tested = testing.AddRaftSilos<Projects.WebSilo>("shop", silos: 1, healthPath: "/ready", port).Silos[0];
+await using var test = await testing.BuildAsync(limit.Token);
+await test.StartAsync(limit.Token);
+await test.ResourceNotifications.WaitForResourceHealthyAsync("shop-s1", limit.Token);
+var fresh = await http.GetStringAsync(new Uri($"{tested.GetEndpoint("http").Url}/counters/visits"), limit.Token);
+Console.WriteLine($"In a test, the counter is {fresh}.");
+await test.StopAsync(limit.Token);
 await app.StopAsync(limit.Token);
 
 Uri CounterOn(int index) => new($"{shop.Silos[index].GetEndpoint("http").Url}/counters/visits");

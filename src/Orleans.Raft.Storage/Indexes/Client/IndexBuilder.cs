@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Indexes;
 
@@ -24,6 +25,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
     : ILifecycleParticipant<ISiloLifecycle>
 {
     private const int MaxWorking = 16;
+    private const int SampledStates = 16;
 
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(100);
@@ -34,6 +36,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
     private readonly SortedDictionary<int, Visited> _visited = [];
     private readonly ConcurrentDictionary<int, bool> _watched = new();
     private readonly ConcurrentDictionary<(int Group, ulong Index), Deadline> _hurried = new();
+    private readonly ConcurrentDictionary<GroupBuilder, bool> _sampled = new();
     private volatile TaskCompletionSource _wake = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _working;
 
@@ -60,6 +63,14 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
 
     private async Task RunAsync()
     {
+        foreach (var index in indexes.Declared.All)
+        {
+            if (GenericGrainType.TryParse(index.GrainType, out var generic) && !generic.IsConstructed)
+            {
+                LogOpenGeneric(groups.Provider, index.Name, index.GrainType);
+            }
+        }
+
         _wake.TrySetResult();
         await RoundLoop.RunAsync(
             WaitAsync,
@@ -139,6 +150,11 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
                 {
                     Watch(group.Id);
                 }
+                else if (!_sampled.ContainsKey(builder) && !builder.Index.Stored.IsOfWriteTime)
+                {
+                    await SampleAsync(group.Id, builder.Index, PeekAsync, stopping);
+                    _sampled[builder] = true;
+                }
             }
             catch (Exception) when (stopping.IsCancellationRequested)
             {
@@ -159,6 +175,32 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
             replica is null
                 ? await IndexGroups.ReadAsync(group, read, stopping, RaftReadOptions.Local)
                 : IndexPage.Decode(group.Id, await replica.QueryAsync(read.Encode()).WaitAsync(stopping));
+    }
+
+    // Selectors can't be compared, and change only with a start. So each silo runs its own once on a few stored states.
+    private async Task SampleAsync(
+        RaftGroupId group,
+        LocalIndex index,
+        Func<IndexRead, Task<IndexPage>> peek,
+        CancellationToken stopping
+    )
+    {
+        var page = await peek(
+            new(IndexReadKind.States, index.Id, MaxRows: SampledStates, Flags: IndexReadFlags.Payloads)
+        );
+        foreach (var (key, record, _) in page.Records.Where(static one => one.Record.Damage is null))
+        {
+            if (
+                StateTerms.Find(record.Terms, index.Id) is { IsPending: false } stored
+                && index.Evaluate(await groups.StateOfAsync(group, index.Stored, key, record, stopping))
+                    is (var terms, null)
+                && !stored.Is(terms)
+            )
+            {
+                LogChangedSelector(groups.Provider, index.Stored.Name);
+                return;
+            }
+        }
     }
 
     private async Task WorkAsync(RaftGroupId group, GroupBuilder builder, CancellationToken stopping)
@@ -206,6 +248,22 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
             + "fail. 'orleans-raft index list' names such states."
     )]
     private partial void LogStateFailed(Exception exception, string name, string index);
+
+    [LoggerMessage(
+        5,
+        LogLevel.Warning,
+        "Raft grain storage '{Name}': index '{Index}' has other values than its selectors give now, so queries miss "
+            + "states. If a selector was changed, raise the index's version. 'orleans-raft index verify' names the states."
+    )]
+    private partial void LogChangedSelector(string name, string index);
+
+    [LoggerMessage(
+        6,
+        LogLevel.Warning,
+        "Raft grain storage '{Name}': index '{Index}' is declared for the grain type {GrainType}, which lacks its type "
+            + "arguments, so it covers no state. Declare an index for each class with its arguments, such as Box<int>."
+    )]
+    private partial void LogOpenGeneric(string name, string index, GrainType grainType);
 
     /// <summary>What the rounds keep of one group.</summary>
     private sealed class Visited(GroupBuilder[] builders)
