@@ -88,7 +88,7 @@ internal sealed class SiloRoutes : IAdminRoutes
             throw new AdminException(
                 409,
                 $"The replicas of {silo.Name} cannot move while there is no majority in {Words.List(lost)}. Nothing was "
-                    + $"changed. {call.Silo.Local.Judge(raft.Survey.Judge()).Problems.Select(one => one.Remedy).FirstOrDefault()}"
+                    + $"changed. {call.Silo.Local.Judge(raft.Survey.Judge()).Findings.Select(one => one.Remedy).FirstOrDefault()}"
             );
         }
     }

@@ -330,7 +330,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             .. ExpiryRoutes.Diagnose(silo),
             .. figures
                 .SelectMany(one => one.Value.Diagnose(one.Key))
-                .Where(own => !copies.Problems.Any(known => (known.Kind, known.Silo) == (own.Kind, own.Silo))),
+                .Where(own => !copies.Reported.Any(known => (known.Kind, known.Silo) == (own.Kind, own.Silo))),
         ];
 
     private int CountFewCopies() =>

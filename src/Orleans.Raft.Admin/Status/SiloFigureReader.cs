@@ -57,13 +57,13 @@ internal sealed class SiloFigureReader(IServiceProvider services, LocalRaft raft
     {
         Finding?[] troubles =
         [
-            raft.GetHealth().OwnProblem,
+            raft.GetHealth().OwnFinding,
             services.GetService<ClusteringNode>()?.Voter is { Trouble: { Length: > 0 } trouble }
                 ? Finding.Degraded($"The voter {raft.Silo} does not vote: {trouble}", Remedies.VoterIdle(raft.Silo))
                 : null,
         ];
         Finding[] findings = [.. troubles.OfType<Finding>()];
-        var streams = services.GetService<StreamTroubles>();
+        var streams = services.GetService<QueueFindings>();
         return new SiloFigures(Version, _started, DataBytes, [.. findings.Select(one => one.Message)])
         {
             FullQueues = streams?.FindFullQueues() ?? [],

@@ -7,8 +7,8 @@ namespace Orleans.Raft.Admin;
 internal static class StreamFindings
 {
     /// <summary>What a silo reports of the queues that it leads: one more than the status names.</summary>
-    public static StuckDelivery[] Read(StreamTroubles? troubles) =>
-        [.. (troubles?.FindStuck() ?? []).Where(static one => one.IsLedHere).Take(StreamTroubles.MaxNamed + 1)];
+    public static StuckDelivery[] Read(QueueFindings? troubles) =>
+        [.. (troubles?.FindStuck() ?? []).Where(static one => one.IsLedHere).Take(QueueFindings.MaxNamed + 1)];
 
     /// <summary>Names the oldest of the stuck deliveries that the silos have reported.</summary>
     public static IEnumerable<Finding> Of(IEnumerable<StuckDelivery> reported)
@@ -17,7 +17,7 @@ internal static class StreamFindings
             .DistinctBy(static one => (one.Provider, one.Id))
             .OrderBy(static one => one.Since)
             .ToArray();
-        foreach (var one in stuck.Take(StreamTroubles.MaxNamed))
+        foreach (var one in stuck.Take(QueueFindings.MaxNamed))
         {
             yield return Finding.Degraded(one.Text, one.Advise()) with
             {
@@ -25,7 +25,7 @@ internal static class StreamFindings
             };
         }
 
-        if (stuck.Length > StreamTroubles.MaxNamed)
+        if (stuck.Length > QueueFindings.MaxNamed)
         {
             yield return Finding.Degraded("Further deliveries are stuck.", Remedies.DeliveriesStuck());
         }

@@ -101,8 +101,8 @@ public static class RaftStreamSiloBuilderExtensions
         if (!services.Any(static service => service.ServiceType == typeof(StreamMetrics)))
         {
             services.AddSingleton<StreamMetrics>();
-            services.AddSingleton<StreamTroubles>();
-            services.AddSingleton<IHealthFindings>(static one => one.GetRequiredService<StreamTroubles>());
+            services.AddSingleton<QueueFindings>();
+            services.AddSingleton<IHealthFindings>(static one => one.GetRequiredService<QueueFindings>());
             services.RelyOnOrleans(nameof(AddRaftStreams), OrleansStreaming.FindDifferences);
             services.TryAddSingleton<OtherTypeEvents>();
             services.AddSingleton<CallWatch>();

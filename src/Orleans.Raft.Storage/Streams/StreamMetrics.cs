@@ -78,7 +78,7 @@ internal sealed class StreamMetrics
         StreamQueues provider,
         StreamQueue queue
     ) =>
-        StreamTroubles
+        QueueFindings
             .ReadStuck(provider, queue)
             .Take(MaxStuck)
             .Select(failure =>

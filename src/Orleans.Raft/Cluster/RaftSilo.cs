@@ -60,7 +60,7 @@ internal sealed partial class RaftSilo
         Links = new LinkWatch(settings, members, Channels, Peers, groups, Successors);
         Load = new LoadWatch(settings, states, groups, Channels, Successors) { IsBridge = () => Peers.IsBridge };
         Admission = new Admission(Load.DebtOf) { FindCaller = FindCaller, SilenceOf = Load.SilenceOf };
-        Troubles = new SiloTroubles(settings, groups, _calls, Links, _stalls, Admission.Overload);
+        Findings = new SiloFindings(settings, groups, _calls, Links, _stalls, Admission.Overload);
         Shared = ShareSettings();
         Replicas = new ReplicaFactory(
             Shared,
@@ -100,7 +100,7 @@ internal sealed partial class RaftSilo
         Splits = new SiloSplits(settings, this, _gauge.Rows);
         _follower = NewFollower();
         Audit = new SiloAudit(settings, this, members);
-        _requests = new ReplicaRequests(settings, groups, Channels, progress, _gauge, Audit, Troubles);
+        _requests = new ReplicaRequests(settings, groups, Channels, progress, _gauge, Audit, Findings);
         Backups = new BackupRequests(settings, groups);
         Compactor = new LogCompactor(settings, Shared, groups);
         _placement = new PlacementController(settings, Catalog, groups, Control, Peers, progress);
@@ -124,7 +124,7 @@ internal sealed partial class RaftSilo
     public LinkWatch Links { get; }
 
     /// <summary>Reports what only this silo can see.</summary>
-    public SiloTroubles Troubles { get; }
+    public SiloFindings Findings { get; }
 
     /// <summary>What is decided, as known here.</summary>
     public CatalogView Catalog { get; }

@@ -150,12 +150,12 @@ internal sealed partial class LocalRaft : IAsyncDisposable
                 .. IsOpen ? Features.SelectMany(static feature => feature.Find()) : [],
             ],
         };
-        return health with { Cluster = cluster, Problems = Diagnosis.Of(situation) };
+        return health with { Cluster = cluster, Findings = Diagnosis.Of(situation) };
     }
 
-    /// <inheritdoc cref="SiloTroubles.OnFailed"/>
+    /// <inheritdoc cref="SiloFindings.OnFailed"/>
     public void OnFailed(string name, TimeSpan waited, string error) =>
-        _parts?.Opened.Troubles.OnFailed(name, waited, error);
+        _parts?.Opened.Findings.OnFailed(name, waited, error);
 
     /// <summary>The endpoint answers from now on. The replicas run beside it, and have no channels yet.</summary>
     public void StartOn(IReplicaScheduler endpoint)
@@ -287,8 +287,8 @@ internal sealed partial class LocalRaft : IAsyncDisposable
 
         var (endpoints, groups, progress, former) = (NewPeers(), _lookup.Groups, _lookup.Progress, _parts);
         var raft = new RaftSilo(_settings, store, stateStore, _silos, endpoints, endpoints, groups, Finder, progress);
-        raft.Troubles.FindOwn = () =>
-            Features.SelectMany(static feature => feature.Report()).Prepend(GetHealth().OwnProblem).OfType<Finding>();
+        raft.Findings.FindOwn = () =>
+            Features.SelectMany(static feature => feature.Report()).Prepend(GetHealth().OwnFinding).OfType<Finding>();
         Opening?.Invoke(raft);
         _parts = new Parts(
             raft,
@@ -313,7 +313,7 @@ internal sealed partial class LocalRaft : IAsyncDisposable
         {
             RaftFigures.Show(_settings.Metrics, () => Opened);
             RaftFigures.ShowCertificate(_settings.Metrics, _services.GetRequiredService<CertificateWatch>());
-            RaftFigures.ShowProblems(_settings.Metrics, () => Opened, () => Judge(Opened.Survey.Judge()).Problems);
+            RaftFigures.ShowFindings(_settings.Metrics, () => Opened, () => Judge(Opened.Survey.Judge()).Findings);
             RaftFigures.ShowOutages(_settings.Metrics, () => Opened, _settings.Vote);
             _settings.Vote?.Describe(_settings.FullDirectory, () => Opened.Record.Genesis is not null);
         }

@@ -45,7 +45,7 @@ public sealed class MistypedSettingsTests : IDisposable
         int[] voters = [0, 1, 2];
         await silos.StartAsync(voters, (orleans, silo) => Configure(WithVoters(orleans), silo, isMistyped: false));
         await Task.WhenAll(
-            voters.Select(silo => UntilAsync(silo, static health => health is { Waits: null, Problems: [] }))
+            voters.Select(silo => UntilAsync(silo, static health => health is { Waits: null, Findings: [] }))
         );
         await Task.WhenAll(voters.Select(silos.StopAsync));
         Directory.Move(DataOf(0, isMistyped: false), DataOf(0, isMistyped: true));
@@ -55,7 +55,7 @@ public sealed class MistypedSettingsTests : IDisposable
         await silos.StartAsync([2], (orleans, silo) => Configure(WithVoters(orleans), silo, isMistyped: true));
 
         await UntilAsync(0, static health =>
-            health.Problems.Count(static one => one.Kind == "setting-mistyped") == 4 * 5
+            health.Findings.Count(static one => one.Kind == "setting-mistyped") == 4 * 5
         );
         await Task.WhenAll(silos.Running.ToArray().Select(silos.StopAsync));
 

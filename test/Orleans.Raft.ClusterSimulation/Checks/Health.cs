@@ -151,7 +151,7 @@ internal static class Health
         );
         var level = cluster.Present.Min(static one => one.FeatureLevel);
 
-        var problems = health.Problems.Where(one =>
+        var findings = health.Findings.Where(one =>
             !OfWorkloads.Contains(one.Kind)
             && !(one.Kind == Remedies.FewCopies("").Kind && (IsAnyLeftShort(cluster) || NamesPin(plan)))
             && !(
@@ -159,7 +159,7 @@ internal static class Health
                 && health.Cluster.Disputed.All(group => IsDisputed(cluster, group))
             )
         );
-        return problems.Any() ? health.Advise()
+        return findings.Any() ? health.Advise()
             : plan.UnderWay.Length + plan.Advised.Length > 0 ? $"the autopilot is not done: {plan}"
             : cluster.Catalog!.FeatureLevel < level ? $"the feature level has not risen to {level}"
             : null;

@@ -29,7 +29,7 @@ internal static class RarePaths
     public const string QueryJudged = "all pages of a query are judged";
     public const string JointRead = "several groups are read from one view";
     public const string HealthyJudged = "a verdict of healthy is judged";
-    public const string ProblemJudged = "a verdict with problems is judged";
+    public const string FindingJudged = "a verdict with problems is judged";
     public const string StopJudged = "a permission to stop is judged";
     public const string StateExpired = "a state expires";
     public const string ExpiryResumed = "expiry is resumed after a restore";
@@ -64,7 +64,7 @@ internal static class RarePaths
             FeedCompared,
             QueryJudged,
             HealthyJudged,
-            ProblemJudged,
+            FindingJudged,
             StopJudged,
             "IndexBuilder.LogStateFailed",
             Of(StepKind.Death),

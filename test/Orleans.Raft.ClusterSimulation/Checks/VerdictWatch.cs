@@ -175,18 +175,18 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
         );
 
         // Before its first survey has ended, a silo's health check and gauge say that it does not know.
-        var saysHealthy = health is { Waits: null, Problems.Count: 0 } && judge.Local.Opened.Survey.HasFindings;
+        var saysHealthy = health is { Waits: null, Findings.Count: 0 } && judge.Local.Opened.Survey.HasFindings;
         var wrong = (saysHealthy ? WhyNotHealthy(judge, groups, steady) : null)
             ?? known
-                .Where(silo => health.Problems.Any(one => one.Silo == silo.Name && ForDownSilos.Contains(one.Kind)))
+                .Where(silo => health.Findings.Any(one => one.Silo == silo.Name && ForDownSilos.Contains(one.Kind)))
                 .Select(static silo => $"{silo.Name} runs, and is within its reach")
                 .FirstOrDefault()
             ?? groups
                 .Where(one => health.Cluster.WithoutMajority.Contains(one.Group) && HasMajority(one, known))
-                .Where(_ => health.Problems.Any(static one => Recoveries.Contains(one.Kind)))
+                .Where(_ => health.Findings.Any(static one => Recoveries.Contains(one.Kind)))
                 .Select(static one => $"a majority of {one.Group} runs, and is within its reach")
                 .FirstOrDefault();
-        _world.Count(health.Problems.Count == 0 ? RarePaths.HealthyJudged : RarePaths.ProblemJudged);
+        _world.Count(health.Findings.Count == 0 ? RarePaths.HealthyJudged : RarePaths.FindingJudged);
         if (wrong is not null)
         {
             _world.Fail($"{judge.Name} is wrong, because {wrong}. It says: {health.Advise()}");

@@ -60,7 +60,7 @@ internal static class SplitScenarios
         await silos.BecomeWholeAsync("orleans-reminders");
         foreach (var silo in silos.Running)
         {
-            await silos.UntilAsync(() => silos.HealthAsync(silo), static now => now.Problems.Count == 0);
+            await silos.UntilAsync(() => silos.HealthAsync(silo), static now => now.Findings.Count == 0);
         }
 
         var (backups, text) = (0, new string('x', 400));

@@ -25,9 +25,9 @@ internal static class VerdictScenarios
 
         foreach (var silo in silos.Running)
         {
-            var health = await silos.UntilAsync(() => silos.HealthAsync(silo), static now => now.Problems.Count == 1);
-            Assert.StartsWith("s1 and s3 can't reach each other", health.Problems[0].Message, StringComparison.Ordinal);
-            Assert.Equal(Remedies.LinkCut("s3").Text, health.Problems[0].Remedy);
+            var health = await silos.UntilAsync(() => silos.HealthAsync(silo), static now => now.Findings.Count == 1);
+            Assert.StartsWith("s1 and s3 can't reach each other", health.Findings[0].Message, StringComparison.Ordinal);
+            Assert.Equal(Remedies.LinkCut("s3").Text, health.Findings[0].Remedy);
             Assert.True((await silos.Management(silo).CheckCanStopAsync("s3")).IsSafe);
             Assert.False((await silos.Management(silo).CheckCanStopAsync("s2")).IsSafe);
             Assert.Equal([1], await silos.ObserveAsync(silo, "orleans-raft-problems"));
@@ -63,9 +63,9 @@ internal static class VerdictScenarios
         {
             foreach (var silo in silos.Running)
             {
-                var problems = (await silos.HealthAsync(silo)).Problems;
-                Assert.NotEmpty(problems);
-                kinds.Add(problems[0].Kind);
+                var findings = (await silos.HealthAsync(silo)).Findings;
+                Assert.NotEmpty(findings);
+                kinds.Add(findings[0].Kind);
             }
         }
 
@@ -132,7 +132,7 @@ internal static class VerdictScenarios
 
         var health = await silos.HealthAsync(0);
         Assert.Empty(health.Cluster.UnderReplicated);
-        Assert.Equal("The silo s4 does not answer.", Assert.Single(health.Problems).Message);
+        Assert.Equal("The silo s4 does not answer.", Assert.Single(health.Findings).Message);
 
         silos[3].Machine.Kill();
         await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, "The silo s4 is down");
@@ -206,9 +206,9 @@ internal static class VerdictScenarios
             await world.WaitAsync(Millis(200));
             foreach (var silo in silos.Running)
             {
-                var problem = Assert.Single((await silos.HealthAsync(silo)).Problems);
-                Assert.Equal(Verdict.Unavailable, problem.Severity);
-                Assert.StartsWith("Writes to pairs/0 keep failing on s4.", problem.Message, StringComparison.Ordinal);
+                var finding = Assert.Single((await silos.HealthAsync(silo)).Findings);
+                Assert.Equal(Verdict.Unavailable, finding.Severity);
+                Assert.StartsWith("Writes to pairs/0 keep failing on s4.", finding.Message, StringComparison.Ordinal);
                 Assert.Equal(HealthStatus.Degraded, (await silos.CheckAsync(silo, "raft")).Status);
             }
         }
@@ -241,9 +241,9 @@ internal static class VerdictScenarios
         {
             var health = await silos.UntilAsync(
                 () => silos.HealthAsync(0),
-                now => now.Problems is [{ Severity: Verdict.Unavailable } worst, ..] && worst.Message.Contains(cause)
+                now => now.Findings is [{ Severity: Verdict.Unavailable } worst, ..] && worst.Message.Contains(cause)
             );
-            Assert.StartsWith("Writes fail in", health.Problems[0].Message, StringComparison.Ordinal);
+            Assert.StartsWith("Writes fail in", health.Findings[0].Message, StringComparison.Ordinal);
             Assert.DoesNotContain("recover", health.Advise(), StringComparison.Ordinal);
             Assert.False((await silos.Management(0).CheckCanStopAsync("s1")).IsSafe);
         }
@@ -263,8 +263,8 @@ internal static class VerdictScenarios
         await RestartAsync(0);
         await SetAsync(silos.Group(1, 1, "audit"), "later", "v");
         await RestartAsync(2, 1);
-        var health = await silos.UntilAsync(() => silos.HealthAsync(0), static now => now.Problems.Count == 1);
-        Assert.Contains("audit is not registered on s1, s2, s3", health.Problems[0].Message, StringComparison.Ordinal);
+        var health = await silos.UntilAsync(() => silos.HealthAsync(0), static now => now.Findings.Count == 1);
+        Assert.Contains("audit is not registered on s1, s2, s3", health.Findings[0].Message, StringComparison.Ordinal);
         Assert.Equal([0], await silos.ObserveAsync(0, "orleans-raft-without-majority"));
         Assert.Empty(await silos.Management(0).GetRecoveryPlansAsync());
 
@@ -327,8 +327,8 @@ internal static class VerdictScenarios
             await writing;
         }
 
-        var problem = Assert.Single((await silos.HealthAsync(0)).Problems);
-        Assert.Equal(Remedies.ProcessStalls("s2").Text, problem.Remedy);
+        var finding = Assert.Single((await silos.HealthAsync(0)).Findings);
+        Assert.Equal(Remedies.ProcessStalls("s2").Text, finding.Remedy);
         Assert.DoesNotContain(silos.Warnings, static line => line.Contains("disk", StringComparison.Ordinal));
         await AssertClearsAsync(silos, world, Seconds(10));
     }
@@ -392,7 +392,7 @@ internal static class VerdictScenarios
 
         var rejected = beyond.Count(static outcome => outcome is not Outcome.Done);
         await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, $"0 reads and {rejected} writes");
-        Assert.Equal(Remedies.Overloaded().Kind, Assert.Single((await silos.HealthAsync(0)).Problems).Kind);
+        Assert.Equal(Remedies.Overloaded().Kind, Assert.Single((await silos.HealthAsync(0)).Findings).Kind);
         await AssertClearsAsync(silos, world, Seconds(10));
     }
 
@@ -412,7 +412,7 @@ internal static class VerdictScenarios
 
         Assert.Equal(
             "Calls of 'states' keep failing on s2. The last error: states 'note' of the grain type note can't be deserialized.",
-            Assert.Single((await silos.HealthAsync(0)).Problems).Message
+            Assert.Single((await silos.HealthAsync(0)).Findings).Message
         );
         await AssertClearsAsync(silos, world, Seconds(6));
     }

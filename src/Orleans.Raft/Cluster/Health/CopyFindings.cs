@@ -64,8 +64,8 @@ internal sealed record CopyFindings(
     /// <summary>The silos that have replicas and are not ready, each with what it waits for.</summary>
     public ImmutableArray<(string Silo, string Reason)> Waiting { get; init; } = [];
 
-    /// <summary>What the reports say beyond the replicas (<see cref="ReportedProblems"/>).</summary>
-    public ImmutableArray<Finding> Problems { get; init; } = [];
+    /// <summary>What the reports say beyond the replicas (<see cref="ReportedFindings"/>).</summary>
+    public ImmutableArray<Finding> Reported { get; init; } = [];
 
     /// <summary>The silos that are to give all their replicas away.</summary>
     public ImmutableArray<string> Draining { get; init; } = [];
@@ -114,7 +114,7 @@ internal sealed record CopyFindings(
         );
         var silent = catalog
             .Silos.Where(one => !one.IsRetired && !answers.ContainsKey(one.Silo) && isSilent?.Invoke(one.Silo) is true)
-            .Select(static one => ReportedProblems.OfSilentWorker(one.Silo));
+            .Select(static one => ReportedFindings.OfSilentWorker(one.Silo));
         var unwritable = lacking
             .Where(group => IsUnwritable(group, answers))
             .Select(static one => one.Placement)
@@ -127,9 +127,9 @@ internal sealed record CopyFindings(
             Unwritable = [.. unwritable.Select(static placement => placement.Group)],
             Unregistered = IdsOf(unregistered),
             Silos = FindCauses(groups, lacking.Union(stopped), answers),
-            Problems =
+            Reported =
             [
-                .. ReportedProblems.Of(reports, IdsOf([.. stopped, .. unregistered]), unwritable),
+                .. ReportedFindings.Of(reports, IdsOf([.. stopped, .. unregistered]), unwritable),
                 .. silent,
                 .. UnregisteredGroups.Diagnose(placements, ReportOf),
             ],
@@ -182,7 +182,7 @@ internal sealed record CopyFindings(
 
     private static ImmutableSortedDictionary<string, string> FindCauses(
         ReportedGroup[] groups,
-        IEnumerable<ReportedGroup> troubled,
+        IEnumerable<ReportedGroup> affected,
         Dictionary<string, PeerAnswer> answers
     )
     {
@@ -195,7 +195,7 @@ internal sealed record CopyFindings(
                 Copies = Array.FindAll(group.Copies, copy => answers[copy.Silo].Report is null),
             }
         );
-        foreach (var group in troubled.Concat(unanswered))
+        foreach (var group in affected.Concat(unanswered))
         {
             foreach (var (silo, report) in group.Copies.Where(copy => !IsWorking(copy, answers)))
             {

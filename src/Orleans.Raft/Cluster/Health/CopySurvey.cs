@@ -223,7 +223,7 @@ internal sealed class CopySurvey(
             if (await peers.AskAsync(silo, new PeerRequest { Findings = true }) is { Findings: { } findings })
             {
                 var borrowed = FindingsCodec.Read(findings);
-                rest.Borrowed = findings.ListsProblems ? borrowed : borrowed with { Problems = rest.Own.Problems };
+                rest.Borrowed = findings.ListsReported ? borrowed : borrowed with { Reported = rest.Own.Reported };
                 _isUnaided = false;
                 return;
             }

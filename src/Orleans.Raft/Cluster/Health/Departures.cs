@@ -20,7 +20,7 @@ internal static class Departures
         Func<string, bool> runsWithoutRaft
     )
     {
-        var isAnyCut = seen.Silos.Values.Any(static one => ReportedProblems.CutsOf(one.Report).Any());
+        var isAnyCut = seen.Silos.Values.Any(static one => ReportedFindings.CutsOf(one.Report).Any());
         RaftGroupId[] needing =
         [
             .. new ClusterPicture(catalog, seen)
@@ -77,7 +77,7 @@ internal static class Departures
             !isAnyCut || silos.Length == 0
                 ? silos.Length
                 : silos.Max(leader =>
-                    silos.Count(one => !ReportedProblems.IsCut(leader, one, name => seen[name].Report))
+                    silos.Count(one => !ReportedFindings.IsCut(leader, one, name => seen[name].Report))
                 );
     }
 

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster;
 /// The verdict on a cluster, as a pure function of what its silos have reported (docs/internals/safety.md#health). A
 /// cluster without findings is healthy.
 /// <para>
-/// Each silo reports its replicas, and through <see cref="SiloTroubles"/> what only it can see: calls that keep failing,
+/// Each silo reports its replicas, and through <see cref="SiloFindings"/> what only it can see: calls that keep failing,
 /// links that fail, and its own faults. The <see cref="CopySurvey"/> collects the reports, and
 /// <see cref="CopyFindings"/> reduces them to what is wrong. This class turns that into sentences and remedies, for the
 /// status, the console, the health check <c>raft</c> and the gauge behind the alerts. Whether a silo is restarted or gets
@@ -26,7 +26,7 @@ internal static class Diagnosis
                 ? [OfRejections(situation.Rejections, situation.IsShutOut)]
                 : Array.Empty<Finding>(),
             // Reports name no keys of the application. The same finding with its keys takes their place.
-            .. copies.Problems.Where(reported => !situation.Others.Any(one => one.WithoutKeys == reported.Message)),
+            .. copies.Reported.Where(reported => !situation.Others.Any(one => one.WithoutKeys == reported.Message)),
             .. OfDamage(copies),
             .. situation.Silos.Select(silo => OfSilo(silo, situation)).OfType<Finding>(),
             .. OfGroups(situation),
@@ -37,7 +37,7 @@ internal static class Diagnosis
                 : [],
         ];
 
-        // Many problems silence a link, so that is shown only if it is the only one.
+        // Many faults silence a link, so that is shown only if it is the only one.
         var silent = Remedies.LinkSilent().Kind;
         var causes = Array.FindAll(findings, finding => finding.Kind != silent);
         return causes is [] ? findings : [.. causes.OrderByDescending(static finding => finding.Severity)];

@@ -20,7 +20,7 @@ internal static class FindingsCodec
             || findings.Waiting.Any(one => one.Silo == silo);
         return new()
         {
-            ListsProblems = true,
+            ListsReported = true,
             UnderReplicated = { Encode(findings.UnderReplicated) },
             WithoutMajority = { Encode(findings.WithoutMajority) },
             Unwritable = { Encode(findings.Unwritable) },
@@ -44,7 +44,7 @@ internal static class FindingsCodec
             Faulted = { findings.Faulted.Select(static one => Encode(one.Group, one.Silo, one.Hangs)) },
             Damaged = { findings.Damaged.Select(static one => Encode(one.Group, one.Silo, hangs: false)) },
             Waiting = { Encode(findings.Waiting) },
-            Problems = { findings.Problems.Select(Encode) },
+            Reported = { findings.Reported.Select(Encode) },
             Thrown =
             {
                 findings.Thrown.Select(static one => new FoundCommand
@@ -88,7 +88,7 @@ internal static class FindingsCodec
             ],
             Damaged = [.. answer.Damaged.Select(static one => (new RaftGroupId(one.Family, one.Index), one.Silo))],
             Waiting = [.. answer.Waiting.Select(static one => (one.Silo, one.Text))],
-            Problems = [.. answer.Problems.Select(Read)],
+            Reported = [.. answer.Reported.Select(Read)],
             Thrown =
             [
                 .. answer.Thrown.Select(static one => new SkippedCommand(
@@ -102,7 +102,7 @@ internal static class FindingsCodec
         };
 
     /// <summary>One finding as a message.</summary>
-    public static FoundProblem Encode(Finding finding) =>
+    public static FindingReport Encode(Finding finding) =>
         new()
         {
             IsUnavailable = finding.Severity is Verdict.Unavailable,
@@ -114,7 +114,7 @@ internal static class FindingsCodec
         };
 
     /// <summary>The finding in a message.</summary>
-    public static Finding Read(FoundProblem found)
+    public static Finding Read(FindingReport found)
     {
         Remedy remedy = new(found.Kind, found.Remedy, NullIfEmpty(found.Silo), NullIfEmpty(found.Group));
         return found.IsUnavailable

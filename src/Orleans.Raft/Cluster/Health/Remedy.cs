@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace Orleans.Raft.Cluster;
 
-/// <summary>What an operator does about a problem. Each comes from <see cref="Remedies"/>, here or on another silo.</summary>
+/// <summary>What an operator does about a finding. Each comes from <see cref="Remedies"/>, here or on another silo.</summary>
 /// <param name="Kind">Names the remedy for programs, and never changes.</param>
 /// <param name="Text">The advice. Each command in it stands between apostrophes.</param>
 /// <param name="Silo">The silo that it concerns, if that is one.</param>

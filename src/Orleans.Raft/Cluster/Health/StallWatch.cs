@@ -50,7 +50,7 @@ internal sealed partial class StallWatch(RaftSiloSettings settings)
             : null;
 
     /// <summary>The finding for stalls that recur; null if they don't.</summary>
-    public Finding? Problem =>
+    public Finding? Finding =>
         _stalls is [_, .., var last] all
         && Recent is not null
         && all.Sum(static one => one.Length.Ticks) >= LeastTotal.Ticks
@@ -101,7 +101,7 @@ internal sealed partial class StallWatch(RaftSiloSettings settings)
             .. _stalls.Where(one => _time.GetElapsedTime(one.End) < Memory),
             new(_time.GetTimestamp(), late, cause, remedy),
         ];
-        var level = Problem is null ? LogLevel.Information : LogLevel.Warning;
+        var level = Finding is null ? LogLevel.Information : LogLevel.Warning;
         LogStalled(settings.Logger, level, settings.Silo, late.TotalMilliseconds, cause);
     }
 

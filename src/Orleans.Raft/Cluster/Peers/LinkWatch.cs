@@ -194,7 +194,7 @@ internal sealed partial class LinkWatch(
             .Where(static report =>
                 report.Facts is { Failure.Length: 0 } facts && CopyFindings.WhyNotWriting(facts) is null
             )
-            .Where(report => ReportedProblems.CutsOf(report).Count() < cut.Length)
+            .Where(report => ReportedFindings.CutsOf(report).Count() < cut.Length)
             .Where(report => !report.Links.Any(link => !link.HasRoundTripTicks && cut.Contains(link.Peer)))
             .Select(static report => report.Silo)
             .ToHashSet(StringComparer.Ordinal);

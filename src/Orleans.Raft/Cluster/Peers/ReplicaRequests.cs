@@ -14,7 +14,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="progress">Holds what this silo waits for.</param>
 /// <param name="gauge">Knows this silo's condition, and its replicas' sizes.</param>
 /// <param name="audit">Knows what is damaged, and what was checked.</param>
-/// <param name="troubles">Knows what else is wrong here.</param>
+/// <param name="findings">Knows what else is wrong here.</param>
 internal sealed class ReplicaRequests(
     RaftSiloSettings settings,
     GroupRegistry groups,
@@ -22,7 +22,7 @@ internal sealed class ReplicaRequests(
     SiloProgress progress,
     SiloGauge gauge,
     SiloAudit audit,
-    SiloTroubles troubles
+    SiloFindings findings
 )
 {
     /// <summary>Ends the failure of a request that a silo does not know. Earlier releases send the same text.</summary>
@@ -82,7 +82,7 @@ internal sealed class ReplicaRequests(
             Replicas = { reports },
             Facts = facts,
         };
-        troubles.Complete(request, whole);
+        findings.Complete(request, whole);
         return whole;
     }
 

@@ -85,7 +85,7 @@ internal static class RaftFigures
         );
 
     /// <summary>Shows the findings of the <see cref="Diagnosis"/>. Only a silo that has looked says that there are none.</summary>
-    public static void ShowProblems(RaftMetrics metrics, Func<RaftSilo> silo, Func<IEnumerable<Finding>> find) =>
+    public static void ShowFindings(RaftMetrics metrics, Func<RaftSilo> silo, Func<IEnumerable<Finding>> find) =>
         metrics.ShowByTag(
             "orleans-raft-problems",
             "{problem}",

@@ -66,10 +66,10 @@ internal sealed record RaftHealth
     public CopyFindings Cluster { get; init; } = CopyFindings.None;
 
     /// <summary>The <see cref="Diagnosis"/> of the whole cluster; empty if only this silo was looked at.</summary>
-    public IReadOnlyList<Finding> Problems { get; init; } = [];
+    public IReadOnlyList<Finding> Findings { get; init; } = [];
 
     /// <summary>This silo's own faults, as it reports them to the others; null if it has none.</summary>
-    public Finding? OwnProblem =>
+    public Finding? OwnFinding =>
         (IsBroken || Rejection is not null) && OwnRemedy is { } remedy
             ? Finding.Degraded((this with { FewCopies = null, Closure = null }).Describe(), remedy)
             : null;
@@ -104,11 +104,11 @@ internal sealed record RaftHealth
         Remedy?[] remedies = [OwnRemedy, Closure?.Remedy, .. (FewCopies?.Silos ?? []).Select(Remedies.FewCopies)];
         string[] texts =
         [
-            .. Problems.Count == 0 || own.StartsWith($"{Subject}:", StringComparison.Ordinal)
+            .. Findings.Count == 0 || own.StartsWith($"{Subject}:", StringComparison.Ordinal)
                 ? [own]
                 : Array.Empty<string>(),
             .. remedies.OfType<Remedy>().Select(static one => one.Text),
-            .. Problems
+            .. Findings
                 .Where(one =>
                     !one.Message.StartsWith($"{Subject}:", StringComparison.Ordinal)
                     && !own.Contains(one.Message.TrimEnd('.'), StringComparison.Ordinal)

@@ -28,9 +28,9 @@ internal sealed class RaftHealthCheck(LocalRaft raft, bool asksReadiness) : IHea
             data[$"not ready {group}"] = why;
         }
 
-        foreach (var (silo, trouble) in health.Cluster.Silos)
+        foreach (var (silo, cause) in health.Cluster.Silos)
         {
-            data[$"silo {silo}"] = trouble;
+            data[$"silo {silo}"] = cause;
         }
 
         if (!asksReadiness)
@@ -47,7 +47,7 @@ internal sealed class RaftHealthCheck(LocalRaft raft, bool asksReadiness) : IHea
         var status =
             isWell
                 ? (
-                    asksReadiness || health is { Waits: null, Rejection: null, IsDamaged: false, Problems.Count: 0 }
+                    asksReadiness || health is { Waits: null, Rejection: null, IsDamaged: false, Findings.Count: 0 }
                         ? HealthStatus.Healthy
                         : HealthStatus.Degraded
                 )

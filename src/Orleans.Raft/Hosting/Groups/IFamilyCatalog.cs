@@ -36,6 +36,6 @@ internal interface IFamilyCatalog : IRaftGroupFactory
     /// </summary>
     Exception? Reject(IRaftGroup group, RequestKind kind) => null;
 
-    /// <inheritdoc cref="Cluster.SiloTroubles.OnFailed"/>
+    /// <inheritdoc cref="Cluster.SiloFindings.OnFailed"/>
     void OnFailed(string name, TimeSpan waited, string error) { }
 }

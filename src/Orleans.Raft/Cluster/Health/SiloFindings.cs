@@ -10,7 +10,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="links">Knows which silos it reaches.</param>
 /// <param name="stalls">Knows whether it stalls.</param>
 /// <param name="overload">Knows whether its requests wait for long, or are rejected.</param>
-internal sealed class SiloTroubles(
+internal sealed class SiloFindings(
     RaftSiloSettings settings,
     GroupRegistry groups,
     FailingCalls calls,
@@ -50,10 +50,10 @@ internal sealed class SiloTroubles(
                     $"Calls of '{one.Family}' keep failing on {settings.Silo}. The last error: {one.Error}",
                     Remedies.CallsFail(settings.Silo)
                 );
-            report.Problems.Add(
+            report.Findings.Add(
                 failing
                     .Append(FindOverload())
-                    .Append(stalls.Problem)
+                    .Append(stalls.Finding)
                     .Concat(FindOwn())
                     .OfType<Finding>()
                     .Select(FindingsCodec.Encode)

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Cluster;
 /// The findings that follow from what silos say of their callers, their links and themselves. A silo of an earlier release
 /// says none of that, which is not held against it.
 /// </summary>
-internal static class ReportedProblems
+internal static class ReportedFindings
 {
     // The limit in bytes keeps a large volume from being reported while it still has plenty of room.
     private const double LowDiskShare = 0.1;
@@ -29,7 +29,7 @@ internal static class ReportedProblems
             .. OfSilentLinks(reports).Take(1),
             .. CertificateFindings.Of(reports.Select(static one => (one.Key, (SiloReport?)one.Value))),
             .. reports
-                .Values.SelectMany(static report => report.Problems)
+                .Values.SelectMany(static report => report.Findings)
                 .DistinctBy(static one => one.Message)
                 .Select(FindingsCodec.Read),
             .. from one in reports
@@ -63,9 +63,9 @@ internal static class ReportedProblems
     {
         var disks = (
             from one in reports
-            let trouble = CopyFindings.WhyNotWriting(one.Value.Facts)
-            where trouble is not null && unwritable.Any(placement => placement.IsOn(one.Key))
-            select (Silo: one.Key, one.Value.Facts, Text: $"the disk of {one.Key} {trouble}")
+            let cause = CopyFindings.WhyNotWriting(one.Value.Facts)
+            where cause is not null && unwritable.Any(placement => placement.IsOn(one.Key))
+            select (Silo: one.Key, one.Value.Facts, Text: $"the disk of {one.Key} {cause}")
         ).ToArray();
         if (disks is [var first, ..])
         {

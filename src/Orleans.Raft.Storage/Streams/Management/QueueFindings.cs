@@ -5,7 +5,7 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>What is wrong with the queues on this silo, for the health check and the cluster's status.</summary>
-internal sealed class StreamTroubles(IEnumerable<StreamQueues> providers) : IHealthFindings
+internal sealed class QueueFindings(IEnumerable<StreamQueues> providers) : IHealthFindings
 {
     /// <summary>The most stuck deliveries, or stalled queues, that a report names.</summary>
     public const int MaxNamed = 5;
