@@ -15,7 +15,7 @@ namespace Orleans.Raft.Admin;
 /// Any silo answers a request for the whole cluster. Most of what it needs comes from the management interface. The
 /// rest is known only to each silo itself: its version and disk, its recent history, and the jobs that it runs. For
 /// those, the answering silo asks the <see cref="AdminSilo"/> of all others, in JSON over Raft's own endpoint. A silo
-/// that does not have this package is left out. So is one that does not answer in time, which the verdict reports.
+/// that does not have this package is left out. So is one that does not answer in time.
 /// </para>
 /// </summary>
 internal sealed partial class AdminSilo

@@ -67,7 +67,11 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
         await other.ExpectAsync(Numbers(0, 3));
         Assert.Equal((other.Events.ElementAt(1).Token, true), (failing.Token, failing.IsImplicit));
         Assert.Equal(["1"], (await Manage(Events).ReadEventAsync(failing.Id)).GetEvents());
-        var health = (await Silo.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries["raft"];
+        var health = await Until.AsyncTrue(
+            async () =>
+                (await Silo.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries["raft"],
+            check => check.Description!.Contains(failing.Id, StringComparison.Ordinal)
+        );
         Assert.Equal(HealthStatus.Degraded, health.Status);
         Assert.Matches(
             $@"{Name}/{Name} of 'events' to implicit/{Name} .* {failing.Token!.SequenceNumber}\.0 .* No 1\..* skip {failing.Id}",

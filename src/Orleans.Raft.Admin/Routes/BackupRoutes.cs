@@ -29,15 +29,6 @@ internal sealed class BackupRoutes : IAdminRoutes
             new("POST", "jobs/{id}/transfer/file", WithStates, ServeAsync) { StreamsBody = true },
         ];
 
-    /// <summary>What the cluster's status says about backups and restores.</summary>
-    public static Finding[] Diagnose(AdminSilo admin) =>
-        admin.Services.GetService<BackupService>() switch
-        {
-            { Silo.Ledger.Closure: var (reason, remedy) } => [Finding.Unavailable(reason, remedy)],
-            { } service => [.. service.Problems.Select(one => Finding.Degraded(one.Description, one.Remedy))],
-            _ => [],
-        };
-
     public static BackupService ServiceOf(AdminCall call) =>
         call.Silo.Services.GetService<BackupService>()
         ?? throw new AdminException(409, "This silo has neither Raft grain storage nor Raft reminders to back up.");

@@ -1,6 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Raft.Cluster;
-using Orleans.Raft.Storage.Expiry;
 
 namespace Orleans.Raft.Admin;
 
@@ -15,10 +13,6 @@ internal sealed class ExpiryRoutes : IAdminRoutes
             AdminRoute.Post("expiry/pause", PauseAsync),
             AdminRoute.Post("expiry/resume", ResumeAsync),
         ];
-
-    /// <summary>What the cluster's status says about expiry.</summary>
-    public static IEnumerable<Finding> Diagnose(AdminSilo admin) =>
-        admin.Services.GetService<ExpiryManagement>()?.Find() ?? [];
 
     private static IRaftExpiryManagement ManagementOf(AdminCall call) =>
         call.Silo.Services.GetService<IRaftExpiryManagement>()

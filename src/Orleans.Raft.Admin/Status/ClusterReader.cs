@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
@@ -45,13 +46,10 @@ internal sealed class ClusterReader(AdminSilo silo)
     public async Task RequireCatalogAsync(CancellationToken cancellationToken)
     {
         var findings = await silo.Local.Opened.Survey.JudgeAfterRoundAsync(cancellationToken);
-        var health = silo.Local.GetHealth();
-        var (voters, rejections) = (health.Voters, health.RejectingVoters);
-        if (findings.IsCatalogStopped || Outages.OfCatalog(findings, voters) is not null)
+        var situation = silo.Local.SituationOf(findings);
+        if (findings.IsCatalogStopped || Outages.OfCatalog(findings, situation.Voters) is not null)
         {
-            var remedy = Outages.IsShutOut(findings, voters, rejections.Count)
-                ? Diagnosis.AdviseRejected(rejections)
-                : Outages.OfControl(findings, voters);
+            var remedy = situation.Precondition;
             throw new AdminException(503, $"The catalog has no majority, so nothing was changed. {remedy}");
         }
     }
@@ -150,17 +148,17 @@ internal sealed class ClusterReader(AdminSilo silo)
             )
             : silo.Local.Opened.Groups.All.Select(group => group.Descriptor.Id);
 
-    /// <summary>Takes the groups' own reports, which are newer and say more than those of the survey.</summary>
-    public static Situation WithGroups(Situation situation, GroupView[] groups)
+    /// <summary>Updates a survey with the groups' own reports, so that the verdict agrees with the table beside it.</summary>
+    public static CopyFindings WithGroups(CopyFindings copies, GroupView[] groups)
     {
-        return situation with
+        return copies with
         {
-            Lost = [.. IdsOf(group => group.Health is GroupHealth.Unavailable).Except(situation.Copies.Unwritable)],
-            Lacking = IdsOf(group => group.Health is GroupHealth.UnderReplicated),
+            WithoutMajority = [.. IdsOf(group => group.Health is GroupHealth.Unavailable).Except(copies.Unwritable)],
+            UnderReplicated = IdsOf(group => group.Health is GroupHealth.UnderReplicated),
             Leaderless = IdsOf(group => group is { Leader: null, Health: < GroupHealth.Unregistered }),
         };
 
-        RaftGroupId[] IdsOf(Func<GroupView, bool> isChosen) =>
+        ImmutableArray<RaftGroupId> IdsOf(Func<GroupView, bool> isChosen) =>
             [.. groups.Where(isChosen).Select(group => new RaftGroupId(group.Family, group.Index))];
     }
 
@@ -215,7 +213,7 @@ internal sealed class ClusterReader(AdminSilo silo)
 
         if (Outages.OfControl(CopyFindings.None, voters) is { } remedy)
         {
-            (string Trouble, Func<SurveyedCandidate, bool> Has)[] troubles =
+            (string Text, Func<SurveyedCandidate, bool> Has)[] conditions =
             [
                 ("Not running", one => one is { IsRunning: false, MayRun: false }),
                 ("Not answering", one => one.MayRun),
@@ -225,10 +223,10 @@ internal sealed class ClusterReader(AdminSilo silo)
                 ),
             ];
             var details =
-                from kind in troubles
+                from kind in conditions
                 let names = voters!.Voters.Where(kind.Has).Select(one => one.Name).ToArray()
                 where names.Length > 0
-                select $" {kind.Trouble}: {string.Join(", ", names)}.";
+                select $" {kind.Text}: {string.Join(", ", names)}.";
             var table = voters!.IsFirstStart ? "the first start of the membership table" : "a majority of the voters";
             return Finding.Unavailable($"The silo {name} waits for {table}.{string.Concat(details)}", remedy);
         }
@@ -263,11 +261,17 @@ internal sealed class ClusterReader(AdminSilo silo)
     private async Task<ClusterStatus> ReadStartedAsync(string serviceId, CancellationToken cancellationToken)
     {
         var (askGroups, askSilos) = (SurveyAsync(cancellationToken), silo.Management.GetSilosAsync());
-        var (askFigures, askVoters) = (silo.PollAsync<SiloFigures>(SiloTopic.Figures), TryReadVotersAsync());
+        var (askFigures, askVoters) = (silo.AskAllAsync<SiloFigures>(SiloTopic.Figures), TryReadVotersAsync());
         var askComings = silo.ReadComingsAsync();
         await Task.WhenAll(askGroups, askSilos, askFigures, askVoters, askComings);
-        var ((groups, copies), (figures, silent), voters) = (await askGroups, await askFigures, await askVoters);
-        var health = silo.Local.GetHealth();
+        var ((groups, copies), figures, voters) = (await askGroups, await askFigures, await askVoters);
+        var unreported = figures.SelectMany(one => one.Value.FindUnreported(one.Key, copies));
+        var health = silo.Local.Judge(
+            WithGroups(copies, groups) with
+            {
+                Reported = [.. copies.Reported, .. unreported],
+            }
+        );
         var survey = voters is null ? health.Voters : null;
         var voting = (
             survey?.Voters.Select(voter => voter.Name) ?? (voters ?? _lastVoters).Select(voter => voter.Name)
@@ -284,23 +288,13 @@ internal sealed class ClusterReader(AdminSilo silo)
             .Select(one => SiloView.Of(one, voting.Contains(one.Silo), figures.GetValueOrDefault(one.Silo)))
             .Select(one => Complete(one, used, survey, health.RejectingVoters))
             .ToArray();
-        var situation = new Situation(copies, [.. silos.Select(one => one.Judged)])
-        {
-            Voters = survey,
-            Rejections = health.RejectingVoters,
-            IsTableSilent = voters is null,
-            LacksSpare =
-                voters is not null
-                && silos.Any(one => one is { IsVoter: true, State: SiloState.Dead or SiloState.Suspect })
-                && (await TryReadSparesAsync())?.Any(spare => spare.IsRunning) is false,
-            FewCopies = health.FewCopies,
-            Others = [.. FindOthers(copies, figures, silos.IntersectBy(silent, one => one.Name))],
-        };
         return new ClusterStatus(
             serviceId,
             silo.Local.Silo,
             silo.Time.GetUtcNow(),
-            Diagnosis.Of(WithGroups(situation, groups)),
+            health.Findings is [] && ReferenceEquals(copies, CopyFindings.None)
+                ? [Diagnosis.OfStart(silo.Local.Silo)]
+                : [.. health.Findings],
             GroupCounts.Of(groups) with
             {
                 FewerThanConfigured = health.FewCopies is null ? 0 : CountFewCopies(),
@@ -309,29 +303,6 @@ internal sealed class ClusterReader(AdminSilo silo)
             Forecast(silos, used, await askComings)
         );
     }
-
-    // A silo of release 0.3.0 has its own faults only in its figures. Later ones also report them to the survey.
-    private IEnumerable<Finding> FindOthers(
-        CopyFindings copies,
-        Dictionary<string, SiloFigures> figures,
-        IEnumerable<SiloView> silent
-    ) =>
-        [
-            .. from one in silent
-            where one.State is SiloState.Live && silo.Local.Opened.Links.WitnessesOf(one.Name) is []
-            select Finding.Degraded(
-                $"The silo {one.Name} did not report its condition in time, so it may have faults that are not shown.",
-                Remedies.SiloSlow(one.Name)
-            ),
-            .. figures.Values.SelectMany(one => one.StalledQueues).Select(one => one.Describe()),
-            .. StreamFindings.Of(figures.Values.SelectMany(one => one.StuckDeliveries)),
-            .. StreamFindings.OfFullQueues([.. figures.Values.SelectMany(one => one.FullQueues).Distinct()]),
-            .. BackupRoutes.Diagnose(silo),
-            .. ExpiryRoutes.Diagnose(silo),
-            .. figures
-                .SelectMany(one => one.Value.Diagnose(one.Key))
-                .Where(own => !copies.Reported.Any(known => (known.Kind, known.Silo) == (own.Kind, own.Silo))),
-        ];
 
     private int CountFewCopies() =>
         ClusterPlanner.FindLacking(silo.Local.Opened.Catalog.Current!, silo.Local.Opened.Requests.FactorOf).Count;

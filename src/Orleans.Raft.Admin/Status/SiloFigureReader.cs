@@ -4,7 +4,6 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Storage.Streams;
 
 namespace Orleans.Raft.Admin;
@@ -16,20 +15,25 @@ namespace Orleans.Raft.Admin;
 /// <param name="Troubles">What its health checks report about the silo itself.</param>
 internal sealed record SiloFigures(string Version, DateTimeOffset Started, long? DataBytes, string[] Troubles)
 {
-    /// <summary>The queues of streams that it leads, and whose lag takes most of their room.</summary>
+    /// <summary>False up to release 0.4.0, whose reports to the survey lack some of the findings below.</summary>
+    public bool ReportsAll { get; init; }
+
+    /// <summary>The queues of streams that such a silo leads, and whose lag takes most of their room.</summary>
     public string[] FullQueues { get; init; } = [];
 
     /// <summary>The oldest stuck deliveries of those that it leads.</summary>
     public StuckDelivery[] StuckDeliveries { get; init; } = [];
 
-    /// <summary>Those that it leads, and that make no progress.</summary>
-    public StalledQueue[] StalledQueues { get; init; } = [];
-
-    /// <summary>The troubles with their remedies; null from a silo of an earlier release.</summary>
+    /// <summary>Its own faults with their remedies; null from the earliest releases.</summary>
     public Finding[]? Findings { get; init; }
 
-    public IEnumerable<Finding> Diagnose(string silo) =>
-        Findings ?? Troubles.Select(text => Finding.Degraded(text, Remedies.Faulted(silo)));
+    /// <summary>What a silo of an earlier release has left out of its report.</summary>
+    public IEnumerable<Finding> FindUnreported(string silo, CopyFindings copies) =>
+        ReportsAll
+            ? []
+            : (Findings ?? Troubles.Select(text => Finding.Degraded(text, Remedies.Faulted(silo))))
+                .ExceptBy(copies.Reported.Select(one => (one.Kind, one.Silo)), one => (one.Kind, one.Silo))
+                .Concat(QueueFindings.Of(StuckDeliveries, FullQueues));
 }
 
 /// <summary>Reads the figures of this silo.</summary>
@@ -55,20 +59,11 @@ internal sealed class SiloFigureReader(IServiceProvider services, LocalRaft raft
     /// <summary>Does not walk the data directory, so that a silo whose volume hangs still reports its faults.</summary>
     public SiloFigures Read()
     {
-        Finding?[] troubles =
-        [
-            raft.GetHealth().OwnFinding,
-            services.GetService<ClusteringNode>()?.Voter is { Trouble: { Length: > 0 } trouble }
-                ? Finding.Degraded($"The voter {raft.Silo} does not vote: {trouble}", Remedies.VoterIdle(raft.Silo))
-                : null,
-        ];
-        Finding[] findings = [.. troubles.OfType<Finding>()];
-        var streams = services.GetService<QueueFindings>();
+        // The status on a silo of release 0.3.0 reads them only here.
+        Finding[] findings = raft.GetHealth().OwnFinding is { } own ? [own] : [];
         return new SiloFigures(Version, _started, DataBytes, [.. findings.Select(one => one.Message)])
         {
-            FullQueues = streams?.FindFullQueues() ?? [],
-            StalledQueues = streams?.FindStalled() ?? [],
-            StuckDeliveries = StreamFindings.Read(streams),
+            ReportsAll = true,
             Findings = findings,
         };
     }

@@ -34,11 +34,14 @@ internal sealed class BackupHealthCheck(BackupService? service) : IHealthCheck
         var data = condition.Age is { } age
             ? new Dictionary<string, object> { ["ageSeconds"] = age.TotalSeconds }
             : null;
-        var problems = service.Problems.Concat(
-            condition is { Age: null, IsOverdue: false } ? [(condition.Description, service.Remedy)] : []
-        );
-        return
-            string.Join(' ', problems.Select(static one => $"{one.Description} {one.Remedy}")) is { Length: > 0 } text
+        var findings = service
+            .Find()
+            .Concat(
+                condition is { Age: null, IsOverdue: false }
+                    ? [Finding.Degraded(condition.Description, service.Remedy)]
+                    : []
+            );
+        return string.Join(' ', findings.Select(static one => $"{one.Message} {one.Remedy}")) is { Length: > 0 } text
             ? new(failure, text, data: data)
             : new(HealthStatus.Healthy, condition.Description, data: data);
     }

@@ -11,6 +11,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// <summary>Puts a silo's backup parts together, and runs them from its start to its stop.</summary>
 internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     : IRaftBackups,
+        IHealthFindings,
         ILifecycleParticipant<ISiloLifecycle>
 {
     private const int Stage = ServiceLifecycleStage.Active + 2;
@@ -47,33 +48,41 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         : Condition is { LacksOnlyIncrements: true } ? Remedies.IncrementsOverdue()
         : Remedies.BackupOverdue();
 
-    /// <summary>What is wrong with the cluster's backups, each with its remedy.</summary>
+    /// <inheritdoc/>
+    public bool IsFromCatalog => true;
+
+    /// <summary>What is wrong with the cluster's backups; nothing while it waits for a restore.</summary>
     /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
-    public IEnumerable<(string Description, Remedy Remedy)> Problems
+    public IEnumerable<Finding> Find()
     {
-        get
+        if (silo.Ledger.Closure is not null)
         {
-            var notes = silo.Ledger.Known;
-            if (Condition is { IsOverdue: true } late)
-            {
-                yield return (late.Description, Remedy);
-            }
+            yield break;
+        }
 
-            if (notes.Faults.ToArray() is [var first, .. var others])
-            {
-                var more = others.Length == 0 ? "" : $" Further damaged backups: {others.Length}.";
-                yield return ($"A kept backup cannot be restored. {first.Problem}{more}", Remedies.BackupDamaged());
-            }
+        var notes = silo.Ledger.Known;
+        if (Condition is { IsOverdue: true } late)
+        {
+            yield return Finding.Degraded(late.Description, Remedy);
+        }
 
-            if (notes.Check?.Turn is { Failures: >= MaxFailedChecks, Failure: var failure })
-            {
-                yield return ($"The kept backups cannot be checked: {failure}", Remedies.BackupFailing());
-            }
+        if (notes.Faults.ToArray() is [var first, .. var others])
+        {
+            var more = others.Length == 0 ? "" : $" Further damaged backups: {others.Length}.";
+            yield return Finding.Degraded(
+                $"A kept backup cannot be restored. {first.Problem}{more}",
+                Remedies.BackupDamaged()
+            );
+        }
 
-            if (notes.Check?.Rivals is { } rivals)
-            {
-                yield return (rivals, Remedies.BackupPlaceShared());
-            }
+        if (notes.Check?.Turn is { Failures: >= MaxFailedChecks, Failure: var failure })
+        {
+            yield return Finding.Degraded($"The kept backups cannot be checked: {failure}", Remedies.BackupFailing());
+        }
+
+        if (notes.Check?.Rivals is { } rivals)
+        {
+            yield return Finding.Degraded(rivals, Remedies.BackupPlaceShared());
         }
     }
 

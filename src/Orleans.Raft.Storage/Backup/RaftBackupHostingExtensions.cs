@@ -4,6 +4,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Notes;
@@ -90,6 +91,7 @@ public static class RaftBackupHostingExtensions
         ));
         services.AddSingleton<BackupLedger>().AddSingleton<BackupSilo>().AddSingleton<BackupService>();
         services.AddSingleton<IServiceGate>(static provider => provider.GetRequiredService<ClusterLedger>());
+        services.AddSingleton<IHealthFindings>(static provider => provider.GetRequiredService<BackupService>());
         services.AddSingleton<IRaftBackups>(static provider => provider.GetRequiredService<BackupService>());
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider =>
             provider.GetRequiredService<BackupService>()

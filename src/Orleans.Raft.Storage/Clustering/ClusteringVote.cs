@@ -4,7 +4,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <inheritdoc cref="IClusteringVote"/>
-internal sealed class ClusteringVote(ClusteringNode node) : IClusteringVote
+internal sealed class ClusteringVote(ClusteringNode node) : IClusteringVote, IHealthFindings
 {
     /// <inheritdoc/>
     public VoterSurvey? Survey => node.Voter is Voter { HasLeader: false } voter ? voter.Pilot.Survey : null;
@@ -17,6 +17,12 @@ internal sealed class ClusteringVote(ClusteringNode node) : IClusteringVote
             where reason is not null
             select (link.Name, reason),
         ];
+
+    /// <inheritdoc/>
+    public IEnumerable<Finding> Find() =>
+        node.Voter is { Trouble: { Length: > 0 } cause }
+            ? [Finding.Degraded($"The voter {node.Name} does not vote: {cause}", Remedies.VoterIdle(node.Name))]
+            : [];
 
     /// <inheritdoc/>
     public void Describe(string directory, Func<bool> hasData) => node.Data = new(directory, hasData);

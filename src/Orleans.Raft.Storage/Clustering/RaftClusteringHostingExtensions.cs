@@ -87,6 +87,7 @@ public static class RaftClusteringHostingExtensions
             ));
             services.AddSingleton(NewNode);
             services.AddSingleton<IClusteringVote, ClusteringVote>();
+            services.AddSingleton<IHealthFindings, ClusteringVote>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ClusteringLifecycle>();
             services.AddSingleton<IRaftClusteringManagement, RaftClusteringManagement>();
             AddEvictions(services);

@@ -15,6 +15,9 @@ internal sealed class ExpiryManagement(IServiceProvider services, ExpiryPause pa
     private IEnumerable<StateExpiry> Providers =>
         services.GetServices<StateExpiry>().OrderBy(static one => one.Provider, StringComparer.Ordinal);
 
+    /// <inheritdoc/>
+    public bool IsFromCatalog => true;
+
     /// <summary>Reports a pause, unless a restore has caused it and nothing expires anyway.</summary>
     public IEnumerable<Finding> Find() =>
         pause.Reason is { } reason && (reason is ByOperator || Providers.Any(static one => one.All is not []))

@@ -153,7 +153,7 @@ internal sealed class MoveHost
         : ILifecycleParticipant<ISiloLifecycle>,
             IHealthFindings
     {
-        public IEnumerable<Finding> Report() =>
+        IEnumerable<Finding> IHealthFindings.Find() =>
             Find(services, name)?.Report() ?? new UndeclaredMove(name, services).Report();
 
         public void Participate(ISiloLifecycle observer)

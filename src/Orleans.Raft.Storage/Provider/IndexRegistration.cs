@@ -103,7 +103,7 @@ internal static class IndexRegistration
         private IndexWatch? Watch =>
             field ??= IsOfCluster(services) ? services.GetRequiredKeyedService<IndexWatch>(name) : null;
 
-        public IEnumerable<Finding> Report() => Watch?.Report() ?? [];
+        public IEnumerable<Finding> Find() => Watch?.Find() ?? [];
 
         public void Participate(ISiloLifecycle observer)
         {

@@ -13,7 +13,7 @@ namespace Orleans.Raft.Hosting;
 /// groups, the catalog, the time and the replicas that lead here. It needs no running Orleans silo: it reaches the other
 /// silos through <see cref="ISiloLinks"/>, and <see cref="RaftHost"/> tells it when to take each step.
 /// </summary>
-internal sealed partial class LocalRaft : IAsyncDisposable
+internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
 {
     private readonly IServiceProvider _services;
     private readonly RaftOptions _options;
@@ -78,7 +78,7 @@ internal sealed partial class LocalRaft : IAsyncDisposable
     public ILogger Logger => _settings.Logger;
 
     // Resolved on first use, since features depend on this class.
-    private IHealthFindings[] Features => field ??= [.. _services.GetServices<IHealthFindings>()];
+    private IHealthFindings[] Features => field ??= [this, .. _services.GetServices<IHealthFindings>()];
 
     private Parts Present =>
         _parts ?? throw new RaftUnavailableException($"The silo {Silo} has not opened its store yet.");
@@ -134,24 +134,48 @@ internal sealed partial class LocalRaft : IAsyncDisposable
             : health;
     }
 
-    /// <summary>What is wrong in this silo, and the verdict on the cluster by the findings of a survey.</summary>
+    /// <summary>
+    /// What is wrong in this silo, and the verdict on the cluster by the findings of a survey. The status, the check
+    /// <c>raft</c> and the gauge behind the alerts all show this result.
+    /// </summary>
     public RaftHealth Judge(CopyFindings cluster)
     {
         var health = GetHealth();
-        var situation = Situation.Of(cluster, health.Voters, _silos.IsGone) with
+        var situation = SituationOf(cluster) with
         {
-            Rejections = health.RejectingVoters,
             FewCopies = health.FewCopies,
             Others =
             [
                 .. health.Closure is var (reason, remedy)
                     ? [Finding.Unavailable(reason, remedy)]
                     : Array.Empty<Finding>(),
-                .. IsOpen ? Features.SelectMany(static feature => feature.Find()) : [],
+                .. IsOpen ? Features.Where(static one => one.IsFromCatalog).SelectMany(static one => one.Find()) : [],
             ],
         };
         return health with { Cluster = cluster, Findings = Diagnosis.Of(situation) };
     }
+
+    /// <summary>The findings of a survey, with what membership and this silo's voter know of the silos.</summary>
+    public Situation SituationOf(CopyFindings cluster)
+    {
+        var (catalog, vote) = (_parts?.Opened.Catalog.Current, _settings.Vote);
+        var holders = catalog is null ? [] : Holders.Of(catalog).ToHashSet(StringComparer.Ordinal);
+        var members =
+            from one in _silos.Members
+            where one.Value.Status is not SiloStatus.Dead
+            let state = one.Value.Status is SiloStatus.Active ? SiloState.Live
+            : one.Value.Status.IsTerminating() ? SiloState.Stopping
+            : SiloState.Joining
+            select new JudgedSilo(one.Key, state)
+            {
+                HasReplicas = catalog is not null && Opened.Roster.Occupied(catalog).Contains(one.Key),
+                IsHolder = holders.Contains(one.Key),
+            };
+        return Situation.Of(cluster, vote?.Survey, members) with { Rejections = vote?.Rejections ?? [] };
+    }
+
+    /// <inheritdoc/>
+    IEnumerable<Finding> IHealthFindings.Find() => GetHealth().OwnFinding is { } own ? [own] : [];
 
     /// <inheritdoc cref="SiloFindings.OnFailed"/>
     public void OnFailed(string name, TimeSpan waited, string error) =>
@@ -287,8 +311,7 @@ internal sealed partial class LocalRaft : IAsyncDisposable
 
         var (endpoints, groups, progress, former) = (NewPeers(), _lookup.Groups, _lookup.Progress, _parts);
         var raft = new RaftSilo(_settings, store, stateStore, _silos, endpoints, endpoints, groups, Finder, progress);
-        raft.Findings.FindOwn = () =>
-            Features.SelectMany(static feature => feature.Report()).Prepend(GetHealth().OwnFinding).OfType<Finding>();
+        raft.Findings.Features = () => Features.Where(static feature => !feature.IsFromCatalog);
         Opening?.Invoke(raft);
         _parts = new Parts(
             raft,

@@ -56,7 +56,7 @@ internal sealed partial class MistypedSettings(IOptions<SiloOptions> silo, ILogg
     }
 
     /// <inheritdoc/>
-    public IEnumerable<Finding> Report() =>
+    public IEnumerable<Finding> Find() =>
         _mistakes.Values.Select(mistake =>
             Finding.Degraded($"A setting of {silo.Value.SiloName} is mistyped: {mistake}", Remedies.SettingMistyped())
         );

@@ -29,7 +29,7 @@ public sealed class JudgementTests
         var status = new RaftGroupStatus("g", 0, roles[0] == 'l' ? "s0" : null, 1, 0, 0, [.. replicas]);
         var group = GroupView.Of(status, [roles.IndexOf('x', StringComparison.Ordinal)], lacksMajority);
         Assert.Equal(health, $"{group.Health}");
-        var situation = ClusterReader.WithGroups(new(CopyFindings.None, []), [group]);
+        var situation = new Situation(ClusterReader.WithGroups(CopyFindings.None, [group]), []);
         Assert.Equal(health is "Healthy" or "Moving", Diagnosis.Of(situation) is []);
     }
 
@@ -41,7 +41,8 @@ public sealed class JudgementTests
         Assert.Single(Judge(dead with { Replicas = 1 }));
         Assert.Single(Judge(dead with { IsVoter = true }));
 
-        static Finding[] Judge(SiloView silo) => Diagnosis.Of(new(CopyFindings.None, [silo.Judged]));
+        static Finding[] Judge(SiloView silo) =>
+            Diagnosis.Of(new(CopyFindings.None with { Voters = new() { HasLeader = true } }, [silo.Judged]));
     }
 
     [Fact]

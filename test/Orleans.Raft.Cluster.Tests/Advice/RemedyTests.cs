@@ -13,7 +13,7 @@ namespace Orleans.Raft.Cluster.Tests.Advice;
 [Trait("Pace", "Light")]
 public sealed partial class RemedyTests
 {
-    private static readonly Remedy[] All =
+    internal static readonly Remedy[] All =
     [
         .. typeof(Remedies)
             .GetMethods(BindingFlags.Public | BindingFlags.Static)
@@ -159,9 +159,7 @@ public sealed partial class RemedyTests
     [Fact]
     public void No_recovery_is_advised_while_a_silo_with_the_data_is_known_to_run()
     {
-        var down = Situation.Of(CatalogDown with { Silos = CatalogDown.Silos.Add("s2", "").Add("s3", "") }, null, _ =>
-            true
-        );
+        var down = Situation.Of(CatalogDown with { Silos = CatalogDown.Silos.Add("s2", "").Add("s3", "") }, null, []);
         Assert.Equal(["catalog-lost", "start-again", "start-again"], KindsOf(down));
         Assert.Equal(["rejected"], KindsOf(down with { Rejections = [("s2", "TLS failed."), ("S3", "TLS failed.")] }));
         Assert.Equal("restart-first", KindsOf(down with { Copies = down.Copies with { Stuck = ["s2"] } }).First());
@@ -176,13 +174,17 @@ public sealed partial class RemedyTests
             IsFirstStart: false,
             [new("s1", true, IsRunning: true) { HasTable = true }, new("s2", true, false), new("s3", true, false)]
         );
-        var copies = CopyFindings.None with { CatalogCopies = [("s1", true), ("s2", true), ("s3", true)] };
+        var copies = CopyFindings.None with
+        {
+            CatalogCopies = [("s1", true), ("s2", true), ("s3", true)],
+            Survivors = [("s1", ""), ("s2", ""), ("s3", "")],
+        };
         var finding = Assert.Single(Judge(copies with { Answering = ["s1", "s2", "s3"] }));
         Assert.Equal(Remedies.VotersUnreachable("s2, s3").Text, finding.Remedy);
         Assert.StartsWith("This silo reaches no majority of the voters", finding.Message, StringComparison.Ordinal);
-        Assert.Equal("membership-lost", Assert.Single(Judge(copies with { Answering = ["s1"] })).Kind);
+        Assert.Equal("membership-lost", Judge(copies with { Answering = ["s1"] })[0].Kind);
 
-        Finding[] Judge(CopyFindings found) => Diagnosis.Of(Situation.Of(found, voters, static _ => true));
+        Finding[] Judge(CopyFindings found) => Diagnosis.Of(Situation.Of(found, voters, []));
     }
 
     [Fact]

@@ -13,6 +13,11 @@ internal static class Health
         Remedies.ExpiryPaused().Kind,
         Remedies.IndexFailing().Kind,
         Remedies.QueuesFull().Kind,
+        Remedies.BackupOverdue().Kind,
+        Remedies.BackupFailing().Kind,
+        Remedies.BackupDamaged().Kind,
+        Remedies.BackupPlaceShared().Kind,
+        Remedies.IncrementsOverdue().Kind,
     ];
 
     public static Task AwaitAsync(SimCluster cluster) =>

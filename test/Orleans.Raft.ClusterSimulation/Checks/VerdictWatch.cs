@@ -5,7 +5,8 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>
 /// Compares each silo's verdict, its advice and its answers to "can-stop" with what is really so
 /// (docs/internals/safety.md#health). A silo learns of a change only with its next survey, so it is held only to facts that
-/// have lasted for <see cref="Notice"/>, on a network that neither loses nor delays messages.
+/// have lasted for <see cref="Notice"/>. While messages are lost or late, a silo may miss one that runs, but it must not
+/// say healthy in spite of a fault.
 /// </summary>
 internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
 {
@@ -40,6 +41,7 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
 
     private enum Fact
     {
+        Reliable,
         Runs,
         Open,
         Unsurveyed,
@@ -93,7 +95,12 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
     {
         var network = cluster.Network;
         var running = cluster.Active.Where(silo => !silo.Process.IsPaused && Knows(silo, silo)).ToArray();
-        foreach (var silo in network is { LossPercent: 0, DelayPercent: 0, Lagging.Count: 0 } ? running : [])
+        if (network is { LossPercent: 0, DelayPercent: 0, Lagging.Count: 0 })
+        {
+            yield return (Fact.Reliable, network, null);
+        }
+
+        foreach (var silo in running)
         {
             yield return (Fact.Runs, silo, null);
             foreach (var other in running.Where(other => other != silo && Knows(silo, other)))
@@ -167,7 +174,9 @@ internal sealed class VerdictWatch(SimCluster cluster, ServiceWatch service)
         }
 
         var health = judge.Local.Judge(judge.Local.Opened.Survey.Judge());
-        var known = Array.FindAll(steady, silo => silo == judge || IsKnownToRun(judge, silo, steady));
+        var known = Array.FindAll(steady, silo =>
+            silo == judge || (Lasts(Fact.Reliable, cluster.Network) && IsKnownToRun(judge, silo, steady))
+        );
 
         // A silo that is cut off keeps an old catalog.
         var groups = Array.FindAll(SteadyGroups(Notice), one =>

@@ -40,7 +40,7 @@ internal static class ScaleScenarios
         var isForward = false;
         cluster.Asked += request => isForward = request.Forward is not null;
 
-        Assert.Empty(Diagnosis.Of(Situation.Of(await CheckAsync(static (_, _) => false), null, static _ => false)));
+        Assert.Empty(Diagnosis.Of(Situation.Of(await CheckAsync(static (_, _) => false), null, [])));
         Assert.Equal(0, asked);
 
         // Membership declares no silo dead.

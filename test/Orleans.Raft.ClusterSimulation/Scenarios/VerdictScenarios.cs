@@ -444,7 +444,9 @@ internal static class VerdictScenarios
                 cluster.Note(isFull ? Fault.FullDisk : Fault.OneWayPartition, $"{machines[0].Name}, {cuts} links cut");
                 cluster.Network.Cuts.Add((from, to) => from == machines[0] && machines[1..(1 + cuts)].Contains(to));
                 (machines[^1].Disk.IsFull, machines[^1].Disk.LacksFiles) = (isFull, cuts > 0);
+                (cluster.Network.LossPercent, cluster.Network.DelayPercent) = isFull && cuts > 0 ? (5, 5) : (0, 0);
                 await world.WaitAsync(Seconds(22));
+                (cluster.Network.LossPercent, cluster.Network.DelayPercent) = (0, 0);
                 cluster.Network.Cuts.Clear();
                 machines[^1].Disk.IsFull = false;
                 await Health.AwaitAsync(cluster);

@@ -78,6 +78,6 @@ public sealed class TypedValuesTests
         section["AuditInterval"] = "2.00:00:00";
         configuration.Reload();
         Assert.Equal(TimeSpan.FromDays(2), placement.Read().AuditInterval);
-        Assert.Empty(provider.GetRequiredService<MistypedSettings>().Report());
+        Assert.Empty(provider.GetRequiredService<MistypedSettings>().Find());
     }
 }

@@ -75,7 +75,7 @@ public sealed class CopyFindingsTests
     }
 
     private static IEnumerable<string> Messages(CopyFindings findings) =>
-        Diagnosis.Of(Situation.Of(findings, null, static _ => true)).Select(static finding => finding.Message);
+        Diagnosis.Of(Situation.Of(findings, null, [])).Select(static finding => finding.Message);
 
     // The first replicas of each group vote. The report of db-0 on orders/0 may be changed.
     private CopyFindings Judge(string dead = "", Action<ReplicaReport>? change = null) =>

@@ -108,7 +108,7 @@ public sealed class StopVerdictTests
         var copies = CopyFindings.Of(_scene.Catalog, silo =>
             reports[silo] is { } report ? new PeerAnswer { Report = report } : new PeerAnswer { Failure = "dead" }
         );
-        return Diagnosis.Of(Situation.Of(copies, null, static _ => true));
+        return Diagnosis.Of(Situation.Of(copies, null, []));
     }
 
     private IEnumerable<string> WhyNotStop(string silo, params string[] troubles)

@@ -28,7 +28,9 @@ public sealed class SurveyPaceTests
         Faulted = [(new("carts", 3), "s2", true)],
         Damaged = [(new("carts", 4), "s3")],
         Waiting = [("s2", "it has no catalog")],
-        Problems = [Finding.Unavailable("Writes fail.", Remedies.CallsFail("s4") with { Group = "carts/0" })],
+        Leaderless = [new("carts", 1)],
+        Voters = new() { HasLeader = true },
+        Reported = [Finding.Unavailable("Writes fail.", Remedies.CallsFail("s4") with { Group = "carts/0" })],
         Stuck = ["s2"],
         Draining = ["s3"],
         HasNoHolder = true,
@@ -118,6 +120,6 @@ public sealed class SurveyPaceTests
         Assert.Equal(Advise(Lack), Advise(read));
 
         static IEnumerable<string> Advise(CopyFindings findings) =>
-            Diagnosis.Of(Situation.Of(findings, null, static _ => true)).Select(static one => $"{one}");
+            Diagnosis.Of(Situation.Of(findings, null, [])).Select(static one => $"{one}");
     }
 }

@@ -66,6 +66,7 @@ internal sealed partial class VoterPilot(
         report.Declines = placement.HoldsReplicas is false;
         report.Zone = placement.Zone;
         report.Obstacle = _last?.Plan.Obstacle ?? "";
+        report.LacksSpare = _last is { Picture: var seen } && !VoterPlanner.RankSpares(seen, seen.Voters).Any();
         report.Staying.Add(
             silo.Catalog.Current?.PlacementOf(CatalogGroups.MetaId)!.Staying().Select(static one => one.Silo) ?? []
         );

@@ -58,7 +58,7 @@ internal sealed partial class IndexWatch(
     }
 
     /// <inheritdoc/>
-    public IEnumerable<Finding> Report() =>
+    public IEnumerable<Finding> Find() =>
         _failing
             .Values.Where(one => IsRecent(one) && raft.Time.GetElapsedTime(one.First, one.Last) >= FailingTime)
             .OrderBy(static one => one.Index.Id)

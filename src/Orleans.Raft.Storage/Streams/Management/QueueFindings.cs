@@ -1,77 +1,32 @@
 using Orleans.Raft.Cluster;
-using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Streams;
 
-/// <summary>What is wrong with the queues on this silo, for the health check and the cluster's status.</summary>
+/// <summary>What is wrong with the queues that this silo leads.</summary>
 internal sealed class QueueFindings(IEnumerable<StreamQueues> providers) : IHealthFindings
 {
     /// <summary>The most stuck deliveries, or stalled queues, that a report names.</summary>
-    public const int MaxNamed = 5;
+    private const int MaxNamed = 5;
+
+    private readonly Lock _gate = new();
+    private Task _reading = Task.CompletedTask;
+    private volatile Finding[] _stored = [];
 
     /// <summary>The stuck deliveries of a queue as this silo's replica has them, the oldest first.</summary>
     /// <exception cref="StateElsewhereException">The replica can't be read.</exception>
     public static IEnumerable<DeliveryFailure> ReadStuck(StreamQueues provider, StreamQueue queue) =>
         FailureList.Decode(queue.Local.ReadFailures()).Oldest.Where(provider.IsStuck);
 
-    /// <summary>The queues that this silo leads, and whose undelivered events take most of their room.</summary>
-    public string[] FindFullQueues() =>
-        Read<string>(
-            static queue => queue.IsLedHere,
-            static (provider, queue) =>
-                QueueFill.ShareOf(queue.Local, provider.Options.MaxQueueBytes) > QueueFill.NearlyFull
-                    ? [queue.Id.ToString()]
-                    : []
-        );
-
-    /// <summary>The stuck deliveries of the queues that have a replica on this silo, the oldest first.</summary>
-    public StuckDelivery[] FindStuck() =>
-        [
-            .. Read(
-                    static queue => queue.Replica is not null,
-                    static (provider, queue) =>
-                        ReadStuck(provider, queue)
-                            .Select(failure => new StuckDelivery(
-                                provider.Name,
-                                failure.Id.Format(queue.Id.Index),
-                                failure.Describe(provider, provider.Time.GetUtcNow()),
-                                failure.Since,
-                                failure.HasEvent,
-                                OrleansStreaming.IsImplicit(failure.Id.Subscription)
-                            )
-                            {
-                                IsLedHere = queue.IsLedHere,
-                            })
-                )
-                .OrderBy(static one => one.Since),
-        ];
-
-    /// <summary>The queues that this silo leads, and that have made no progress for longest.</summary>
-    public StalledQueue[] FindStalled() =>
-        [
-            .. providers
-                .SelectMany(static provider => provider.Found, static (_, queue) => queue.Stall)
-                .OfType<StalledQueue>()
-                .OrderByDescending(static one => one.Seconds)
-                .Take(MaxNamed),
-        ];
-
-    /// <inheritdoc/>
-    public IEnumerable<Finding> Report() => FindStalled().Select(static one => one.Summarize());
-
-    /// <inheritdoc/>
-    public IEnumerable<Finding> Find()
+    /// <summary>The findings for the oldest stuck deliveries, and for queues whose lag takes most of their room.</summary>
+    public static IEnumerable<Finding> Of(StuckDelivery[] stuck, string[] full)
     {
-        foreach (var one in FindStalled())
+        foreach (var one in stuck.OrderBy(static one => one.Since).Take(MaxNamed))
         {
-            yield return one.Describe();
-        }
-
-        var stuck = FindStuck();
-        foreach (var one in stuck.Take(MaxNamed))
-        {
-            yield return Finding.Degraded(one.Text, one.Advise());
+            yield return Finding.Degraded(one.Text, one.Advise()) with
+            {
+                WithoutKeys = $"The delivery {one.Id} of '{one.Provider}' is stuck.",
+            };
         }
 
         if (stuck.Length > MaxNamed)
@@ -79,29 +34,65 @@ internal sealed class QueueFindings(IEnumerable<StreamQueues> providers) : IHeal
             yield return Finding.Degraded("Further deliveries are stuck.", Remedies.DeliveriesStuck());
         }
 
-        if (FindFullQueues() is [_, ..] full)
+        if (full.Length > 0)
         {
             yield return Finding.Degraded(
-                $"Undelivered events leave little or no room in {string.Join(", ", full)}.",
+                $"Subscribers are so far behind that there is little or no room in {Words.Count(full.Length, "queue")}: {Words.List(full)}.",
                 Remedies.QueuesFull()
             );
         }
     }
 
-    private T[] Read<T>(Func<StreamQueue, bool> isChosen, Func<StreamQueues, StreamQueue, IEnumerable<T>> read)
+    /// <inheritdoc/>
+    public IEnumerable<Finding> Find() =>
+        providers
+            .SelectMany(static provider => provider.Found, static (_, queue) => queue.Stall)
+            .OfType<StalledQueue>()
+            .OrderByDescending(static one => one.Seconds)
+            .Take(MaxNamed)
+            .Select(static one => one.Describe())
+            .Concat(_stored);
+
+    /// <inheritdoc/>
+    public Task RefreshAsync()
+    {
+        lock (_gate)
+        {
+            return _reading = _reading.IsCompleted ? Task.Run(Refresh) : _reading;
+        }
+    }
+
+    private static IEnumerable<string> FindFull(StreamQueues provider, StreamQueue queue) =>
+        QueueFill.ShareOf(queue.Local, provider.Options.MaxQueueBytes) > QueueFill.NearlyFull ? [$"{queue.Id}"] : [];
+
+    private static IEnumerable<StuckDelivery> FindStuck(StreamQueues provider, StreamQueue queue) =>
+        from failure in ReadStuck(provider, queue)
+        select new StuckDelivery(
+            provider.Name,
+            failure.Id.Format(queue.Id.Index),
+            failure.Describe(provider, provider.Time.GetUtcNow()),
+            failure.Since,
+            failure.HasEvent,
+            OrleansStreaming.IsImplicit(failure.Id.Subscription)
+        );
+
+    private void Refresh() => _stored = [.. Of(Read(FindStuck), Read(FindFull))];
+
+    private T[] Read<T>(Func<StreamQueues, StreamQueue, IEnumerable<T>> read)
     {
         var found = new List<T>();
         foreach (var provider in providers)
         {
-            foreach (var queue in provider.Found.Where(isChosen))
+            foreach (var queue in provider.Found.Where(static queue => queue.IsLedHere))
             {
                 try
                 {
                     found.AddRange(read(provider, queue));
                 }
-                catch (StateElsewhereException)
+                catch (Exception exception)
+                    when (exception is StateElsewhereException or LogStoreException or ObjectDisposedException)
                 {
-                    // The replica is arriving, leaving or damaged, and the other silos report the queue.
+                    // The replica is leaving or has stopped, and the next leader reports the queue.
                 }
             }
         }
@@ -110,7 +101,7 @@ internal sealed class QueueFindings(IEnumerable<StreamQueues> providers) : IHeal
     }
 }
 
-/// <summary>A stuck delivery, as silos tell each other of it.</summary>
+/// <summary>A stuck delivery, which silos up to release 0.4.0 send as JSON.</summary>
 /// <param name="Provider">Its stream provider.</param>
 /// <param name="Id">Its id for operators.</param>
 /// <param name="Text">What is stuck, and why.</param>
@@ -126,9 +117,6 @@ internal sealed record StuckDelivery(
     bool IsImplicit
 )
 {
-    /// <summary>Whether the reporting silo leads its queue, and so is up to date.</summary>
-    public bool IsLedHere { get; init; }
-
     /// <summary>The remedy, with only those commands that apply.</summary>
     public Remedy Advise()
     {

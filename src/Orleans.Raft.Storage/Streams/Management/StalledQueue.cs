@@ -9,10 +9,6 @@ namespace Orleans.Raft.Storage.Streams;
 /// <param name="Cause">A sentence without its period.</param>
 internal sealed record StalledQueue(string Group, string Stream, double Seconds, string Cause)
 {
-    /// <summary>The finding without the application's keys and errors.</summary>
-    public Finding Summarize() =>
-        Finding.Degraded($"The queue {Group} has undelivered events, and makes no progress.", Remedies.QueueStalled());
-
     /// <summary>The finding with the stream and the cause.</summary>
     public Finding Describe() =>
         Finding.Degraded(
@@ -20,6 +16,6 @@ internal sealed record StalledQueue(string Group, string Stream, double Seconds,
             Remedies.QueueStalled()
         ) with
         {
-            WithoutKeys = Summarize().Message,
+            WithoutKeys = $"The queue {Group} has undelivered events, and makes no progress.",
         };
 }

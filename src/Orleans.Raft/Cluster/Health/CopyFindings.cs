@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
@@ -24,6 +25,12 @@ internal sealed record CopyFindings(
 
     /// <summary>Groups that have a majority, of which too few replicas can write.</summary>
     public ImmutableArray<RaftGroupId> Unwritable { get; init; } = [];
+
+    /// <summary>Groups that have a majority and no leader.</summary>
+    public ImmutableArray<RaftGroupId> Leaderless { get; init; } = [];
+
+    /// <summary>The voters of the membership table; none without Raft clustering.</summary>
+    public FoundVoters Voters { get; init; } = new();
 
     /// <summary>Groups that lack a majority because of <see cref="UnregisteredGroups"/>. They are in no other list.</summary>
     public ImmutableArray<RaftGroupId> Unregistered { get; init; } = [];
@@ -125,6 +132,8 @@ internal sealed record CopyFindings(
             UnderReplicated = IdsOf(lacking),
             WithoutMajority = IdsOf(stopped),
             Unwritable = [.. unwritable.Select(static placement => placement.Group)],
+            Leaderless = IdsOf([.. lacking.Except(stopped).Where(static group => group.IsElecting)]),
+            Voters = ReportedFindings.OfVoters(reports, catalog, isSilent),
             Unregistered = IdsOf(unregistered),
             Silos = FindCauses(groups, lacking.Union(stopped), answers),
             Reported =
@@ -367,6 +376,10 @@ internal sealed record CopyFindings(
         public RaftGroupId Id => Placement.Group;
 
         public IEnumerable<ReplicaReport> Reports => Copies.Select(static copy => copy.Report).OfType<ReplicaReport>();
+
+        public bool IsElecting =>
+            Reports.Any(static report => report.HeldUp == Replica.KnowsNoLeader)
+            && Reports.All(static report => report.Role != (int)RaftRole.Leader);
 
         public bool HasFault => Reports.Any(static report => report.Fault.Length > 0);
     }

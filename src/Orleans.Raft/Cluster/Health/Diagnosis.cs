@@ -25,8 +25,7 @@ internal static class Diagnosis
             .. situation.Rejections.Count > 0
                 ? [OfRejections(situation.Rejections, situation.IsShutOut)]
                 : Array.Empty<Finding>(),
-            // Reports name no keys of the application. The same finding with its keys takes their place.
-            .. copies.Reported.Where(reported => !situation.Others.Any(one => one.WithoutKeys == reported.Message)),
+            .. copies.Reported,
             .. OfDamage(copies),
             .. situation.Silos.Select(silo => OfSilo(silo, situation)).OfType<Finding>(),
             .. OfGroups(situation),
@@ -65,10 +64,14 @@ internal static class Diagnosis
         IEnumerable<Finding> FindWith(SiloReport own)
         {
             var copies = CopyFindings.Of(catalog, name => new() { Report = name == silo ? own : seen[name].Report });
-            return Of(Situation.Of(copies, voters: null, static _ => true))
+            return Of(Situation.Of(copies, voters: null, members: []))
                 .Where(static one => one.Severity is Verdict.Unavailable);
         }
     }
+
+    /// <summary>The finding for a silo that is on its way into the cluster.</summary>
+    public static Finding OfStart(string silo) =>
+        Finding.Degraded($"The silo {silo} is starting.", Remedies.SiloStarting(silo));
 
     /// <summary>What gives the vote of a silo that is gone a successor, while no spare runs.</summary>
     public static Remedy AdviseSpare(string voter, IEnumerable<JudgedSilo> silos) =>
@@ -145,9 +148,9 @@ internal static class Diagnosis
 
     private static IEnumerable<Finding> OfGroups(Situation situation)
     {
-        if (situation.Leaderless.Count > 0)
+        if (situation.Copies.Leaderless is [_, ..] leaderless)
         {
-            yield return Finding.Degraded(Describe("There is no leader in", situation.Leaderless), Remedies.Electing());
+            yield return Finding.Degraded(Describe("There is no leader in", leaderless), Remedies.Electing());
         }
 
         if (situation.Lacking.Count > 0)
@@ -240,12 +243,12 @@ internal static class Diagnosis
                 Finding.Degraded($"The silo {name} runs with an empty data directory.", Remedies.DirectoryLost(name)),
             SiloState.Live when silo.Waits.Length == 0 => null,
             SiloState.Live => Finding.Degraded($"The silo {name} is not ready: {silo.Waits}", Remedies.NotReady(name)),
-            SiloState.Joining => Finding.Degraded($"The silo {name} is starting.", Remedies.SiloStarting(name)),
+            SiloState.Joining => OfStart(name),
             SiloState.Stopping => Finding.Degraded($"The silo {name} is stopping.", Remedies.StartAgain(name)),
             _ => Finding.Degraded(
                 $"The silo {name} {(silo.State is SiloState.Dead ? "is down" : "does not answer")}.",
                 isIrreplaceable ? Remedies.StartAgain(name)
-                    : silo.IsVoter && situation.LacksSpare ? AdviseSpare(name, situation.Silos)
+                    : silo.IsVoter && copies.Voters.LacksSpare ? AdviseSpare(name, situation.Silos)
                     : Remedies.SiloDown(name)
             ),
         };

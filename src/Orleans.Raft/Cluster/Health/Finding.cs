@@ -36,6 +36,10 @@ internal sealed record Finding(Verdict Severity, string Message, string Remedy)
     [JsonIgnore]
     public string? WithoutKeys { get; init; }
 
+    /// <summary>The silo in whose report it came; null if it follows from the reports, or from the catalog.</summary>
+    [JsonIgnore]
+    public string? Source { get; init; }
+
     public static Finding Degraded(string message, Remedy remedy) => Of(Verdict.Degraded, message, remedy);
 
     public static Finding Unavailable(string message, Remedy remedy) => Of(Verdict.Unavailable, message, remedy);

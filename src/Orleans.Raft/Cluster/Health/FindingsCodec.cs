@@ -23,6 +23,8 @@ internal static class FindingsCodec
             ListsReported = true,
             UnderReplicated = { Encode(findings.UnderReplicated) },
             WithoutMajority = { Encode(findings.WithoutMajority) },
+            Voters = findings.Voters,
+            Leaderless = { Encode(findings.Leaderless) },
             Unwritable = { Encode(findings.Unwritable) },
             Unregistered = { Encode(findings.Unregistered) },
             Disputed = { Encode(findings.Disputed) },
@@ -73,6 +75,8 @@ internal static class FindingsCodec
             [.. answer.NonHolders]
         )
         {
+            Voters = answer.Voters ?? new(),
+            Leaderless = Read(answer.Leaderless),
             Unwritable = Read(answer.Unwritable),
             Unregistered = Read(answer.Unregistered),
             Disputed = Read(answer.Disputed),
@@ -106,7 +110,9 @@ internal static class FindingsCodec
         new()
         {
             IsUnavailable = finding.Severity is Verdict.Unavailable,
-            Message = finding.Message,
+            Message = finding.WithoutKeys ?? finding.Message,
+            WithKeys = finding.WithoutKeys is null ? "" : finding.Message,
+            Source = finding.Source ?? "",
             Kind = finding.Kind ?? "",
             Remedy = finding.Remedy,
             Silo = finding.Silo ?? "",
@@ -117,9 +123,15 @@ internal static class FindingsCodec
     public static Finding Read(FindingReport found)
     {
         Remedy remedy = new(found.Kind, found.Remedy, NullIfEmpty(found.Silo), NullIfEmpty(found.Group));
-        return found.IsUnavailable
+        var finding = found.IsUnavailable
             ? Finding.Unavailable(found.Message, remedy)
             : Finding.Degraded(found.Message, remedy);
+        return finding with
+        {
+            Message = NullIfEmpty(found.WithKeys) ?? found.Message,
+            WithoutKeys = found.WithKeys.Length > 0 ? found.Message : null,
+            Source = NullIfEmpty(found.Source),
+        };
 
         static string? NullIfEmpty(string text) => text.Length == 0 ? null : text;
     }

@@ -29,9 +29,11 @@ internal static class ReportedFindings
             .. OfSilentLinks(reports).Take(1),
             .. CertificateFindings.Of(reports.Select(static one => (one.Key, (SiloReport?)one.Value))),
             .. reports
-                .Values.SelectMany(static report => report.Findings)
-                .DistinctBy(static one => one.Message)
-                .Select(FindingsCodec.Read),
+                .SelectMany(
+                    static one => one.Value.Findings,
+                    static (one, found) => FindingsCodec.Read(found) with { Source = one.Key }
+                )
+                .DistinctBy(static one => (one.Kind, one.WithoutKeys ?? one.Message)),
             .. from one in reports
             where
                 one.Value.Facts is { FreeBytes: < LowDiskBytes } disk && disk.FreeBytes < disk.DiskBytes * LowDiskShare
@@ -40,6 +42,36 @@ internal static class ReportedFindings
                 Remedies.DiskFull(one.Key)
             ),
         ];
+
+    /// <summary>The voters of the membership table, by the report of a working one if possible.</summary>
+    /// <param name="reports">The reports of all silos that have answered.</param>
+    /// <param name="catalog">Spells the names of the others, since those of voters are case-insensitive.</param>
+    /// <param name="isSilent">Whether a silo is active in membership, and was asked in vain.</param>
+    public static FoundVoters OfVoters(
+        IReadOnlyDictionary<string, SiloReport> reports,
+        Catalog catalog,
+        Func<string, bool>? isSilent
+    )
+    {
+        var votes = reports
+            .Where(static one => one.Value.Facts?.Vote is not null)
+            .Select(static one => (Silo: one.Key, one.Value.Facts.Vote))
+            .ToArray();
+        var best = votes.Select(static one => one.Vote).MaxBy(static vote => (vote.IsWorking, vote.Voters.Count));
+        var silos = votes
+            .Select(static one => (one.Vote.Name, one.Silo))
+            .Concat(catalog.Silos.Select(static one => (Name: one.Silo, one.Silo)))
+            .ToLookup(static one => one.Name, static one => one.Silo, StringComparer.OrdinalIgnoreCase);
+        var names = (best?.Voters ?? []).Select(name => silos[name].FirstOrDefault(name)).Distinct().ToArray();
+        return new()
+        {
+            Names = { names },
+            Idle = { names.Where(name => votes.Any(one => one.Silo == name && !one.Vote.IsWorking)) },
+            Silent = { names.Where(name => isSilent?.Invoke(name) is true) },
+            HasLeader = best is { IsWorking: true },
+            LacksSpare = votes.Any(static one => one.Vote.LacksSpare),
+        };
+    }
 
     /// <summary>The finding for a silo without replicas that should run, and has sent no report.</summary>
     public static Finding OfSilentWorker(string silo) =>

@@ -19,11 +19,13 @@ internal sealed class SiloFindings(
     OverloadMeter overload
 )
 {
+    private static readonly TimeSpan RefreshWait = TimeSpan.FromMilliseconds(200);
+
     // Separate, because the groups' own answers would count as successes. Each family stands as its first group.
     private readonly FailingCalls _aboveGroups = new(settings.Clock);
 
-    /// <summary>Finds the silo's own faults. It runs for each report, so it must not wait.</summary>
-    public Func<IEnumerable<Finding>> FindOwn { get; set; } = static () => [];
+    /// <summary>The parts above this layer whose findings go into the report.</summary>
+    public Func<IEnumerable<IHealthFindings>> Features { get; set; } = static () => [];
 
     /// <summary>A call has failed although no group has failed it, and not through a mistake of its caller.</summary>
     /// <param name="name">The family.</param>
@@ -33,11 +35,13 @@ internal sealed class SiloFindings(
         _aboveGroups.OnFailed(new(name, 0), isWrite: false, waited, error);
 
     /// <summary>Adds what a request asks for.</summary>
-    public void Complete(PeerRequest request, SiloReport report)
+    public async Task CompleteAsync(PeerRequest request, SiloReport report)
     {
         report.Links.Add(links.Report(isComplete: request.WantsLinks));
         if (request is { IsBrief: true, Report.Length: 0 })
         {
+            await Task.WhenAll(Features().Select(static feature => feature.RefreshAsync()))
+                .CompletesWithinAsync(RefreshWait, settings.Time, CancellationToken.None);
             report.FailedCalls.Add(
                 calls.Report(
                     (id, isWrite) => groups.TryFind(id, out var group) ? group.Client.LongestWait(isWrite) : default
@@ -54,7 +58,7 @@ internal sealed class SiloFindings(
                 failing
                     .Append(FindOverload())
                     .Append(stalls.Finding)
-                    .Concat(FindOwn())
+                    .Concat(Features().SelectMany(static feature => feature.Find()))
                     .OfType<Finding>()
                     .Select(FindingsCodec.Encode)
             );

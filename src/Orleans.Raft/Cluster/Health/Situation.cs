@@ -33,22 +33,18 @@ internal sealed record JudgedSilo(string Name, SiloState State)
 }
 
 /// <summary>
-/// All that a silo knows of the cluster: the input of <see cref="Diagnosis"/>. A health check or a gauge has only the
-/// survey's findings. The status also asks each replica and the membership table, and replaces some defaults.
+/// All that a silo knows of the cluster: the input of <see cref="Diagnosis"/>.
 /// </summary>
 /// <param name="Copies">The findings of the silo's survey.</param>
 /// <param name="Silos">At least the silos with which something is wrong.</param>
 internal sealed record Situation(CopyFindings Copies, IReadOnlyList<JudgedSilo> Silos)
 {
     /// <summary>The groups that have no majority.</summary>
-    public IReadOnlyList<RaftGroupId> Lost { get; init; } = Copies.WithoutMajority;
+    public IReadOnlyList<RaftGroupId> Lost => Copies.WithoutMajority;
 
     /// <summary>The other groups that lack a working copy.</summary>
-    public IReadOnlyList<RaftGroupId> Lacking { get; init; } =
-    [.. Copies.UnderReplicated.Except(Copies.WithoutMajority).Except(Copies.Unwritable)];
-
-    /// <summary>The other groups that have no leader.</summary>
-    public IReadOnlyList<RaftGroupId> Leaderless { get; init; } = [];
+    public IReadOnlyList<RaftGroupId> Lacking =>
+        [.. Copies.UnderReplicated.Except(Copies.WithoutMajority).Except(Copies.Unwritable)];
 
     /// <summary>What the silo's voter has found of the others; null while it knows a leader, or if there is none.</summary>
     public VoterSurvey? Voters { get; init; }
@@ -60,11 +56,9 @@ internal sealed record Situation(CopyFindings Copies, IReadOnlyList<JudgedSilo> 
     public bool IsShutOut =>
         Outages.IsShutOut(Copies, Voters, Rejections.Count) || (IsTableLost && Rejections.Count > 0);
 
-    /// <summary>The membership table has not answered.</summary>
-    public bool IsTableSilent { get; init; }
-
-    /// <summary>The voters have answered that no spare runs.</summary>
-    public bool LacksSpare { get; init; }
+    /// <summary>Too few voters take part for the membership table to answer.</summary>
+    public bool IsTableSilent =>
+        Voters is { HasMajority: false } || (!Copies.Voters.HasLeader && LacksVoters(except: Copies.Voters.Idle));
 
     /// <summary>Groups with fewer copies than configured, and the silos that could take one; null if there are none.</summary>
     public (string Text, string[] Silos)? FewCopies { get; init; }
@@ -73,14 +67,7 @@ internal sealed record Situation(CopyFindings Copies, IReadOnlyList<JudgedSilo> 
     public IReadOnlyList<Finding> Others { get; init; } = [];
 
     /// <summary>A silo that has no voter of its own judges the voters by membership.</summary>
-    public bool IsTableLost =>
-        IsTableSilent
-        && (
-            Voters is { } found
-                ? !found.HasMajority
-                : Silos.Count(static silo => silo.IsVoter) is > 0 and var voters
-                    && Silos.Count(static silo => silo is { IsVoter: true, State: SiloState.Live }) <= voters / 2
-        );
+    public bool IsTableLost => IsTableSilent && (!Voters?.HasMajority ?? LacksVoters(except: []));
 
     /// <summary>What must be done before any command can change the cluster; null if nothing.</summary>
     public Remedy? Precondition =>
@@ -89,20 +76,42 @@ internal sealed record Situation(CopyFindings Copies, IReadOnlyList<JudgedSilo> 
             : Outages.OfControl(Copies, IsTableSilent ? Voters : null)
                 ?? (IsTableLost ? Remedies.MembershipLost() : null);
 
-    /// <summary>The situation by the surveys alone.</summary>
+    /// <summary>Joins the surveys with membership.</summary>
     /// <param name="copies">The findings of the survey of the replicas.</param>
     /// <param name="voters">Those of the silo's voter, if that knows no leader.</param>
-    /// <param name="isGone">Whether membership has given a silo up.</param>
-    public static Situation Of(CopyFindings copies, VoterSurvey? voters, Func<string, bool> isGone)
+    /// <param name="members">The silos that membership has not given up, in the state that they have there.</param>
+    public static Situation Of(CopyFindings copies, VoterSurvey? voters, IEnumerable<JudgedSilo> members)
     {
         var waits = copies.Waiting.ToDictionary(StringComparer.Ordinal);
+        var living = members.ToDictionary(static one => one.Name, StringComparer.Ordinal);
+        var names = copies.Silos.Keys.Union(waits.Keys).Union(living.Keys).ToArray();
+        var voting = (
+            voters is { HasMajority: false } ? voters.Voters.Select(static one => one.Name) : copies.Voters.Names
+        ).ToHashSet(StringComparer.OrdinalIgnoreCase);
         var silos =
-            from name in copies.Silos.Keys.Union(waits.Keys)
-            let state = copies.Answering.Contains(name) ? SiloState.Live
+            from name in names.Concat(voting.Except(names, voting.Comparer)).Order(StringComparer.Ordinal)
+            let member = living.GetValueOrDefault(name) ?? new(name, SiloState.Dead)
+            select member with
+            {
+                State = StateOf(name, member.State),
+                HasReplicas = member.HasReplicas || copies.Silos.ContainsKey(name) || waits.ContainsKey(name),
+                IsVoter = voting.Contains(name),
+                Waits = waits.GetValueOrDefault(name, ""),
+            };
+        return new(copies, [.. silos]) { Voters = voters };
+
+        // Membership does not show a silo that waits for the membership table.
+        SiloState StateOf(string name, SiloState listed) =>
+            listed is SiloState.Joining or SiloState.Stopping ? listed
+            : copies.Answering.Contains(name) || (listed is SiloState.Live && !IsSilent(name)) ? SiloState.Live
             : voters?.Find(name) is { IsRunning: true } ? SiloState.Joining
-            : isGone(name) ? SiloState.Dead
-            : SiloState.Suspect
-            select new JudgedSilo(name, state) { HasReplicas = true, Waits = waits.GetValueOrDefault(name, "") };
-        return new(copies, [.. silos]) { Voters = voters, IsTableSilent = voters is { HasMajority: false } };
+            : listed is SiloState.Dead ? listed
+            : SiloState.Suspect;
+
+        bool IsSilent(string name) => copies.Silos.ContainsKey(name) || copies.Voters.Silent.Contains(name);
     }
+
+    private bool LacksVoters(IList<string> except) =>
+        Silos.Where(static silo => silo.IsVoter).ToArray() is [_, ..] voters
+        && voters.Count(silo => silo.State < SiloState.Suspect && !except.Contains(silo.Name)) <= voters.Length / 2;
 }

@@ -82,7 +82,7 @@ internal sealed class ReplicaRequests(
             Replicas = { reports },
             Facts = facts,
         };
-        findings.Complete(request, whole);
+        await findings.CompleteAsync(request, whole);
         return whole;
     }
 

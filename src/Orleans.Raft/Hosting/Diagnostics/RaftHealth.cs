@@ -97,29 +97,33 @@ internal sealed record RaftHealth
 
     private string Subject => $"Raft on {Silo}";
 
-    /// <summary>One line with what is wrong, here and in the cluster, and what to do.</summary>
+    /// <summary>One line with what is wrong, here and in the cluster, and what to do. It names no keys from other silos.</summary>
     public string Advise()
     {
-        var own = Describe();
         Remedy?[] remedies = [OwnRemedy, Closure?.Remedy, .. (FewCopies?.Silos ?? []).Select(Remedies.FewCopies)];
         string[] texts =
         [
-            .. Findings.Count == 0 || own.StartsWith($"{Subject}:", StringComparison.Ordinal)
-                ? [own]
-                : Array.Empty<string>(),
+            .. Findings.Count == 0 || ListFaults() is not [] ? [Describe()] : Array.Empty<string>(),
             .. remedies.OfType<Remedy>().Select(static one => one.Text),
             .. Findings
-                .Where(one =>
-                    !one.Message.StartsWith($"{Subject}:", StringComparison.Ordinal)
-                    && !own.Contains(one.Message.TrimEnd('.'), StringComparison.Ordinal)
-                )
-                .SelectMany(static one => (string[])[one.Message, one.Remedy]),
+                .Where(one => !IsDescribed(one))
+                .SelectMany(one =>
+                    (string[])[one.Source == Silo ? one.Message : one.WithoutKeys ?? one.Message, one.Remedy]
+                ),
         ];
         return string.Join(' ', texts.Distinct());
+
+        // What the silo's own fault means for the groups has the same remedy, and is told in addition.
+        bool IsDescribed(Finding finding) =>
+            remedies.Any(one => (one?.Kind, one?.Silo) == (finding.Kind, finding.Silo))
+            && (finding.Source == Silo || finding.Kind != OwnRemedy?.Kind);
     }
 
     /// <summary>One line with what is wrong in this silo.</summary>
-    public string Describe()
+    public string Describe() =>
+        ListFaults() is [_, ..] faults ? $"{Subject}: {string.Join("; ", faults)}." : $"{Subject} is well.";
+
+    private string[] ListFaults()
     {
         var faulted = string.Join(", ", Faulted.Keys.Take(5));
         var behind = string.Join(", ", NotReady.Take(5).Select(replica => $"{replica.Key} {replica.Value}"));
@@ -136,7 +140,6 @@ internal sealed record RaftHealth
             Closure?.Reason.TrimEnd('.'),
             FewCopies?.Text,
         ];
-        var wrongs = findings.OfType<string>().ToArray();
-        return wrongs.Length == 0 ? $"{Subject} is well." : $"{Subject}: {string.Join("; ", wrongs)}.";
+        return [.. findings.OfType<string>()];
     }
 }

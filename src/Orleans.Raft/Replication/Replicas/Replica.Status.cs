@@ -10,6 +10,9 @@ internal sealed partial class Replica
     /// <summary>The fault in a brief report of a replica that has not stopped, and does not respond.</summary>
     public const string Hangs = "hangs";
 
+    /// <summary>Why a replica is not ready during an election. Earlier releases report the same text.</summary>
+    public const string KnowsNoLeader = "knows no leader";
+
     /// <summary>Entries known to be committed and not applied here, roughly; read from any thread.</summary>
     public long Lag =>
         Math.Max(0, Math.Max(Volatile.Read(ref _leaderCommit), Node.Committed) - Volatile.Read(ref _applied));
@@ -126,7 +129,7 @@ internal sealed partial class Replica
             return "has no vote yet";
         }
 
-        return _context.Soft.Leader.IsNone ? "knows no leader"
+        return _context.Soft.Leader.IsNone ? KnowsNoLeader
             : Lag > maxLag ? $"is {Lag} entries behind"
             : null;
     }

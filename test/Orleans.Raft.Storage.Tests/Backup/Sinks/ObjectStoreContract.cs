@@ -84,7 +84,7 @@ public abstract class ObjectStoreContract(SharedServer shared)
         {
             var service = silos[0].GetRequiredService<BackupService>();
             return Until.TrueAsync(
-                () => service.Problems.Any(problem => problem.Description.Contains(text, StringComparison.Ordinal)),
+                () => service.Find().Any(finding => finding.Message.Contains(text, StringComparison.Ordinal)),
                 () => $"'{text}' is not reported: {service.Silo.Ledger.Known.Encode()}"
             );
         }
