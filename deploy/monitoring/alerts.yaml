@@ -43,7 +43,9 @@ groups:
           runbook: troubleshooting.html#a-majority-is-lost
           summary: The catalog has no majority, so the cluster can repair nothing. Most states are probably unavailable.
           remedy: >-
-            If the missing silos still have their data directories, restart them with those, and nothing is lost. If
+            First check on their machines that the missing silos are really gone. If they run, stop none of them,
+            and repair the network.
+            If they are down and still have their data directories, restart them with those, and nothing is lost. If
             not, stop all silos, make a copy of each directory that is left, and run 'orleans-raft recover
             --from-survivor DIRECTORY', with one --from-survivor for each silo that still has its data. That can lose the
             latest writes. Then empty the directories of all other silos, and start all silos.
@@ -59,6 +61,8 @@ groups:
           runbook: troubleshooting.html#a-majority-is-lost
           summary: The membership table has no majority, so no silo can join, leave or be declared dead.
           remedy: >-
+            First check on their machines that the missing silos are really gone. If they run, stop none of them,
+            and repair the network.
             Start the voters that are down. If a majority of the voters is gone for good or has lost the folder
             clustering, stop all silos, empty that folder on each, take the silos that are gone out of Voters, lower
             VoterCount to match, and start all silos together. The folder holds no states.
@@ -72,7 +76,9 @@ groups:
           runbook: troubleshooting.html#a-majority-is-lost
           summary: "{{ $value }} groups have no majority. Their states cannot be read or written."
           remedy: >-
-            If the missing silos still have their data directories, restart them with those, and nothing is lost. If
+            First check on their machines that the missing silos are really gone. If they run, stop none of them,
+            and repair the network.
+            If they are down and still have their data directories, restart them with those, and nothing is lost. If
             not, run 'orleans-raft group recover --all'. That can lose the latest writes.
 
       - alert: RaftProblem
@@ -163,8 +169,9 @@ groups:
           runbook: troubleshooting.html#a-silo-is-down
           summary: The silo {{ $labels.peer }} does not answer at least one other silo.
           remedy: >-
-            Start {{ $labels.peer }} again, with an empty data directory if its own is lost. If it runs, check the
-            network. If it is gone for good, run 'orleans-raft silo remove {{ $labels.peer }}'. For a voter, that needs
+            First check whether {{ $labels.peer }} runs. If so, check its network and its processor load. If not, start
+            it again, with an empty data directory if its own is lost.
+            If it is gone for good, run 'orleans-raft silo remove {{ $labels.peer }}'. For a voter, that needs
             a running spare: a silo whose Voters setting also lists itself.
 
       - alert: RaftReplicaFaulted
@@ -324,7 +331,7 @@ groups:
           runbook: troubleshooting.html#the-cluster-is-slow
           summary: A replica on {{ $labels.silo }} is {{ $value }} entries behind.
           remedy: >-
-            Check the processor load, the disk and the log of {{ $labels.silo }}.
+            Check the processor load, the network, the disk and the log of {{ $labels.silo }}.
 
       - alert: RaftLeadersUnstable
         # A restart makes a silo lose each group once. The first loss need not be counted for this threshold.

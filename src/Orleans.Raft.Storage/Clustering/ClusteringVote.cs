@@ -25,6 +25,9 @@ internal sealed class ClusteringVote(ClusteringNode node) : IClusteringVote, IHe
             : [];
 
     /// <inheritdoc/>
+    public bool IsConnected(string voter) => node.Links.LinkTo(voter) is { Peer: not null } or { IsUnanswered: true };
+
+    /// <inheritdoc/>
     public void Describe(string directory, Func<bool> hasData) => node.Data = new(directory, hasData);
 
     /// <inheritdoc/>

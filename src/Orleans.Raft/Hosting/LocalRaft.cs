@@ -170,6 +170,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
             {
                 HasReplicas = catalog is not null && Opened.Roster.Occupied(catalog).Contains(one.Key),
                 IsHolder = holders.Contains(one.Key),
+                IsConnected = one.Key == Silo || vote?.IsConnected(one.Key) is true,
             };
         return Situation.Of(cluster, vote?.Survey, members) with { Rejections = vote?.Rejections ?? [] };
     }
@@ -337,7 +338,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
             RaftFigures.Show(_settings.Metrics, () => Opened);
             RaftFigures.ShowCertificate(_settings.Metrics, _services.GetRequiredService<CertificateWatch>());
             RaftFigures.ShowFindings(_settings.Metrics, () => Opened, () => Judge(Opened.Survey.Judge()).Findings);
-            RaftFigures.ShowOutages(_settings.Metrics, () => Opened, _settings.Vote);
+            RaftFigures.ShowOutages(_settings.Metrics, () => SituationOf(Opened.Survey.Judge()), _settings.Vote);
             _settings.Vote?.Describe(_settings.FullDirectory, () => Opened.Record.Genesis is not null);
         }
     }

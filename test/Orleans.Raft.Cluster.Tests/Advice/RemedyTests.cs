@@ -168,6 +168,32 @@ public sealed partial class RemedyTests
     }
 
     [Fact]
+    public void Silence_proves_no_loss()
+    {
+        var copies = CatalogDown with { Silos = CatalogDown.Silos.Add("s2", "").Add("s3", "") };
+        var connected = copies.Silos.Keys.Select(name => new JudgedSilo(name, SiloState.Live) { IsConnected = true });
+        Assert.Equal(
+            ["unreached", "silo-slow", "silo-slow"],
+            Diagnosis.Of(Situation.Of(copies, null, connected)).Select(one => one.Kind)
+        );
+
+        // These are only parts of messages that give their own condition, or concern a silo that answers.
+        string[] exempt =
+        [
+            "last-resort",
+            "copy-irreplaceable",
+            "upgrade-unfinished",
+            "directory-damaged",
+            "not-scraped",
+        ];
+        Assert.All(
+            All.ExceptBy(exempt, one => one.Kind)
+                .Where(one => Regex.IsMatch(one.Text, @"\b(recover|empty|silo remove)\b")),
+            one => Assert.StartsWith("First check", one.Text, StringComparison.Ordinal)
+        );
+    }
+
+    [Fact]
     public void A_voter_that_is_cut_from_voters_whose_silos_answer_advises_nothing_that_empties_them()
     {
         var voters = new VoterSurvey(

@@ -157,7 +157,7 @@ internal sealed partial class VoterPilot(
             select new SurveyedCandidate(vote?.Name ?? listed ?? name, isVoter, IsRunning: report is not null)
             {
                 HasTable = report?.Replicas.Any(static replica => replica.Fault.Length == 0) is true,
-                MayRun = report is null && node.Links.LinkTo(name) is { IsUnanswered: true },
+                MayRun = report is null && own.Vote!.IsConnected(name),
                 IsEmpty = vote is { HasNoData: true },
                 Directory = vote?.Directory ?? "",
             };

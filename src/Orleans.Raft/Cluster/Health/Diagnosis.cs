@@ -108,7 +108,14 @@ internal static class Diagnosis
         var (copies, precondition) = (situation.Copies, situation.Precondition);
         var thrown = precondition is null ? copies.Thrown : [];
         var lost = situation.Lost.Except(thrown.Select(static command => command.Group)).ToArray();
-        if (lost.Length > 0)
+        if (lost.Length > 0 && situation.Isolation is { } isolation)
+        {
+            yield return Finding.Unavailable(
+                $"{Describe("Reads and writes through this silo fail in", lost)} It reaches no majority of their replicas.",
+                isolation
+            );
+        }
+        else if (lost.Length > 0)
         {
             yield return Finding.Unavailable(
                 $"{Describe("Reads and writes fail in", lost)} No majority is running in {(lost is [_] ? "it" : "them")}."
@@ -245,6 +252,10 @@ internal static class Diagnosis
             SiloState.Live => Finding.Degraded($"The silo {name} is not ready: {silo.Waits}", Remedies.NotReady(name)),
             SiloState.Joining => OfStart(name),
             SiloState.Stopping => Finding.Degraded($"The silo {name} is stopping.", Remedies.StartAgain(name)),
+            SiloState.Suspect when silo.IsConnected => Finding.Degraded(
+                $"The silo {name} does not answer, although its clustering port is connected.",
+                Remedies.SiloSlow(name)
+            ),
             _ => Finding.Degraded(
                 $"The silo {name} {(silo.State is SiloState.Dead ? "is down" : "does not answer")}.",
                 isIrreplaceable ? Remedies.StartAgain(name)

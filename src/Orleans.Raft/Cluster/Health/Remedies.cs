@@ -15,6 +15,10 @@ internal static class Remedies
 {
     private const string Spare = "a silo whose Voters setting also lists itself";
 
+    // Silence never proves a loss (docs/internals/safety.md#health).
+    private const string CheckGone =
+        "First check on their machines that the missing silos are really gone. If they run, stop none of them, and repair the network.";
+
     // Lost majorities.
 
     /// <summary>The catalog has no majority, so no command for a running cluster can change anything.</summary>
@@ -22,7 +26,7 @@ internal static class Remedies
     public static Remedy CatalogLost(string directory) =>
         new(
             "catalog-lost",
-            "If the missing silos still have their data directories, restart them with those, and nothing is lost. If "
+            $"{CheckGone} If they are down and still have their data directories, restart them with those, and nothing is lost. If "
                 + "not, stop all silos, make a copy of each directory that is left, and run "
                 + $"'orleans-raft recover --from-survivor {directory}', with one "
                 + "--from-survivor for each silo that still has its data. That can lose the latest writes. Then empty "
@@ -33,7 +37,7 @@ internal static class Remedies
     public static Remedy CatalogGone(string silos) =>
         new(
             "catalog-gone",
-            $"Only {silos} had the catalog. Start them with their data directories. If none of those is left, start "
+            $"{CheckGone} Only {silos} had the catalog. Start them with their data directories. If none of those is left, start "
                 + "all silos with empty directories, and run 'orleans-raft restore BACKUP'. To include a backup's "
                 + "increments, give --at now in place of its name."
         );
@@ -58,7 +62,7 @@ internal static class Remedies
     public static Remedy MajorityLost() =>
         new(
             "majority-lost",
-            "If the missing silos still have their data directories, restart them with those, and nothing is lost. If "
+            $"{CheckGone} If they are down and still have their data directories, restart them with those, and nothing is lost. If "
                 + "not, run 'orleans-raft group recover --all'. That can lose the latest writes."
         );
 
@@ -66,7 +70,7 @@ internal static class Remedies
     public static Remedy MembershipLost() =>
         new(
             "membership-lost",
-            "Start the voters that are down. If a majority of the voters is gone for good or has lost the folder "
+            $"{CheckGone} Start the voters that are down. If a majority of the voters is gone for good or has lost the folder "
                 + "clustering, stop all silos, empty that folder on each, take the silos that are gone out of Voters, "
                 + "lower VoterCount to match, and start all silos together. The folder holds no states."
         );
@@ -100,8 +104,18 @@ internal static class Remedies
         new(
             "unanswered",
             $"Keep all data directories: the addresses of {silos} take connections, but no answer comes. If those silos "
-                + "use TLS, give this one the same settings. If they hang, restart them with their data directories. If they "
+                + "use TLS, give this one the same settings. Check the network for lost packets and a wrong MTU. Only if "
+                + "they hang on their own machines too, restart them with their data directories. If they "
                 + "are gone for good, stop what listens at their addresses, and the status says how to continue."
+        );
+
+    /// <summary>This silo lacks a majority, and silos that don't answer it are connected as voters.</summary>
+    public static Remedy Unreached(string silos) =>
+        new(
+            "unreached",
+            $"Ask {silos} for the status: the cluster may work without this silo. Stop none of them, and keep all data "
+                + "directories. Check their processor load, and the network to their silo ports for a firewall, lost "
+                + "packets and a wrong MTU."
         );
 
     /// <summary>Silos answer as silos, and this one does not reach their voters.</summary>
@@ -188,7 +202,12 @@ internal static class Remedies
         );
 
     /// <summary>A silo stops, or is down while no command can replace it.</summary>
-    public static Remedy StartAgain(string silo) => new("start-again", "Start it again with its data directory.", silo);
+    public static Remedy StartAgain(string silo) =>
+        new(
+            "start-again",
+            $"First check whether {silo} runs. If it has stopped, start it again with its data directory.",
+            silo
+        );
 
     /// <summary>A silo runs without the data that it had, and can't get it back from a majority.</summary>
     public static Remedy DirectoryLost(string silo) =>
@@ -198,7 +217,7 @@ internal static class Remedies
     public static Remedy SiloDown(string silo) =>
         new(
             "silo-down",
-            $"Start {silo} again, with an empty data directory if its own is lost. If it runs, check the network. If it "
+            $"{StartIfDown(silo)} If it "
                 + $"is gone for good, run 'orleans-raft silo remove {silo}'. For a voter, that needs a running spare: "
                 + $"{Spare}.",
             silo
@@ -208,7 +227,7 @@ internal static class Remedies
     public static Remedy VoterNeedsNewSilo(string silo) =>
         new(
             "voter-needs-new-silo",
-            $"Start {silo} again, with an empty data directory if its own is lost. If it is gone for good, its vote "
+            $"{StartIfDown(silo)} If it is gone for good, its vote "
                 + $"needs a spare, and none runs. Start a new holder as {Spare}, and then run "
                 + $"'orleans-raft silo remove {silo}'.",
             silo
@@ -218,7 +237,7 @@ internal static class Remedies
     public static Remedy VoterNeedsSpare(string silo, string holder) =>
         new(
             "voter-needs-spare",
-            $"Start {silo} again, with an empty data directory if its own is lost. If it is gone for good, its vote "
+            $"{StartIfDown(silo)} If it is gone for good, its vote "
                 + $"needs a spare, and none runs. First run 'orleans-raft silo drain {silo}'. Then add {holder} to the "
                 + $"Voters setting of {holder}, restart it, and run 'orleans-raft silo remove {silo}'.",
             silo
@@ -254,9 +273,9 @@ internal static class Remedies
     public static Remedy VoterIdle(string silo) =>
         new("voter-idle", "Do not stop another voter until this one votes again.", silo);
 
-    /// <summary>A silo runs, and its report is late.</summary>
+    /// <summary>A silo seems to run, and does not answer in time.</summary>
     public static Remedy SiloSlow(string silo) =>
-        new("silo-slow", $"Check the processor load, the disk and the log of {silo}.", silo);
+        new("silo-slow", $"Check the processor load, the network, the disk and the log of {silo}.", silo);
 
     /// <summary>A silo has replicas and is not a holder.</summary>
     public static Remedy NotHolder(string silo) =>
@@ -620,6 +639,10 @@ internal static class Remedies
             "'orleans-raft stream list' shows the lagging streams. Fix their subscribers, or raise "
                 + "RaftStreamOptions.MaxQueueBytes."
         );
+
+    private static string StartIfDown(string silo) =>
+        $"First check whether {silo} runs. If so, check its network and its processor load. If not, start it again, with an "
+        + "empty data directory if its own is lost.";
 
     private static string SubscriberGone(string delivery) =>
         $"If the subscriber is gone for good, run 'orleans-raft stream unsubscribe {delivery}'.";

@@ -30,6 +30,9 @@ internal sealed record JudgedSilo(string Name, SiloState State)
     public bool IsHolder { get; init; }
 
     public bool IsVoter { get; init; }
+
+    /// <inheritdoc cref="IClusteringVote.IsConnected"/>
+    public bool IsConnected { get; init; }
 }
 
 /// <summary>
@@ -69,12 +72,26 @@ internal sealed record Situation(CopyFindings Copies, IReadOnlyList<JudgedSilo> 
     /// <summary>A silo that has no voter of its own judges the voters by membership.</summary>
     public bool IsTableLost => IsTableSilent && (!Voters?.HasMajority ?? LacksVoters(except: []));
 
-    /// <summary>What must be done before any command can change the cluster; null if nothing.</summary>
-    public Remedy? Precondition =>
+    /// <summary>
+    /// The remedy for a silo that lacks a majority while silos that it misses show signs of life; otherwise null. They may
+    /// serve callers without it, so no recovery is advised.
+    /// </summary>
+    public Remedy? Isolation =>
         IsShutOut
             ? Diagnosis.AdviseRejected(Rejections)
-            : Outages.OfControl(Copies, IsTableSilent ? Voters : null)
-                ?? (IsTableLost ? Remedies.MembershipLost() : null);
+            : Outages.OfUnreached(Copies, IsTableSilent ? Voters : null)
+                ?? (Lost.Count > 0 && Unreached.Any() ? Remedies.Unreached(Words.List(Unreached)) : null);
+
+    /// <summary>What must be done before any command can change the cluster; null if nothing.</summary>
+    public Remedy? Precondition =>
+        (Voters is { IsFirstStart: true } && !IsShutOut ? null : Isolation)
+        ?? Outages.OfControl(Copies, IsTableSilent ? Voters : null)
+        ?? (IsTableLost ? Remedies.MembershipLost() : null);
+
+    private IEnumerable<string> Unreached =>
+        Silos
+            .Where(static one => one is { State: SiloState.Suspect, IsConnected: true, HasReplicas: true })
+            .Select(static one => one.Name);
 
     /// <summary>Joins the surveys with membership.</summary>
     /// <param name="copies">The findings of the survey of the replicas.</param>
@@ -104,7 +121,8 @@ internal sealed record Situation(CopyFindings Copies, IReadOnlyList<JudgedSilo> 
         SiloState StateOf(string name, SiloState listed) =>
             listed is SiloState.Joining or SiloState.Stopping ? listed
             : copies.Answering.Contains(name) || (listed is SiloState.Live && !IsSilent(name)) ? SiloState.Live
-            : voters?.Find(name) is { IsRunning: true } ? SiloState.Joining
+            : voters?.Find(name) is { IsRunning: true } && (!voters.HasMajority || listed is SiloState.Dead)
+                ? SiloState.Joining
             : listed is SiloState.Dead ? listed
             : SiloState.Suspect;
 

@@ -11,6 +11,9 @@ internal interface IClusteringVote
     /// <summary>The voters that run, and with which this silo's handshake keeps failing, each with the reason.</summary>
     IReadOnlyList<(string Silo, string Reason)> Rejections { get; }
 
+    /// <summary>Whether a voter has a connection from this silo, or takes one. Its process then exists.</summary>
+    bool IsConnected(string voter);
+
     /// <summary>Tells the other voters where this silo keeps its replicas, and whether it belongs to a cluster.</summary>
     void Describe(string directory, Func<bool> hasData);
 

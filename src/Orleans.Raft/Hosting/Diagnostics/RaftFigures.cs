@@ -102,7 +102,7 @@ internal static class RaftFigures
         );
 
     /// <summary>Shows lost majorities. Their alerts advise recoveries, so a silo that only can't join the others shows none.</summary>
-    public static void ShowOutages(RaftMetrics metrics, Func<RaftSilo> silo, IClusteringVote? vote)
+    public static void ShowOutages(RaftMetrics metrics, Func<Situation> situation, IClusteringVote? vote)
     {
         metrics.Show(
             "orleans-raft-without-majority",
@@ -129,19 +129,13 @@ internal static class RaftFigures
             "of",
             () =>
                 [
-                    new("catalog", Outages.ReachesCatalog(silo().Survey.Judge()) ? 1 : 0),
+                    new("catalog", Outages.ReachesCatalog(situation().Copies) ? 1 : 0),
                     new("membership", vote?.Report() is { IsWorking: true } ? 1 : 0),
                 ]
         );
 
-        int Read(Func<CopyFindings, VoterSurvey?, int> figure)
-        {
-            var (findings, voters) = (silo().Survey.Judge(), vote?.Survey);
-            var isApart =
-                Outages.IsShutOut(findings, voters, vote?.Rejections.Count ?? 0)
-                || Outages.OfUnreached(findings, voters) is not null;
-            return isApart ? 0 : figure(findings, voters);
-        }
+        int Read(Func<CopyFindings, VoterSurvey?, int> figure) =>
+            situation() is { Isolation: null } now ? figure(now.Copies, now.Voters) : 0;
     }
 
     private static void ShowStores(RaftMetrics metrics, Func<RaftSilo> silo)
