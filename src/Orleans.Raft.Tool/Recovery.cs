@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using Orleans.Configuration;
+using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Storage.Engine;
 
 namespace Orleans.Raft.Tool;
@@ -20,13 +21,15 @@ internal static class Recovery
 
           --from-survivor DIR     a silo's data directory, for instance raft-data/s3
           --allow-missing-groups  accepts a single silo that has no replica of some groups
+          --even-if-running       recovers although a majority of the voters answers, as in a rehearsal on a copy
           --service SERVICE_ID    fails unless the directories belong to this ClusterOptions.ServiceId
           --silo NAME             fails unless the directory belongs to this silo; one for each directory, or none
 
         It shows what the directories hold and asks for a phrase; with anything else it recovers nothing. If you can get
         a majority of the original directories back, do that instead. Otherwise:
 
-          1. Stop all silos, and make a copy of each surviving directory.
+          1. Check on their machines that the missing silos are really gone. Then stop the others, and make
+             a copy of each surviving directory.
           2. Run this command with all surviving directories, and type the phrase.
           3. Start all silos, the others with empty data directories.
 
@@ -41,6 +44,7 @@ internal static class Recovery
     private const string Directory = "--from-survivor";
     private const string Service = "--service";
     private const string Silo = "--silo";
+    private const string EvenIfRunning = "--even-if-running";
     private const string AllowMissing = "--allow-missing-groups";
 
     /// <summary>The command <c>recover</c>.</summary>
@@ -52,12 +56,14 @@ internal static class Recovery
             Arity = ArgumentArity.ZeroOrMore,
         });
         var allowMissing = new Option<bool>(AllowMissing) { Arity = ArgumentArity.Zero };
+        var evenIfRunning = new Option<bool>(EvenIfRunning) { Arity = ArgumentArity.Zero };
         var command = new Command(
             "recover",
             "Starts a new cluster from the stopped silos that are left, when a majority is lost."
         )
         {
             allowMissing,
+            evenIfRunning,
             CommandLine.HelpOption(Help, terminal),
         };
         Array.ForEach(options, command.Options.Add);
@@ -73,7 +79,7 @@ internal static class Recovery
                             .ToLookup(value => value.Name, value => value.Value);
                         return FindMistake(parsed.UnmatchedTokens, results, given) is { } mistake
                             ? Task.FromResult(CommandLine.Misused(terminal.Errors, "recover", mistake))
-                            : RunAsync(given, parsed.GetValue(allowMissing), terminal);
+                            : RunAsync(given, parsed.GetValue(allowMissing), !parsed.GetValue(evenIfRunning), terminal);
                     },
                     CancellationToken.None
                 )
@@ -81,7 +87,12 @@ internal static class Recovery
         return command;
     }
 
-    private static async Task<int> RunAsync(ILookup<string, string> given, bool allowsMissing, Terminal terminal)
+    private static async Task<int> RunAsync(
+        ILookup<string, string> given,
+        bool allowsMissing,
+        bool asksVoters,
+        Terminal terminal
+    )
     {
         var (input, output, errors) = terminal;
         if (given[Directory].FirstOrDefault(static directory => !System.IO.Directory.Exists(directory)) is { } missing)
@@ -99,7 +110,7 @@ internal static class Recovery
                     new Survivor(directory, given[Service].SingleOrDefault(), given[Silo].ElementAtOrDefault(place))
             )
             .ToArray();
-        return await RunAsync(survivors, survivors.Length == 1 && !allowsMissing, input, output, errors);
+        return await RunAsync(survivors, survivors.Length == 1 && !allowsMissing, asksVoters, input, output, errors);
     }
 
     /// <summary>Recovers from one directory that exists.</summary>
@@ -110,12 +121,20 @@ internal static class Recovery
         TextWriter output,
         TextWriter errors
     ) =>
-        RunAsync([new(settings.Directory, settings.ServiceId, settings.SiloName)], isSole: true, input, output, errors);
+        RunAsync(
+            [new(settings.Directory, settings.ServiceId, settings.SiloName)],
+            isSole: true,
+            asksVoters: true,
+            input,
+            output,
+            errors
+        );
 
     // A sole survivor must have all groups, and becomes the only member of each.
     private static async Task<int> RunAsync(
         Survivor[] named,
         bool isSole,
+        bool asksVoters,
         TextReader input,
         TextWriter output,
         TextWriter errors
@@ -134,11 +153,15 @@ internal static class Recovery
         try
         {
             var survivors = Array.ConvertAll(named, Identify);
-            await output.WriteLineAsync(
-                isSole
-                    ? await RaftRecovery.DescribeAsync(engine, engine, survivors[0], none)
-                    : await RaftRecovery.DescribeSurvivorsAsync(engine, engine, survivors, none)
-            );
+            var description = isSole
+                ? await RaftRecovery.DescribeAsync(engine, engine, survivors[0], none)
+                : await RaftRecovery.DescribeSurvivorsAsync(engine, engine, survivors, none);
+            foreach (var survivor in asksVoters ? survivors : [])
+            {
+                await output.WriteLineAsync(await AskVotersAsync(engine, survivor.Directory));
+            }
+
+            await output.WriteLineAsync(description);
             var typed = (await input.ReadLineAsync() ?? "").Trim();
             var done = isSole
                 ? await RaftRecovery.FromSurvivorAsync(engine, engine, survivors[0], typed, none)
@@ -150,11 +173,50 @@ internal static class Recovery
             await output.WriteLineAsync(NextSteps);
             return ExitCode.Done;
         }
-        catch (Exception exception) when (exception is RaftException or IOException or UnauthorizedAccessException)
+        catch (Exception exception)
+            when (exception is RaftException or CommandException or IOException or UnauthorizedAccessException)
         {
             await errors.WriteLineAsync(exception.Message);
             return ExitCode.Failed;
         }
+    }
+
+    // Says what the voters of a directory have answered, and throws if most of them run.
+    private static async Task<string> AskVotersAsync(StorageEngine engine, string directory)
+    {
+        const string Check = "Check on their machines that all other silos have stopped or are gone.";
+        var folder = Path.Combine(directory, Inspection.VoterFolder);
+        (string Name, string Address)[] voters;
+        try
+        {
+            voters = File.Exists(Path.Combine(folder, IdentityFile.Name))
+                ? await FormerVoters.ReadAsync(engine, engine, Identify(new(folder, null, null)))
+                : [];
+        }
+        catch (Exception exception)
+        {
+            // The recovery discards this folder, so no damage in it may prevent the recovery.
+            return $"No voter was asked, because {folder} can't be read: {exception.Message} {Check}";
+        }
+
+        var answers = await Task.WhenAll(voters.Select(static one => FormerVoters.AnswersAsync(one.Address)));
+        var running = voters
+            .Where((_, place) => answers[place])
+            .Select(static one => $"{one.Name} at {one.Address}")
+            .ToArray();
+        if (running.Length > voters.Length / 2)
+        {
+            throw new CommandException(
+                ExitCode.Failed,
+                $"A majority of the voters still answers: {string.Join(", ", running)}. Nothing was recovered. Ask them "
+                    + "for the status: if the cluster works, start this silo again and repair its network. If they have "
+                    + $"lost their data, stop them and repeat this command. To recover all the same, add {EvenIfRunning}."
+            );
+        }
+
+        return voters is [] ? $"No voter was asked, because {directory} has no copy of the membership table. {Check}"
+            : running is [] ? $"No voter answers from here, which a fault of the network can also cause. {Check}"
+            : $"Still answering: {string.Join(", ", running)}. {Check}";
     }
 
     private static LogStoreSettings Identify(Survivor survivor)

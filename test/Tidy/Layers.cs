@@ -124,7 +124,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Tool",
             "Orleans.Raft.Tool",
             "Orleans.Raft.Tool",
-            "Abstractions Hosting.Api Engine Backup S3 Azure Orleans"
+            "Abstractions Hosting.Api Engine Backup Clustering S3 Azure Orleans"
         ),
     ];
 

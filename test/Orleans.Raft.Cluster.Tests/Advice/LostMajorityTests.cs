@@ -58,6 +58,16 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
             Operator.CommandIn(await silos.OperatorAt(2).FindAsync("catalog-lost", "s2, s3"), "recover")
         );
         await silos.KillAsync(1);
+        Assert.Contains(
+            "A majority of the voters still answers: s2 at",
+            await TryAsync(command),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "The confirmation is",
+            await TryAsync($"{command} --even-if-running"),
+            StringComparison.Ordinal
+        );
         silos.Launch(1);
         lost = await ExpectEmptiedAsync(silos, command);
 
@@ -141,6 +151,14 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
         await silos[1].ExpectAsync("/ready", HttpStatusCode.OK);
         await silos[1].ExpectAsync("/traffic", HttpStatusCode.OK);
         Assert.Equal(count, await silos[1].ExpectAsync(Counter, HttpStatusCode.OK));
+    }
+
+    // Types no phrase, and returns the error.
+    private static async Task<string> TryAsync(string recovery)
+    {
+        using var errors = new StringWriter();
+        Assert.Equal(1, await CommandLine.RunAsync(recovery.Split(' '), TextReader.Null, TextWriter.Null, errors));
+        return $"{errors}";
     }
 
     private static string[] KindsIn(JsonNode status) =>

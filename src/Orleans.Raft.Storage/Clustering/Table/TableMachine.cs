@@ -18,7 +18,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     private const byte Mark = (15 << 3) | 2;
 
     private readonly MetaMachine _catalog;
-    private readonly string _cluster;
+    private readonly string? _cluster;
     private TableState _table = new();
 
     // What the last start on each store announced. During a replacement one name has two stores.
@@ -26,8 +26,8 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
 
     /// <summary>Creates an empty table.</summary>
     /// <param name="catalog">The catalog.</param>
-    /// <param name="cluster">The cluster's id, which must not change with the data directory kept.</param>
-    public TableMachine(MetaMachine catalog, string cluster)
+    /// <param name="cluster">The cluster's id, which must not change with the data directory kept; null to read any table.</param>
+    public TableMachine(MetaMachine catalog, string? cluster)
     {
         (_catalog, _cluster) = (catalog, cluster);
         View = TableView.Empty;
@@ -149,7 +149,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
 
     private void RequireCluster(string stored)
     {
-        if (stored != _cluster)
+        if (stored != (_cluster ?? stored))
         {
             OtherCluster =
                 $"the directory holds the membership table of the cluster '{stored}', this is '{_cluster}'. "

@@ -1,4 +1,5 @@
 using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
@@ -121,5 +122,31 @@ internal sealed record SurvivingGroup(
         }
 
         return entries;
+    }
+
+    /// <summary>Gives a machine in memory the saved state and the whole log, uncommitted entries included.</summary>
+    public void Replay(ISnapshotStateMachine machine, IStateStore states, Func<string, Exception> newError)
+    {
+        var state = ReplicaState.Of(machine, states, Log.Generation);
+        state.Load(Log.Generation);
+        foreach (
+            var entry in ReadUnsaved().Where(entry => entry.Type == EntryType.EntryNormal && entry.Data.Length > 0)
+        )
+        {
+            var batch = CommandCodec.Decode(entry.Data);
+            if (batch.Format > CommandCodec.Format)
+            {
+                throw newError(
+                    $"{Id}: entry {entry.Id} has a newer format than this release reads. Recover with the release "
+                        + "that the silos ran. Nothing was changed."
+                );
+            }
+
+            var offset = 0;
+            foreach (var command in batch.Commands)
+            {
+                state.Apply(new CommandPosition(entry.Term, entry.Index, offset++), command.Payload);
+            }
+        }
     }
 }

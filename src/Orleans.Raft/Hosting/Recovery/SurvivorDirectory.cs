@@ -1,5 +1,4 @@
 using Orleans.Raft.Cluster;
-using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
@@ -69,30 +68,8 @@ internal sealed record SurvivorDirectory(
     /// </summary>
     public Catalog ReadCatalog()
     {
-        var meta = Meta;
         var machine = new MetaMachine(Record.Genesis);
-        var state = ReplicaState.Of(machine, States, meta.Log.Generation);
-        state.Load(meta.Log.Generation);
-        foreach (
-            var entry in meta.ReadUnsaved().Where(entry => entry.Type == EntryType.EntryNormal && entry.Data.Length > 0)
-        )
-        {
-            var batch = CommandCodec.Decode(entry.Data);
-            if (batch.Format > CommandCodec.Format)
-            {
-                throw new RaftException(
-                    $"{meta.Id}: entry {entry.Id} has a newer format than this release reads. Recover with the release "
-                        + "that the silos ran. Nothing was changed."
-                );
-            }
-
-            var offset = 0;
-            foreach (var command in batch.Commands)
-            {
-                state.Apply(new CommandPosition(entry.Term, entry.Index, offset++), command.Payload);
-            }
-        }
-
+        Meta.Replay(machine, States, static message => new RaftException(message));
         return machine.Catalog;
     }
 }
