@@ -1,3 +1,4 @@
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Admin;
@@ -10,8 +11,16 @@ namespace Orleans.Raft.Admin;
 /// <param name="ReachedBy">A silo that reaches both, if the link is cut; otherwise null.</param>
 internal sealed record LinkView(string From, string To, double? RoundTripMs, string? Error, string? ReachedBy)
 {
+    /// <summary>The median of its slow round trips, while it has many of them; otherwise null.</summary>
+    public double? SlowRoundTripMs { get; init; }
+
     public static LinkView Of(string silo, LinkReport link) =>
         link.HasRoundTripTicks
             ? new(silo, link.Peer, TimeSpan.FromTicks(link.RoundTripTicks).TotalMilliseconds, null, null)
+            {
+                SlowRoundTripMs = SlowLinks.IsSlow(link.SlowSeconds)
+                    ? TimeSpan.FromTicks(link.SlowTripTicks).TotalMilliseconds
+                    : null,
+            }
             : new(silo, link.Peer, null, link.Error, link.Witness.Length > 0 ? link.Witness : null);
 }

@@ -602,6 +602,7 @@ internal sealed partial class RaftSilo
             && !Disk.IsStalled
             && !Load.IsBehind
             && !Links.HasCuts
+            && !Links.IsAvoided
         );
         return new LeaderBalancer(preferred, _settings.Clock, interval);
     }

@@ -8,6 +8,9 @@ internal sealed class SimNetwork(World world, Mix mix)
     /// <summary>Each tells whether the way from one machine to another is cut.</summary>
     public List<Func<SimMachine, SimMachine, bool>> Cuts { get; } = [];
 
+    /// <summary>Tells whether a way loses a fifth of its packets. As with TCP, they are sent again, and later ones wait.</summary>
+    public Func<SimMachine, SimMachine, bool>? LosesPackets { get; set; }
+
     /// <summary>Replicas that hear their leaders, and get no entries. A silo whose catalog lags can't fetch it either.</summary>
     public HashSet<(SimMachine Machine, RaftGroupId Group)> Lagging { get; } = [];
 
@@ -53,7 +56,16 @@ internal sealed class SimNetwork(World world, Mix mix)
 
         // A gigabit per second.
         var sending = new TimeSpan(bytes.Length / 12);
-        if (RoundTrip is not null)
+        var isLossy = LosesPackets?.Invoke(from.Machine, to.Machine) is true;
+        if (isLossy && _busyUntil.GetValueOrDefault((from, to)) <= world.Now)
+        {
+            for (var timeout = Millis(200); timeout < Seconds(2) && world.Random.Percent(20); timeout *= 2)
+            {
+                sending += timeout;
+            }
+        }
+
+        if (RoundTrip is not null || isLossy)
         {
             sending += new TimeSpan(Math.Max(0, (_busyUntil.GetValueOrDefault((from, to)) - world.Now).Ticks));
             _busyUntil[(from, to)] = world.Now + sending;

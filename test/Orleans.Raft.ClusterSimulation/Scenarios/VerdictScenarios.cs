@@ -47,6 +47,46 @@ internal static class VerdictScenarios
     }
 
     [Scenario(Seeds = 2)]
+    public static async Task A_silo_that_loses_packets_is_named_and_leads_nothing_until_that_ends(World world)
+    {
+        using var silos = await StartAsync(world, 3, static orleans =>
+            orleans.AddRaft(raft => raft.LeaderBalancing = true)
+        );
+        var sick = silos[world.Random.Next(3)];
+        var well = silos.Running.First(silo => silos[silo] != sick);
+        await silos.UntilAsync(() => sick.Local.Leaders.Length > 0);
+        silos.Cluster.Network.LosesPackets = (from, to) => from == sick.Machine || to == sick.Machine;
+        await WriteForAsync(silos, world, well, Seconds(30));
+        Assert.InRange(await WriteForAsync(silos, world, well, Seconds(60)), TimeSpan.Zero, Millis(150));
+        Assert.Empty(sick.Local.Leaders);
+        foreach (var silo in silos.Running)
+        {
+            await silos.UntilCheckAsync(silo, "raft", HealthStatus.Degraded, Remedies.SiloSick(sick.Name).Text);
+        }
+
+        Assert.False((await silos.Management(well).CheckCanStopAsync(silos[well].Name)).IsSafe);
+        Assert.True((await silos.Management(well).CheckCanStopAsync(sick.Name)).IsSafe);
+        silos.Cluster.Network.LosesPackets = null;
+        await AssertClearsAsync(silos, world, Seconds(20));
+        await world.WaitAsync(Seconds(60));
+        await silos.UntilAsync(() => sick.Local.Leaders.Length > 0);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task Leaders_leave_a_link_that_loses_packets_and_no_silo_is_blamed_if_all_links_do(World world)
+    {
+        using var silos = await StartAsync(world, 3);
+        silos.Cluster.Network.LosesPackets = static (_, _) => true;
+        await WriteForAsync(silos, world, 0, Seconds(30));
+        Assert.DoesNotContain(silos.Running, silo => silos[silo].Local.Opened.Links.IsAvoided);
+
+        silos.Cluster.Network.LosesPackets = (from, to) => from != silos[1].Machine && to != silos[1].Machine;
+        await WriteForAsync(silos, world, 0, Seconds(30));
+        await silos.UntilCheckAsync(1, "raft", HealthStatus.Degraded, "The link between s1 and s3 is slow");
+        await silos.UntilAsync(() => silos[1].Replicas.All(static replica => replica.IsLeader));
+    }
+
+    [Scenario(Seeds = 2)]
     public static async Task No_silo_is_healthy_between_the_end_of_an_isolation_and_the_cut_that_remains(World world)
     {
         using var silos = await StartAsync(world, 4);
@@ -492,6 +532,20 @@ internal static class VerdictScenarios
         await WriteEverywhereAsync(silos);
         await AssertClearsAsync(silos, world, Seconds(10));
         return silos;
+    }
+
+    // Returns the time of the slowest write.
+    private static async Task<TimeSpan> WriteForAsync(Scene silos, World world, int silo, TimeSpan span)
+    {
+        var times = new List<TimeSpan>();
+        for (var end = world.Now + span; world.Now < end; await world.WaitAsync(Millis(100)))
+        {
+            var began = world.Now;
+            await Outcomes.OfAsync(SetAsync(silos.Group(silo, times.Count % Groups), "k", "v"));
+            times.Add(world.Now - began);
+        }
+
+        return times.Max();
     }
 
     private static Task WriteEverywhereAsync(Scene silos) =>

@@ -66,6 +66,7 @@ function voterState(view, voter) {
 
 const linkState = link => !link ? '–'
   : link.error ? h('span.badge.bad', { title: link.error }, link.reachedBy ? 'Cut' : 'No answer')
+  : link.slowRoundTripMs ? h('span.badge.bad', `Often ${link.slowRoundTripMs.toFixed(0)} ms`)
   : `${link.roundTripMs.toFixed(1)} ms`;
 
 const linkTable = links => table(links, link => `${link.from} ${link.to}`, [
@@ -80,9 +81,9 @@ const mostInMatrix = 10;
 
 function linkCard(links) {
   const names = [...new Set(links.flatMap(link => [link.from, link.to]))].sort();
-  const broken = links.filter(link => link.error);
+  const broken = links.filter(link => link.error || link.slowRoundTripMs);
   return names.length > mostInMatrix
-    ? broken.length > 0 && card('Links that do not work', linkTable(broken))
+    ? broken.length > 0 && card('Links that are slow or do not work', linkTable(broken))
     : names.length > 0 && card('Round trips between silos', table(names, name => name, [
       { title: 'From', cell: name => h('b', siloLink(name)) },
       ...names.map(to => ({ title: `To ${to}`, cell: from => linkState(links.find(link => link.from === from && link.to === to)), isNumber: true })),

@@ -21,28 +21,26 @@ internal static class Departures
     )
     {
         var isAnyCut = seen.Silos.Values.Any(static one => ReportedFindings.CutsOf(one.Report).Any());
+        var sick = new SlowLinks(seen.Silos.Values.Select(static one => one.Report)).Sick;
         RaftGroupId[] needing =
         [
             .. new ClusterPicture(catalog, seen)
-                .Groups.Where(group => Needs(group, silo, CountConnected))
+                .Groups.Where(group => Needs(group, silo, CountReliable))
                 .Select(static group => group.Id),
         ];
         if (needing.Length > 0)
         {
             yield return $"without it, {Words.List(needing.Order(RaftGroupId.Order))} would have no majority of working replicas"
-                + (isAnyCut ? " that reach each other" : "");
+                + (isAnyCut ? " that reach each other" : "")
+                + (sick is [] ? "" : $". Replicas on {Words.List(sick)} don't count, because of slow answers");
         }
         else if (Diagnosis.OfStop(catalog, seen, silo) is { } finding)
         {
             yield return $"without it, the status would be: {finding.Message.TrimEnd('.')}";
         }
 
-        foreach (
-            var reason in CertificateFindings.WhyNotStop(
-                seen.Silos.Select(static one => (one.Key, one.Value.Report)),
-                silo
-            )
-        )
+        var reports = seen.Silos.Select(static one => (one.Key, one.Value.Report));
+        foreach (var reason in CertificateFindings.WhyNotStop(reports, silo))
         {
             yield return reason;
         }
@@ -64,13 +62,15 @@ internal static class Departures
         // While votes move, the voters after the move need their majority too.
         foreach (var voters in new[] { known.Voters, known.Staying })
         {
-            var left = CountConnected([.. working.Intersect(voters, StringComparer.OrdinalIgnoreCase)]);
+            var left = CountReliable([.. working.Intersect(voters, StringComparer.OrdinalIgnoreCase)]);
             if (voters.Contains(own, StringComparer.OrdinalIgnoreCase) && left <= voters.Count / 2)
             {
                 yield return $"without it, only {left} of the {voters.Count} voters of the membership table would work";
                 yield break;
             }
         }
+
+        int CountReliable(string[] silos) => CountConnected(Array.FindAll(silos, one => !sick.Contains(one)));
 
         // The most of some silos that one of them could lead.
         int CountConnected(string[] silos) =>

@@ -254,6 +254,22 @@ internal static class Remedies
             silo
         );
 
+    /// <summary>The round trips to one silo are often slow, and those between the others are not.</summary>
+    public static Remedy SiloSick(string silo) =>
+        new(
+            "silo-sick",
+            $"Check the network of {silo} for lost packets, and its processor load. It hands its groups to other leaders "
+                + "by itself, but calls to its grains stay slow until you repair or stop it. Stop no other silo.",
+            silo
+        );
+
+    /// <summary>The round trips between two silos are often slow, and their other links are not.</summary>
+    public static Remedy LinkSlow() =>
+        new(
+            "link-slow",
+            "Check the network between them for lost packets. Meanwhile, both hand their groups to other leaders."
+        );
+
     /// <summary>Two silos run, and the link between them is not yet known to work or to be cut.</summary>
     public static Remedy LinkSilent() =>
         new(

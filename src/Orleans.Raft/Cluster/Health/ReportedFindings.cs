@@ -25,6 +25,7 @@ internal static class ReportedFindings
         [
             .. OfDisks(reports, unwritable),
             .. OfCalls(reports, [.. explained, .. unwritable.Select(static one => one.Group)]),
+            .. new SlowLinks(reports.Values).Find(),
             .. OfCuts(reports),
             .. OfSilentLinks(reports).Take(1),
             .. CertificateFindings.Of(reports.Select(static one => (one.Key, (SiloReport?)one.Value))),

@@ -18,6 +18,10 @@ namespace Orleans.Raft.Cluster;
 /// the number of its leader's cut links, so leadership can't circle. Nothing needs to be undone: the cut ends when the
 /// peer answers, and leader balancing resumes.
 /// </para>
+/// <para>
+/// A silo with a slow link asks a few others for theirs. If <see cref="SlowLinks"/> then blames it, it also hands its groups
+/// over, and asks for no leadership until it has not been blamed for a while.
+/// </para>
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="members">Knows which silos are gone.</param>
@@ -38,8 +42,21 @@ internal sealed partial class LinkWatch(
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
+    private static readonly TimeSpan AvoidedFor = TimeSpan.FromSeconds(30);
+
     // The result of the last probe of each peer that has not answered it directly.
     private readonly ConcurrentDictionary<string, Probe> _failed = new(StringComparer.Ordinal);
+
+    private long _avoidedUntil = long.MinValue;
+
+    /// <summary>Whether this silo should lead no group, because of its slow links.</summary>
+    public bool IsAvoided => settings.Clock.Now.Ticks < Volatile.Read(ref _avoidedUntil);
+
+    private IEnumerable<string> SlowPeers =>
+        channels
+            .Senders.Where(static one => SlowLinks.IsSlow(one.Value.Slowness.Seconds))
+            .Select(static one => one.Key)
+            .Where(MayRun);
 
     /// <summary>Whether the link to some silo that runs is cut.</summary>
     public bool HasCuts => _failed.Keys.Any(IsCut);
@@ -65,23 +82,32 @@ internal sealed partial class LinkWatch(
             ? ChooseWitnesses(peer)
             : [];
 
-    /// <summary>The links whose last probe has failed, or all links to silos that may run.</summary>
+    /// <summary>
+    /// All links to silos that may run, or only those whose last probe has failed. While a link is slow, the working ones
+    /// are always included, for comparison.
+    /// </summary>
     public IEnumerable<LinkReport> Report(bool isComplete)
     {
+        var (all, slow) = (channels.Senders.Select(static one => one.Key), SlowPeers.ToArray());
         var names = isComplete
-            ? channels.Senders.Select(static one => one.Key).Union(_failed.Keys).Where(MayRun)
-            : _failed.Keys.Where(peer => !IsOpen(peer));
+            ? all.Union(_failed.Keys).Where(MayRun)
+            : _failed.Keys.Where(peer => !IsOpen(peer)).Union(slow is [] ? slow : all.Where(IsOpen).Union(slow));
         foreach (var peer in names.Order(StringComparer.Ordinal))
         {
-            var probe = _failed.GetValueOrDefault(peer);
-            yield return channels.Find(peer)?.Distance is { } distance
-                ? new LinkReport { Peer = peer, RoundTripTicks = distance.RoundTrip.Ticks }
+            var (probe, channel) = (_failed.GetValueOrDefault(peer), channels.Find(peer));
+            var (seconds, trip) = channel?.Slowness ?? default;
+
+            // The channel of a slow link keeps breaking for a moment.
+            var link = (channel?.Distance?.RoundTrip ?? (probe is null && slow.Contains(peer) ? trip : (TimeSpan?)null))
+                is { } shortest
+                ? new LinkReport { RoundTripTicks = shortest.Ticks }
                 : new LinkReport
                 {
-                    Peer = peer,
                     Error = probe?.Error ?? "it does not answer",
                     Witness = probe is { IsCut: true } ? probe.Witness : "",
                 };
+            (link.Peer, link.SlowSeconds, link.SlowTripTicks) = (peer, seconds, trip.Ticks);
+            yield return link;
         }
     }
 
@@ -125,6 +151,11 @@ internal sealed partial class LinkWatch(
         if (HasCuts && groups.Replicas.Any(static replica => replica.IsLeader))
         {
             await HandOverAsync();
+        }
+
+        if (groups.Replicas.Any() && SlowPeers.Any())
+        {
+            await AvoidSlowLinksAsync();
         }
     }
 
@@ -172,34 +203,66 @@ internal sealed partial class LinkWatch(
     private async Task HandOverAsync()
     {
         var cut = _failed.Keys.Where(IsCut).ToArray();
-        var answers = await Task.WhenAll(
-            groups
-                .Neighbors.Distinct()
-                .Where(successors.CanLead)
-                .Select(peer =>
-                    peers.AskAsync(
-                        peer,
-                        new PeerRequest
-                        {
-                            Report = CatalogGroups.MetaId.ToString(),
-                            IsBrief = true,
-                            WantsLinks = true,
-                        }
-                    )
-                )
-        );
-        var better = answers
-            .Select(static answer => answer?.Report)
-            .OfType<SiloReport>()
-            .Where(static report =>
-                report.Facts is { Failure.Length: 0 } facts && CopyFindings.WhyNotWriting(facts) is null
-            )
+        var reports = await AskForLinksAsync(groups.Neighbors.Distinct().Where(successors.CanLead));
+        var better = reports
+            .Where(CanWrite)
             .Where(report => ReportedFindings.CutsOf(report).Count() < cut.Length)
             .Where(report => !report.Links.Any(link => !link.HasRoundTripTicks && cut.Contains(link.Peer)))
             .Select(static report => report.Silo)
             .ToHashSet(StringComparer.Ordinal);
         successors.HandOverAll(groups, better.Contains, "its silo does not reach a silo that runs");
     }
+
+    private async Task AvoidSlowLinksAsync()
+    {
+        // A few silos are enough to judge this one, and in a large cluster all have a slow link to the sick one.
+        var slow = SlowPeers.ToArray();
+        var drawn = groups
+            .Neighbors.Distinct()
+            .Where(peer => peer != settings.Silo && MayRun(peer))
+            .OrderBy(static _ => Platform.Current.Random.Next())
+            .ToArray();
+        var reports = await AskForLinksAsync([
+            settings.Silo,
+            .. drawn.Intersect(slow).Take(MostWitnesses),
+            .. drawn.Except(slow).Take(1),
+        ]);
+        var avoided = new SlowLinks(reports, allHaveReplicas: true).Avoided.ToArray();
+        if (avoided.Contains(settings.Silo))
+        {
+            Volatile.Write(ref _avoidedUntil, (settings.Clock.Now + AvoidedFor).Ticks);
+
+            // A silo that can't write, or that is an end of a cut link, would hand the groups back.
+            var better = reports.Where(CanWrite).Select(static report => report.Silo).Except(avoided).ToArray();
+            successors.HandOverAll(
+                groups,
+                peer =>
+                    better.Contains(peer) && !peers.IsBridge && channels.Find(peer)?.PeerLoad?.Debt < SiloLoad.MostDebt,
+                "its silo's links are slow"
+            );
+        }
+    }
+
+    private async Task<SiloReport[]> AskForLinksAsync(IEnumerable<string> silos)
+    {
+        var answers = await Task.WhenAll(
+            silos.Select(silo =>
+                peers.AskAsync(
+                    silo,
+                    new PeerRequest
+                    {
+                        Report = $"{CatalogGroups.MetaId}",
+                        IsBrief = true,
+                        WantsLinks = true,
+                    }
+                )
+            )
+        );
+        return [.. answers.Select(static answer => answer?.Report).OfType<SiloReport>()];
+    }
+
+    private static bool CanWrite(SiloReport report) =>
+        report.Facts is { Failure.Length: 0 } facts && CopyFindings.WhyNotWriting(facts) is null;
 
     [LoggerMessage(
         EventId = (int)RaftEvent.LinkCut,

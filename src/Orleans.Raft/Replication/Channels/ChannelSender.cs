@@ -74,6 +74,7 @@ internal sealed class ChannelSender
     private readonly ChannelParts _parts;
     private readonly OpenBatches _open;
     private readonly ReceivedBatches _received = new();
+    private readonly SlowTrips _slow = new();
 
     // The peer's incarnation once it has a batch of this session; default while the channel is broken.
     private StoreIdentity _peerIncarnation;
@@ -180,6 +181,18 @@ internal sealed class ChannelSender
             lock (_gate)
             {
                 return _peerIncarnation.IsDefault ? null : _flow.Distance;
+            }
+        }
+    }
+
+    /// <inheritdoc cref="SlowTrips.Read"/>
+    public (int Seconds, TimeSpan Trip) Slowness
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _slow.Read(_clock.Now);
             }
         }
     }
@@ -481,7 +494,7 @@ internal sealed class ChannelSender
                 || _open.Count >= _settings.MaxInFlight - 1
                 || loadBytes >= MeasuredBytes
                 || now - _lastReceiptRequest >= MeasuringInterval;
-            var sent = _open.Add(now, loadBytes, wantsReceipt);
+            var sent = _open.Add(now, loadBytes, wantsReceipt, isHeartbeat: _frames.Count == 0);
 
             // Every heartbeat requests its receipt at once, since an idle peer does not tick soon. Not every one is
             // measured: the deadline would forget a peer's pauses within a second.
@@ -657,11 +670,14 @@ internal sealed class ChannelSender
                 _flow.OnAnswer(batch.SentAt, now, batch.LoadBytes, batch.IsAlone);
                 _deadline.OnAnswer((now - batch.SentAt) / SizeOf(batch.LoadBytes));
             }
+
+            NoteTrip_NeedsGate(batch, now);
         }
 
         if (_open.TryTakeLate(receipt, out var late))
         {
             _deadline.OnLateAnswer((now - late.SentAt) / SizeOf(late.LoadBytes));
+            NoteTrip_NeedsGate(late, now);
         }
 
         if (_parts.Sent is { } part && part.Number == receipt.Part)
@@ -673,12 +689,20 @@ internal sealed class ChannelSender
         return isFreed;
     }
 
+    // A receipt that was not requested may wait for the peer's next tick.
+    private void NoteTrip_NeedsGate(in OpenBatch batch, TimeSpan now)
+    {
+        var allowed = batch.WantsReceipt || batch.IsHeartbeat ? TimeSpan.Zero : _settings.BeatInterval;
+        _slow.OnAnswer(now, (now - batch.SentAt - allowed) / SizeOf(batch.LoadBytes), _flow.Distance);
+    }
+
     private void SeePhase_NeedsGate(StoreIdentity incarnation, SiloPhase phase)
     {
         if (_lastIncarnation != incarnation)
         {
             _lastIncarnation = incarnation;
             _peerPhase = SiloPhase.Running;
+            _slow.Clear();
         }
 
         // Batches overtake each other, and no silo comes back from stopping.

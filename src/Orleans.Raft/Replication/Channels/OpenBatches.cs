@@ -8,12 +8,14 @@ namespace Orleans.Raft.Replication;
 /// <param name="LoadBytes">Load in it.</param>
 /// <param name="WantsReceipt">The batch requests its receipt at once.</param>
 /// <param name="IsAlone">It had no load, and nothing else was on its way.</param>
+/// <param name="IsHeartbeat">It had no frames, so the peer answers it at once in any case.</param>
 internal readonly record struct OpenBatch(
     long Sequence,
     TimeSpan SentAt,
     long LoadBytes,
     bool WantsReceipt,
-    bool IsAlone
+    bool IsAlone,
+    bool IsHeartbeat
 );
 
 /// <summary>The batches of a channel that are on their way. Used under the channel's lock.</summary>
@@ -42,10 +44,10 @@ internal sealed class OpenBatches(long firstSession = 1)
     public long AwaitedBytes { get; private set; }
 
     /// <summary>Numbers a batch that is sent now.</summary>
-    public OpenBatch Add(TimeSpan now, long loadBytes, bool wantsReceipt)
+    public OpenBatch Add(TimeSpan now, long loadBytes, bool wantsReceipt, bool isHeartbeat = false)
     {
         var isAlone = loadBytes == 0 && _batches.Count == 0;
-        var batch = new OpenBatch(++_sequence, now, loadBytes, wantsReceipt, isAlone);
+        var batch = new OpenBatch(++_sequence, now, loadBytes, wantsReceipt, isAlone, isHeartbeat);
         _batches.Add(batch);
         AwaitedCount += wantsReceipt ? 1 : 0;
         AwaitedBytes += wantsReceipt ? loadBytes : 0;
