@@ -200,7 +200,7 @@ internal sealed partial class RaftGrainStorage(
         catch (Exception exception) when (IsPermanent(exception))
         {
             LogUnreadable(exception, name, id.Grain.Type, id.Name, id.Grain);
-            router.OnFailed($"states '{id.Name}' of the grain type {id.Grain.Type} can't be deserialized.");
+            router.OnUnreadable(id.Grain, id.Name);
             throw;
         }
 

@@ -34,8 +34,9 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     /// <summary>Whether all silos know the terms of long values.</summary>
     public bool TakesLongTerms => _catalog.FeatureLevel >= FeatureLevels.LongValues;
 
-    /// <summary>Tells the verdict of a call that has failed although no group has failed it.</summary>
-    public void OnFailed(string error, TimeSpan waited = default) => _catalog.OnFailed(providerName, waited, error);
+    /// <summary>Tells the verdict of a state that can't be deserialized.</summary>
+    public void OnUnreadable(GrainId grain, string stateName) =>
+        _catalog.OnUnreadable(providerName, $"state '{stateName}' of the grain type {grain.Type}", $"{grain.Key}");
 
     /// <summary>The groups that own the provider's slots.</summary>
     public async ValueTask<SlotOwners> OwnersAsync(CancellationToken cancellationToken) =>

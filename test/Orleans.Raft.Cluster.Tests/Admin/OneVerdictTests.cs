@@ -4,6 +4,7 @@ using Orleans.Raft.Cluster.Tests.Advice;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Tool;
 using Orleans.Raft.Wire;
+using Orleans.Storage;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Admin;
@@ -55,6 +56,31 @@ public sealed class OneVerdictTests
 
         feature.Found = [];
         await scene.ExpectAsync("status --wait 60", 0, "HEALTHY");
+    }
+
+    [Fact]
+    [Trait("Remedy", "state-unreadable: state clear")]
+    public async Task A_state_that_cannot_be_read_is_named_and_its_grain_works_once_it_is_cleared()
+    {
+        await using var scene = new AdminScene(silos: 1, founders: 1, groups: 1);
+        await scene.StartAsync(0);
+        var grain = scene.Grains.GetGrain<IBasketGrain>("alice");
+        var storage = scene.Silos[0].GetRequiredKeyedService<IGrainStorage>("shop");
+        await storage.WriteStateAsync("contents", grain.GetGrainId(), new GrainState<long>(-1));
+        await Until.AsyncTrue(
+            async () =>
+            {
+                await Assert.ThrowsAnyAsync<Exception>(() =>
+                    storage.ReadStateAsync("contents", grain.GetGrainId(), new GrainState<Basket>())
+                );
+                return (await scene.RunAsync(["status"])).Output;
+            },
+            static text => text.Contains("the key alice", StringComparison.Ordinal)
+        );
+
+        var command = Operator.CommandIn(Remedies.StateUnreadable("s1").FindCommands(), "state clear");
+        await scene.ExpectAsync(command.Replace("TYPE KEY", "basket alice --yes", StringComparison.Ordinal));
+        Assert.Equal(0, await grain.CountAsync());
     }
 
     private sealed class Feature : IHealthFindings

@@ -451,7 +451,7 @@ internal static class VerdictScenarios
         }
 
         Assert.Equal(
-            "Calls of 'states' keep failing on s2. The last error: states 'note' of the grain type note can't be deserialized.",
+            "Reads of a state 'note' of the grain type note in 'states' keep failing on s2, because it can't be deserialized. The last one had the key 4711.",
             Assert.Single((await silos.HealthAsync(0)).Findings).Message
         );
         await AssertClearsAsync(silos, world, Seconds(6));

@@ -465,6 +465,15 @@ internal static class Remedies
             silo
         );
 
+    /// <summary>A grain keeps reading a state that can't be deserialized.</summary>
+    public static Remedy StateUnreadable(string silo) =>
+        new(
+            "state-unreadable",
+            $"The log of {silo} has the grains and the exception. Deploy a class that can read the state. To give the state "
+                + "up instead, take a backup and run 'orleans-raft state clear TYPE KEY'.",
+            silo
+        );
+
     /// <summary>An alert reports a finding that has no alert of its own.</summary>
     public static Remedy SeeStatus() => new("see-status", "'orleans-raft status' names the cause and its remedy.");
 

@@ -134,9 +134,12 @@ internal static class ReportedFindings
                 $"{(same.Key ? "Writes to" : "Reads from")} {Words.List(groups)} keep failing on {Words.List(silos)}"
                 + $"{(worst.Calls.HasSuccesses ? ", although some succeed" : "")}. "
                 + $"The last error on {worst.Silo}: {worst.Calls.Error}";
+
+            // The silo whose calls fail is often only the victim of a sick one.
+            var remedy = Remedies.CallsFail(new SlowLinks(reports.Values).Sick.FirstOrDefault(worst.Silo));
             yield return worst.Calls.HasSuccesses
-                ? Finding.Degraded(message, Remedies.CallsFail(worst.Silo))
-                : Finding.Unavailable(message, Remedies.CallsFail(worst.Silo));
+                ? Finding.Degraded(message, remedy)
+                : Finding.Unavailable(message, remedy);
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
@@ -19,10 +20,16 @@ internal sealed class SiloFindings(
     OverloadMeter overload
 )
 {
+    private const int MaxKeyLength = 500;
+
     private static readonly TimeSpan RefreshWait = TimeSpan.FromMilliseconds(200);
 
     // Separate, because the groups' own answers would count as successes. Each family stands as its first group.
     private readonly FailingCalls _aboveGroups = new(settings.Clock);
+
+    // Likewise the reads of states that can't be deserialized, and the grain of the last one in each family.
+    private readonly FailingCalls _unreadable = new(settings.Clock);
+    private readonly ConcurrentDictionary<string, string> _unreadableGrains = new(StringComparer.Ordinal);
 
     /// <summary>The parts above this layer whose findings go into the report.</summary>
     public Func<IEnumerable<IHealthFindings>> Features { get; set; } = static () => [];
@@ -33,6 +40,16 @@ internal sealed class SiloFindings(
     /// <param name="error">The cause, without keys or values.</param>
     public void OnFailed(string name, TimeSpan waited, string error) =>
         _aboveGroups.OnFailed(new(name, 0), isWrite: false, waited, error);
+
+    /// <summary>A stored state could not be deserialized.</summary>
+    /// <param name="name">The family.</param>
+    /// <param name="state">The state's name and grain type, as a part of a sentence.</param>
+    /// <param name="key">The key of its grain.</param>
+    public void OnUnreadable(string name, string state, string key)
+    {
+        _unreadableGrains[name] = key.Length > MaxKeyLength ? $"{key[..MaxKeyLength]}…" : key;
+        _unreadable.OnFailed(new(name, 0), isWrite: false, TimeSpan.Zero, state);
+    }
 
     /// <summary>Adds what a request asks for.</summary>
     public async Task CompleteAsync(PeerRequest request, SiloReport report)
@@ -56,6 +73,7 @@ internal sealed class SiloFindings(
                 );
             report.Findings.Add(
                 failing
+                    .Concat(FindUnreadable())
                     .Append(FindOverload())
                     .Append(stalls.Finding)
                     .Concat(Features().SelectMany(static feature => feature.Find()))
@@ -64,6 +82,17 @@ internal sealed class SiloFindings(
             );
         }
     }
+
+    private IEnumerable<Finding> FindUnreadable() =>
+        from one in _unreadable.Report(static (_, _) => TimeSpan.Zero)
+        let text = $"Reads of a {one.Error} in '{one.Family}' keep failing on {settings.Silo}, because it can't be deserialized."
+        select Finding.Degraded(
+            $"{text} The last one had the key {_unreadableGrains[one.Family]}.",
+            Remedies.StateUnreadable(settings.Silo)
+        ) with
+        {
+            WithoutKeys = text,
+        };
 
     private Finding? FindOverload() =>
         overload.Read(settings.Clock.Now) is var (reads, writes, wait)

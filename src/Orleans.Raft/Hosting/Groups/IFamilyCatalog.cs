@@ -38,4 +38,7 @@ internal interface IFamilyCatalog : IRaftGroupFactory
 
     /// <inheritdoc cref="Cluster.SiloFindings.OnFailed"/>
     void OnFailed(string name, TimeSpan waited, string error) { }
+
+    /// <inheritdoc cref="Cluster.SiloFindings.OnUnreadable"/>
+    void OnUnreadable(string name, string state, string key) { }
 }

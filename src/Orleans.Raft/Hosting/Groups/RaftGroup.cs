@@ -225,4 +225,8 @@ internal sealed class RaftGroupFactory(LocalRaft raft) : IFamilyCatalog
 
     /// <inheritdoc/>
     public void OnFailed(string name, TimeSpan waited, string error) => raft.OnFailed(name, waited, error);
+
+    /// <inheritdoc/>
+    public void OnUnreadable(string name, string state, string key) =>
+        raft.Opened.Findings.OnUnreadable(name, state, key);
 }

@@ -15,9 +15,10 @@ namespace Orleans.Raft.Replication;
 /// <param name="clock">The silo's clock.</param>
 internal sealed class FailingCalls(IReplicaClock clock)
 {
-    // Among successes, fewer failures than this are no pattern.
+    // Among successes, also those of other groups, fewer failures than this are no pattern.
     private const int LeastFailures = 3;
 
+    private static readonly TimeSpan Precision = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan LeastLength = TimeSpan.FromSeconds(3);
 
     // How long a streak outlasts its last failure: without a success since, and with one.
@@ -28,9 +29,21 @@ internal sealed class FailingCalls(IReplicaClock clock)
     private readonly ConcurrentDictionary<(RaftGroupId Group, bool IsWrite), Streak> _streaks = new();
     private volatile bool _hasFailed;
 
+    // When a read and a write were last answered in any group, in ticks.
+    private readonly long[] _answeredAt = [long.MinValue, long.MinValue];
+
+    /// <summary>When a call was last answered in any group, to a tenth of a second.</summary>
+    public TimeSpan AnsweredAt(bool isWrite) => new(Volatile.Read(ref _answeredAt[isWrite ? 1 : 0]));
+
     /// <summary>A call has been answered.</summary>
     public void OnDone(RaftGroupId group, bool isWrite)
     {
+        // Rarely written, because all callers share it.
+        if (clock.Now is var now && now - Precision > AnsweredAt(isWrite))
+        {
+            Volatile.Write(ref _answeredAt[isWrite ? 1 : 0], now.Ticks);
+        }
+
         if (_hasFailed && _streaks.TryGetValue((group, isWrite), out var streak) && !streak.HasRecovered)
         {
             _streaks[(group, isWrite)] = streak with { HasRecovered = true, HasSuccesses = true };
@@ -64,8 +77,8 @@ internal sealed class FailingCalls(IReplicaClock clock)
                 .OrderBy(static one => one.Key.Group, RaftGroupId.Order)
                 .ThenBy(static one => one.Key.IsWrite)
             let streak = one.Value
-            where
-                streak.Last - streak.First >= LeastLength && (!streak.HasSuccesses || streak.Failures >= LeastFailures)
+            let isAmongSuccesses = streak.HasSuccesses || AnsweredAt(one.Key.IsWrite) > streak.First
+            where streak.Last - streak.First >= LeastLength && (!isAmongSuccesses || streak.Failures >= LeastFailures)
             where
                 streak.HasRecovered
                     ? now - streak.Last < LingeringAfterSuccess

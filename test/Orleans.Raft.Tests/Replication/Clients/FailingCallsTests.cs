@@ -37,5 +37,17 @@ public sealed class FailingCallsTests : IReplicaClock
         Assert.Empty(Report(waited: 1));
     }
 
+    [Fact]
+    public void One_timeout_among_successes_is_not_reported_and_three_are()
+    {
+        for (var failures = 1; failures <= 3; failures++)
+        {
+            _calls.OnDone(new("orders", 4), isWrite: true);
+            Now += TimeSpan.FromSeconds(1);
+            _calls.OnFailed(Group, isWrite: true, TimeSpan.FromSeconds(10), "no answer");
+            Assert.Equal(failures == 3, Report() is [_]);
+        }
+    }
+
     private FailedCalls[] Report(int waited = 0) => [.. _calls.Report((_, _) => TimeSpan.FromSeconds(waited))];
 }
