@@ -386,5 +386,6 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
     /// <summary>The data directory of a silo's replicas.</summary>
     /// <param name="Directory">Its path.</param>
     /// <param name="HasData">Whether it belongs to a cluster.</param>
-    internal sealed record SiloData(string Directory, Func<bool> HasData);
+    /// <param name="Serves">Whether its silo serves callers.</param>
+    internal sealed record SiloData(string Directory, Func<bool> HasData, Func<bool> Serves);
 }

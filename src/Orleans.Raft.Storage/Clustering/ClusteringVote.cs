@@ -28,7 +28,25 @@ internal sealed class ClusteringVote(ClusteringNode node) : IClusteringVote, IHe
     public bool IsConnected(string voter) => node.Links.LinkTo(voter) is { Peer: not null } or { IsUnanswered: true };
 
     /// <inheritdoc/>
-    public void Describe(string directory, Func<bool> hasData) => node.Data = new(directory, hasData);
+    public void Describe(string directory, Func<bool> hasData, Func<bool> serves) =>
+        node.Data = new(directory, hasData, serves);
+
+    /// <inheritdoc/>
+    public async Task<bool?> AskServesAsync(string voter)
+    {
+        var request = new PeerRequest
+        {
+            Silo = node.Name,
+            Protocol = ChannelCodec.ProtocolVersion,
+            Report = "",
+            IsBrief = true,
+        };
+        return (await new VoterMembers(node).AskAsync(voter, request).ConfigureAwait(false))
+            ?.Report
+            ?.Facts
+            ?.Vote
+            ?.Serves;
+    }
 
     /// <inheritdoc/>
     public VoteReport Report()
@@ -39,6 +57,7 @@ internal sealed class ClusteringVote(ClusteringNode node) : IClusteringVote, IHe
             Voters = { node.Table?.Voters.Values.Select(static voter => voter.Name) ?? [] },
             IsWorking = node.Voter is { HasLeader: true, Trouble.Length: 0, Damage: null },
             Directory = node.Data?.Directory ?? "",
+            Serves = node.Data?.Serves() is true,
             HasNoData = node.Data?.HasData() is false,
         };
         (node.Voter as Voter)?.Pilot.Complete(report);

@@ -86,6 +86,9 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     /// <summary>How long a request to a family's groups may take.</summary>
     public TimeSpan TimeoutOf(string family) => _settings.TimeoutOf(family);
 
+    /// <summary>Its part in the membership table; null without Raft clustering.</summary>
+    public IClusteringVote? Vote => _settings.Vote;
+
     /// <summary>Whether this silo is a voter of the membership table, and does not vote.</summary>
     public bool LacksVote =>
         _settings.Vote?.Report() is { IsWorking: false } vote
@@ -339,7 +342,11 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
             RaftFigures.ShowCertificate(_settings.Metrics, _services.GetRequiredService<CertificateWatch>());
             RaftFigures.ShowFindings(_settings.Metrics, () => Opened, () => Judge(Opened.Survey.Judge()).Findings);
             RaftFigures.ShowOutages(_settings.Metrics, () => SituationOf(Opened.Survey.Judge()), _settings.Vote);
-            _settings.Vote?.Describe(_settings.FullDirectory, () => Opened.Record.Genesis is not null);
+            _settings.Vote?.Describe(
+                _settings.FullDirectory,
+                () => Opened.Record.Genesis is not null,
+                () => _isInService && Opened.Findings.Serves
+            );
         }
     }
 

@@ -259,6 +259,30 @@ internal static class VerdictScenarios
     }
 
     [Scenario(Seeds = 1)]
+    public static async Task A_silo_that_can_serve_nothing_leaves_the_load_balancer_only_while_others_serve(World world)
+    {
+        using var silos = await StartAsync(world, 3);
+        await AllTakeTrafficAsync();
+        silos.Cluster.Network.WithoutBatches.Add(silos[2].Machine);
+        var writing = WriteForAsync(silos, world, 2, Seconds(60));
+        await silos.UntilCheckAsync(2, "raft-traffic", HealthStatus.Unhealthy, "serves callers");
+        Assert.Equal(HealthStatus.Healthy, (await silos.CheckAsync(0, "raft-traffic")).Status);
+
+        silos.Cluster.Network.WithoutBatches.UnionWith(silos.Cluster.Machines);
+        await Task.WhenAll(writing, WriteForAsync(silos, world, 0, Seconds(30)));
+        await Outcomes.OfAsync(WriteEverywhereAsync(silos));
+        await AllTakeTrafficAsync();
+
+        async Task AllTakeTrafficAsync()
+        {
+            foreach (var silo in silos.Running)
+            {
+                Assert.Equal(HealthStatus.Healthy, (await silos.CheckAsync(silo, "raft-traffic")).Status);
+            }
+        }
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task Replicas_on_full_or_hanging_disks_do_not_count_as_working(World world)
     {
         using var silos = await StartAsync(world, 3);

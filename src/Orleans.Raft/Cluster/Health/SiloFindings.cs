@@ -22,6 +22,7 @@ internal sealed class SiloFindings(
 {
     private const int MaxKeyLength = 500;
 
+    private static readonly TimeSpan LeastOutage = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan RefreshWait = TimeSpan.FromMilliseconds(200);
 
     // Separate, because the groups' own answers would count as successes. Each family stands as its first group.
@@ -33,6 +34,20 @@ internal sealed class SiloFindings(
 
     /// <summary>The parts above this layer whose findings go into the report.</summary>
     public Func<IEnumerable<IHealthFindings>> Features { get; set; } = static () => [];
+
+    /// <summary>Whether most of this silo's replicas know a leader, none has stopped, and none of its calls keep failing.</summary>
+    public bool Serves =>
+        groups.Replicas.Sum(static replica => replica.Leader.IsNone ? -1 : 1) > 0
+        && groups.Replicas.All(static replica => replica.Fault is null)
+        && !FailedCalls.Any();
+
+    /// <summary>Whether its writes keep failing, and none has succeeded lately in any group.</summary>
+    public bool FailsAllWrites =>
+        calls.AnsweredAt(isWrite: true) < settings.Clock.Now - LeastOutage
+        && FailedCalls.Any(static one => one.IsWrite);
+
+    private IEnumerable<FailedCalls> FailedCalls =>
+        calls.Report((id, isWrite) => groups.TryFind(id, out var group) ? group.Client.LongestWait(isWrite) : default);
 
     /// <summary>A call has failed although no group has failed it, and not through a mistake of its caller.</summary>
     /// <param name="name">The family.</param>
@@ -54,16 +69,13 @@ internal sealed class SiloFindings(
     /// <summary>Adds what a request asks for.</summary>
     public async Task CompleteAsync(PeerRequest request, SiloReport report)
     {
+        report.Serves = request.IsBrief && report.Facts.IsInService && Serves;
         report.Links.Add(links.Report(isComplete: request.WantsLinks));
         if (request is { IsBrief: true, Report.Length: 0 })
         {
             await Task.WhenAll(Features().Select(static feature => feature.RefreshAsync()))
                 .CompletesWithinAsync(RefreshWait, settings.Time, CancellationToken.None);
-            report.FailedCalls.Add(
-                calls.Report(
-                    (id, isWrite) => groups.TryFind(id, out var group) ? group.Client.LongestWait(isWrite) : default
-                )
-            );
+            report.FailedCalls.Add(FailedCalls);
             report.Stall = stalls.Recent ?? "";
             var failing =
                 from one in _aboveGroups.Report(static (_, _) => TimeSpan.Zero)

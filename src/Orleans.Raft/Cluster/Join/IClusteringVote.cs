@@ -14,8 +14,11 @@ internal interface IClusteringVote
     /// <summary>Whether a voter has a connection from this silo, or takes one. Its process then exists.</summary>
     bool IsConnected(string voter);
 
-    /// <summary>Tells the other voters where this silo keeps its replicas, and whether it belongs to a cluster.</summary>
-    void Describe(string directory, Func<bool> hasData);
+    /// <summary>Tells the other voters this silo's data directory, and whether it has data and serves callers.</summary>
+    void Describe(string directory, Func<bool> hasData, Func<bool> serves);
+
+    /// <summary>Asks a voter over the clustering port whether its silo serves callers; null if it does not answer.</summary>
+    Task<bool?> AskServesAsync(string voter);
 
     /// <summary>The voters as this silo knows them, and whether its own voter works.</summary>
     VoteReport Report();

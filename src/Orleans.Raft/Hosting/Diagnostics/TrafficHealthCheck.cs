@@ -8,11 +8,13 @@ namespace Orleans.Raft.Hosting;
 /// A group without a majority leaves all its replicas without a leader, on all its silos at once. A check that fails for
 /// that takes every silo out of the load balancer, although the other groups work. So this check ignores such groups. But
 /// Kubernetes has one readiness probe for traffic and for rolling updates, so a silo that has just started passes only when
-/// its other replicas have caught up and its voter votes. After that, only its own faults count.
+/// its other replicas have caught up and its voter votes. After that, only its own faults count,
+/// and that it can serve nothing while <see cref="ServingSilos"/> finds a silo that can.
 /// </para>
 /// </summary>
 internal sealed class TrafficHealthCheck(LocalRaft raft) : IHealthCheck
 {
+    private readonly ServingSilos _others = new(raft);
     private volatile bool _hasCaughtUp;
 
     /// <inheritdoc/>
@@ -32,6 +34,11 @@ internal sealed class TrafficHealthCheck(LocalRaft raft) : IHealthCheck
         var isInService = raft.IsOpen && raft.Opened.IsInService;
         var reason = isInService ? WhyNot(health, _hasCaughtUp, raft.LacksVote) : "it is starting or stopping";
         _hasCaughtUp = reason is null || (_hasCaughtUp && health.Waits is null);
+        if (reason is null && await _others.FindBetterAsync(cancellationToken) is { } other)
+        {
+            reason = $"its storage calls can't succeed, while {other} serves callers. Check this silo's network.";
+        }
+
         return reason is null
             ? HealthCheckResult.Healthy($"{health.Silo} takes requests.")
             : new(context.Registration.FailureStatus, $"{health.Silo} takes no requests: {reason}");
