@@ -1,6 +1,7 @@
 using System.Globalization;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Orleans.Raft;
 using Orleans.Storage;
@@ -31,6 +32,7 @@ internal static class SiloProgram
                 silo.Configure<DurableJobsOptions>(static jobs => jobs.ConcurrencySlowStartEnabled = false);
             }
         });
+        builder.Services.AddHealthChecks().AddRaft().AddRaftMaintenance();
         builder.Services.AddSingleton<WorkStore>();
         builder.Services.AddKeyedSingleton<IGrainStorage, LimitedStorage>(LimitedStorage.Name);
         builder.Services.AddPlacementDirector<LastSiloPlacement, LastSiloDirector>();
@@ -56,7 +58,7 @@ internal static class SiloProgram
         Environment.Exit(1);
     }
 
-    private static async Task<int> AnswerAsync(IServiceProvider services, string[] question)
+    private static async Task<object> AnswerAsync(IServiceProvider services, string[] question)
     {
         var store = services.GetRequiredService<WorkStore>();
         var management = services.GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0);
@@ -67,6 +69,8 @@ internal static class SiloProgram
             ["members"] => members.Count(static member => member.Status != SiloStatus.Dead),
             ["leads"] => LocalVoter.Leads(services) ? 1 : 0,
             ["weak-groups"] => (await management.GetGroupsAsync()).Count(static group => !group.IsWhole),
+            ["check", var name] => await CheckAsync(name),
+            ["time-writes"] => await store.TimeWritesAsync(),
             ["written", var batch] => store.CountWritten(batch),
             ["stored", var type, var batch, var count, var times] => await store.CountStoredAsync(
                 type,
@@ -76,6 +80,14 @@ internal static class SiloProgram
             ),
             _ => throw new ArgumentException($"'{string.Join(' ', question)}' is no question.", nameof(question)),
         };
+
+        async Task<string> CheckAsync(string name)
+        {
+            var report = await services
+                .GetRequiredService<HealthCheckService>()
+                .CheckHealthAsync(one => one.Name == name);
+            return $"{report.Status}: {report.Entries[name].Description}".ReplaceLineEndings(" ");
+        }
 
         static int Number(string text) => int.Parse(text, CultureInfo.InvariantCulture);
     }

@@ -27,6 +27,25 @@ internal sealed class WorkStore(
     /// <summary>How many grains of a batch have made their first write in this process.</summary>
     public int CountWritten(string batch) => _written.GetValueOrDefault(batch);
 
+    /// <summary>Writes new states for two seconds, without grains, and describes how long that took.</summary>
+    public async Task<string> TimeWritesAsync()
+    {
+        var batch = $"{Guid.NewGuid():N}";
+        using var end = new PeriodicTimer(TimeSpan.FromSeconds(2));
+        var calls = await Arrivals.AtRateAsync(
+            50,
+            number =>
+                storage.WriteStateAsync(
+                    _state.StateName,
+                    WorkBatch.IdOf(WorkGrain.Type, batch, number),
+                    new GrainState<WorkState>(new() { Bytes = new byte[2000] })
+                ),
+            async _ => await end.WaitForNextTickAsync()
+        );
+        var times = calls.Ended.Select(static call => call.Duration.TotalMilliseconds).Order().ToArray();
+        return $"p90 {times[times.Length * 9 / 10]:0.0} ms, most {times[^1]:0} ms, {calls.Arrived - calls.Succeeded} failed";
+    }
+
     /// <summary>Reads the storage itself, because an activation may hold a change that it has failed to write.</summary>
     public async Task<int> CountStoredAsync(string type, string batch, int count, int times)
     {
