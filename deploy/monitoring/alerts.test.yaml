@@ -329,3 +329,61 @@ tests:
         eval_time: 11m
         exp_samples:
           - { labels: '{alertname="RaftCertificateExpired", severity="critical"}', value: 1 }
+
+  - name: A silo that is slow in every way fires each of those alerts
+    interval: 1m
+    input_series:
+      - series: up{job="orleans-raft", instance="s1"}
+        values: 1x35
+      - series: up{job="orleans-raft", instance="s2"}
+        values: 0x35
+      - series: orleans_raft_under_replicated{job="orleans-raft", instance="s1", silo="s1"}
+        values: 3x35
+      - series: orleans_raft_lane_up{job="orleans-raft", instance="s1", silo="s1", peer="s2"}
+        values: 0x35
+      - series: orleans_raft_faulted{job="orleans-raft", instance="s1", silo="s1"}
+        values: 1x35
+      - series: orleans_raft_disk_free_bytes{job="orleans-raft", instance="s1", silo="s1"}
+        values: 18x35
+      - series: orleans_raft_disk_size_bytes{job="orleans-raft", instance="s1", silo="s1"}
+        values: 100x35
+      - series: orleans_raft_log_oldest_write_milliseconds{job="orleans-raft", instance="s1", silo="s1"}
+        values: 900x35
+      - series: orleans_raft_proposal_latency_milliseconds_count{job="orleans-raft", instance="s1", silo="s1", family="raft", outcome="busy"}
+        values: 0+9x35
+      - series: orleans_raft_state_debt{job="orleans-raft", instance="s1", silo="s1"}
+        values: 90x35
+      - series: orleans_raft_lag{job="orleans-raft", instance="s1", silo="s1"}
+        values: 20000x35
+      - series: orleans_raft_groups{job="orleans-raft", instance="s1", silo="s1"}
+        values: 3x35
+      - series: orleans_raft_leader_changes_total{job="orleans-raft", instance="s1", silo="s1", change="lost"}
+        values: 0+3x35
+      - series: orleans_raft_problems{job="orleans-raft", instance="s1", silo="s1", kind="draining"}
+        values: 1x35
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 32m
+        exp_samples:
+          - { labels: '{alertname="RaftSiloDown"}', value: 1 }
+          - { labels: '{alertname="RaftCopiesLacking"}', value: 1 }
+          - { labels: '{alertname="RaftPeerUnreachable"}', value: 1 }
+          - { labels: '{alertname="RaftReplicaFaulted"}', value: 1 }
+          - { labels: '{alertname="RaftDiskFilling"}', value: 1 }
+          - { labels: '{alertname="RaftDiskHangs"}', value: 1 }
+          - { labels: '{alertname="RaftOverloaded"}', value: 1 }
+          - { labels: '{alertname="RaftStateStoreBehind"}', value: 1 }
+          - { labels: '{alertname="RaftReplicaLags"}', value: 1 }
+          - { labels: '{alertname="RaftLeadersUnstable"}', value: 1 }
+          - { labels: '{alertname="RaftProblem"}', value: 1 }
+
+  - name: A cluster whose targets have vanished fires
+    interval: 1m
+    input_series:
+      - series: up{job="orleans-raft", instance="s1"}
+        values: 1x3 stale
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="RaftClusterDown"}', value: 1 }

@@ -1,6 +1,7 @@
 # Prometheus alerts for the metrics of the route api/v1/metrics, scraped by the job orleans-raft.
-# Each remedy is the text that orleans-raft status prints for the same problem. Each runbook is a section of the
+# Each remedy is the text that orleans-raft status prints for the same finding. Each runbook is a section of the
 # page Troubleshooting, relative to the folder docs of the manual's site.
+# Each rule judges each cluster by itself, by the targets' label raft_cluster. A single cluster needs no such label.
 # To test a change: promtool test rules alerts.test.yaml
 groups:
   - name: orleans-raft
@@ -13,17 +14,20 @@ groups:
           or (
             orleans_raft_proposal_latency_milliseconds_count{outcome=~"unknown|unavailable|busy"}
             unless orleans_raft_proposal_latency_milliseconds_count offset 5m
-          ) and on (job, instance) (up offset 5m == 1)
+          ) and on (job, raft_cluster, instance) (up offset 5m == 1)
       - record: orleans_raft:failed_reads:increase5m
         expr: |
           increase(orleans_raft_read_latency_milliseconds_count{outcome=~"failed|unavailable|busy"}[5m]) > 0
           or (
             orleans_raft_read_latency_milliseconds_count{outcome=~"failed|unavailable|busy"}
             unless orleans_raft_read_latency_milliseconds_count offset 5m
-          ) and on (job, instance) (up offset 5m == 1)
+          ) and on (job, raft_cluster, instance) (up offset 5m == 1)
 
       - alert: RaftClusterDown
-        expr: absent(up{job="orleans-raft"} == 1)
+        # A cluster whose pods are all pending or deleted has no targets, and is remembered for an hour.
+        expr: |
+          max by (job, raft_cluster) (max_over_time(up{job="orleans-raft"}[1h])) unless on (job, raft_cluster) up{job="orleans-raft"} == 1
+          or absent_over_time(up{job="orleans-raft"}[1h])
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -36,7 +40,7 @@ groups:
       # Each of these three needs the one before it to be solved first, so only the first that applies fires.
       # A silo that is cut off misses all others, so it does not count while another silo has the majority.
       - alert: RaftCatalogLost
-        expr: max by (job) (orleans_raft_catalog_lost) > 0 unless on (job) orleans_raft_in_majority{of="catalog"} == 1
+        expr: max by (job, raft_cluster) (orleans_raft_catalog_lost) > 0 unless on (job, raft_cluster) orleans_raft_in_majority{of="catalog"} == 1
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -52,9 +56,9 @@ groups:
 
       - alert: RaftMembershipLost
         expr: |
-          max by (job) (orleans_raft_membership_lost > 0 unless orleans_raft_catalog_lost > 0)
-          unless on (job) orleans_raft_in_majority{of="membership"} == 1
-          unless on (job) (orleans_raft_catalog_lost > 0 unless on (job) orleans_raft_in_majority{of="catalog"} == 1)
+          max by (job, raft_cluster) (orleans_raft_membership_lost > 0 unless orleans_raft_catalog_lost > 0)
+          unless on (job, raft_cluster) orleans_raft_in_majority{of="membership"} == 1
+          unless on (job, raft_cluster) (orleans_raft_catalog_lost > 0 unless on (job, raft_cluster) orleans_raft_in_majority{of="catalog"} == 1)
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -69,7 +73,7 @@ groups:
 
       - alert: RaftMajorityLost
         expr: |
-          max by (job) (orleans_raft_without_majority and on (job, instance) orleans_raft_problems{kind="majority-lost"}) > 0
+          max by (job, raft_cluster) (orleans_raft_without_majority and on (job, raft_cluster, instance) orleans_raft_problems{kind="majority-lost"}) > 0
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -83,7 +87,7 @@ groups:
 
       - alert: RaftProblem
         # Callers fail, and a recovery would be the wrong remedy.
-        expr: max by (job, kind) (orleans_raft_problems{kind=~"command-throws|restart-first|restore|unanswered|voters-unreachable"}) > 0
+        expr: max by (job, raft_cluster, kind) (orleans_raft_problems{kind=~"command-throws|restart-first|restore|unanswered|unreached|voters-unreachable"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -93,8 +97,27 @@ groups:
             'orleans-raft status' names the cause and its remedy.
 
       - alert: RaftProblem
-        # The other kinds of problem that have no alert of their own.
-        expr: max by (job, kind) (orleans_raft_problems{kind=~"authority-missing|calls-fail|certificate-files|expiry-paused|expiry-undeclared|index-failing|link-cut|link-silent|move-stuck|open-files|overloaded|pool-starved|process-stalls|rejected|setting-mistyped|unregistered|worker-silent"}) > 0
+        # These are normal during a restart, or while silos are added or removed.
+        expr: max by (job, raft_cluster, kind) (orleans_raft_problems{kind=~"draining|electing|few-copies|not-holder|not-ready|silo-starting"}) > 0
+        for: 30m
+        labels: { severity: warning, pace: slow }
+        annotations:
+          runbook: troubleshooting.html#in-the-status
+          summary: The status has reported a problem of the kind {{ $labels.kind }} for half an hour.
+          remedy: >-
+            'orleans-raft status' names the cause and its remedy.
+
+      - alert: RaftProblem
+        # Every kind that no other rule covers, also those of later releases.
+        expr: |
+          max by (job, raft_cluster, kind) (orleans_raft_problems{
+            kind!~"command-throws|restart-first|restore|unanswered|unreached|voters-unreachable",
+            kind!~"draining|electing|few-copies|not-holder|not-ready|silo-starting",
+            kind!~"silo-down|start-again|voter-needs-new-silo|voter-needs-spare",
+            kind!~"backup-damaged|catalog-gone|catalog-lost|certificate-expired|certificate-expires|copies-lacking",
+            kind!~"deliveries-stuck|disputed|event-stuck|increments-overdue|majority-lost|membership-lost",
+            kind!~"queue-stalled|queues-full|subscriber-unreachable|subscription-stuck"
+          }) > 0
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -105,7 +128,7 @@ groups:
 
       - alert: RaftCertificateExpires
         # The silos judge the time that is left by the certificate's whole life, which may be a day or years.
-        expr: max by (job) (orleans_raft_problems{kind="certificate-expires"}) > 0
+        expr: max by (job, raft_cluster) (orleans_raft_problems{kind="certificate-expires"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -116,7 +139,7 @@ groups:
             in code needs a rolling restart.
 
       - alert: RaftCertificateExpired
-        expr: max by (job) (orleans_raft_problems{kind="certificate-expired"}) > 0
+        expr: max by (job, raft_cluster) (orleans_raft_problems{kind="certificate-expired"}) > 0
         labels: { severity: critical }
         annotations:
           runbook: troubleshooting.html#a-certificate-expires-or-is-rejected
@@ -126,7 +149,7 @@ groups:
             code, restart its silo with the new one, or all silos together if several have expired.
 
       - alert: RaftCopiesLacking
-        expr: max by (job) (orleans_raft_under_replicated) > 0
+        expr: max by (job, raft_cluster) (orleans_raft_under_replicated) > 0
         # Longer than a rolling restart, and than RaftOptions.DeadAfter, after which the autopilot repairs.
         for: 15m
         labels: { severity: warning }
@@ -151,7 +174,7 @@ groups:
       - alert: RaftSiloDown
         # A pod that is pending or deleted is no target of Prometheus, so only the other silos miss it.
         expr: |
-          max by (job) (orleans_raft_problems{kind=~"silo-down|start-again"}) > 0 unless on (job) up{job="orleans-raft"} == 0
+          max by (job, raft_cluster) (orleans_raft_problems{kind=~"silo-down|start-again|voter-needs-new-silo|voter-needs-spare"}) > 0 unless on (job, raft_cluster) up{job="orleans-raft"} == 0
         for: 5m
         labels: { severity: warning, source: silos }
         annotations:
@@ -162,7 +185,7 @@ groups:
 
       - alert: RaftPeerUnreachable
         # A silo behind a cut link or with a rejected connection runs, so RaftProblem reports that.
-        expr: min by (job, peer) (orleans_raft_lane_up) == 0 unless on (job) orleans_raft_problems{kind=~"link-cut|link-silent|rejected"}
+        expr: min by (job, raft_cluster, peer) (orleans_raft_lane_up) == 0 unless on (job, raft_cluster) orleans_raft_problems{kind=~"link-cut|link-silent|rejected|silo-sick|silo-slow"}
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -186,7 +209,7 @@ groups:
             'orleans-raft status' names the group and the command that repairs it.
 
       - alert: RaftGroupDisputed
-        expr: max by (job) (orleans_raft_disputed) > 0
+        expr: max by (job, raft_cluster) (orleans_raft_disputed) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -199,7 +222,7 @@ groups:
 
       - alert: RaftReplicaDamaged
         # The alert outlasts a quick repair, because the disk may still be faulty.
-        expr: max by (job, silo) (max_over_time(orleans_raft_damaged[1h])) > 0
+        expr: max by (job, raft_cluster, silo) (max_over_time(orleans_raft_damaged[1h])) > 0
         labels: { severity: warning }
         annotations:
           runbook: troubleshooting.html#data-is-damaged
@@ -210,7 +233,7 @@ groups:
 
       - alert: RaftBackupOverdue
         # CHANGE: twice the interval of your backups, in seconds. Without any backup, the age is the time since 1970.
-        expr: min by (job) (orleans_raft_backup_age) > 2 * 86400
+        expr: min by (job, raft_cluster) (orleans_raft_backup_age) > 2 * 86400
         for: 1h
         labels: { severity: warning }
         annotations:
@@ -221,7 +244,7 @@ groups:
             Directory and Interval in the section Orleans:Raft:Backup set the schedule.
 
       - alert: RaftBackupDamaged
-        expr: max by (job) (orleans_raft_backup_damaged) > 0
+        expr: max by (job, raft_cluster) (orleans_raft_backup_damaged) > 0
         labels: { severity: warning }
         annotations:
           runbook: troubleshooting.html#a-backup-is-damaged
@@ -233,7 +256,7 @@ groups:
 
       - alert: RaftIncrementsOverdue
         # Only silos with IncrementInterval have this series. It is 1 after three intervals without an increment.
-        expr: min by (job) (orleans_raft_backup_increments_overdue) > 0
+        expr: min by (job, raft_cluster) (orleans_raft_backup_increments_overdue) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -280,7 +303,7 @@ groups:
             faster one.
 
       - alert: RaftWritesFail
-        expr: sum by (job, family, outcome) (orleans_raft:failed_writes:increase5m{outcome!="busy"}) > 0
+        expr: sum by (job, raft_cluster, family, outcome) (orleans_raft:failed_writes:increase5m{outcome!="busy"}) > 0
         labels: { severity: warning }
         annotations:
           runbook: troubleshooting.html#reads-or-writes-fail
@@ -290,7 +313,7 @@ groups:
             A write with an unknown outcome may have been stored.
 
       - alert: RaftReadsFail
-        expr: sum by (job, family, outcome) (orleans_raft:failed_reads:increase5m{outcome!="busy"}) > 0
+        expr: sum by (job, raft_cluster, family, outcome) (orleans_raft:failed_reads:increase5m{outcome!="busy"}) > 0
         labels: { severity: warning }
         annotations:
           runbook: troubleshooting.html#reads-or-writes-fail
@@ -301,8 +324,8 @@ groups:
 
       - alert: RaftOverloaded
         expr: |
-          sum by (job, family) (orleans_raft:failed_writes:increase5m{outcome="busy"}) > 0
-          or sum by (job, family) (orleans_raft:failed_reads:increase5m{outcome="busy"}) > 0
+          sum by (job, raft_cluster, family) (orleans_raft:failed_writes:increase5m{outcome="busy"}) > 0
+          or sum by (job, raft_cluster, family) (orleans_raft:failed_reads:increase5m{outcome="busy"}) > 0
         # One burst stays in the rules above for five minutes, and does not fire this.
         for: 10m
         labels: { severity: warning }
@@ -336,8 +359,8 @@ groups:
       - alert: RaftLeadersUnstable
         # A restart makes a silo lose each group once. The first loss need not be counted for this threshold.
         expr: |
-          sum by (job, silo) (increase(orleans_raft_leader_changes_total{change="lost"}[10m]))
-          > 2 * max by (job, silo) (orleans_raft_groups)
+          sum by (job, raft_cluster, silo) (increase(orleans_raft_leader_changes_total{change="lost"}[10m]))
+          > 2 * max by (job, raft_cluster, silo) (orleans_raft_groups)
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -376,7 +399,7 @@ groups:
             For any other cause, restart the silo that leads the queue.
 
       - alert: RaftStreamLags
-        expr: max by (job, provider, queue) (orleans_raft_stream_lag_age) > 600
+        expr: max by (job, raft_cluster, provider, queue) (orleans_raft_stream_lag_age) > 600
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -386,7 +409,7 @@ groups:
             'orleans-raft stream list' shows the lagging streams. Fix or speed up their subscribers.
 
       - alert: RaftStreamQueueFull
-        expr: max by (job, provider, queue) (orleans_raft_stream_fill) > 0.8
+        expr: max by (job, raft_cluster, provider, queue) (orleans_raft_stream_fill) > 0.8
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -397,7 +420,7 @@ groups:
             RaftStreamOptions.MaxQueueBytes.
 
       - alert: RaftStreamDeadLetters
-        expr: sum by (job, provider) (orleans_raft_stream_dead_letters) > 0
+        expr: sum by (job, raft_cluster, provider) (orleans_raft_stream_dead_letters) > 0
         labels: { severity: warning }
         annotations:
           runbook: troubleshooting.html#events-do-not-arrive

@@ -13,3 +13,4 @@ scrape_configs:
       credentials_file: /run/secrets/view-token
     static_configs:
       - targets: ["s1:8081", "s2:8081", "s3:8081"]
+        labels: { raft_cluster: shop }

@@ -27,6 +27,10 @@ scrape_configs:
       - source_labels: [__meta_kubernetes_pod_phase]
         regex: Failed|Succeeded
         action: drop
+      # The alerts and the dashboard tell clusters apart by this label.
+      - source_labels: [__meta_kubernetes_namespace, __meta_kubernetes_pod_label_app_kubernetes_io_name]
+        separator: /
+        target_label: raft_cluster
       # A pod keeps its name when it restarts, but not its address.
       - source_labels: [__meta_kubernetes_pod_name]
         target_label: instance

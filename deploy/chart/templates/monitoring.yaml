@@ -1,4 +1,5 @@
 {{- if .Values.monitoring.operator -}}
+{{- $cluster := printf "%s/%s" .Release.Namespace .Release.Name -}}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -25,8 +26,9 @@ spec:
           {{- end }}
       {{- end }}
       relabelings:
-        # The alerts and the dashboard select this name.
+        # The alerts and the dashboard select this job, and tell clusters apart by the second label.
         - { action: replace, targetLabel: job, replacement: orleans-raft }
+        - { action: replace, targetLabel: raft_cluster, replacement: {{ quote $cluster }} }
         # A pod keeps its name when it restarts, but not its address.
         - { action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name] }
 ---
@@ -38,5 +40,12 @@ metadata:
 spec:
   groups:
     {{- $rules := .Files.Get "alerts.yaml" | fromYaml }}
+    {{- /* Each release installs the rules, so each selector is limited to its own cluster. */}}
+    {{- $scoped := printf "${1}{raft_cluster=%q}" $cluster }}
+    {{- range $rules.groups }}
+    {{- range .rules }}
+    {{- $_ := regexReplaceAll `\b(orleans_raft[\w:]+|up)\b` .expr $scoped | replace "}{" ", " | set . "expr" }}
+    {{- end }}
+    {{- end }}
     {{- required "alerts.yaml is a symbolic link in the repository. Copy deploy/monitoring/alerts.yaml over it." $rules.groups | toYaml | nindent 4 }}
 {{- end }}

@@ -11,10 +11,12 @@ internal static class DeployFiles
     public static string Read(string path) => File.ReadAllText(Path.Combine(Programs.Repository, "deploy", path));
 
     /// <summary>The documents of a YAML file, with all scalars as strings, and with merge keys resolved.</summary>
-    public static JsonNode[] ReadYaml(string path)
+    public static JsonNode[] ReadYaml(string path) => ParseYaml(Read(path));
+
+    public static JsonNode[] ParseYaml(string text)
     {
         var stream = new YamlStream();
-        stream.Load(new StringReader(Read(path)));
+        stream.Load(new StringReader(text));
         return [.. stream.Documents.Select(document => ToJson(document.RootNode))];
     }
 

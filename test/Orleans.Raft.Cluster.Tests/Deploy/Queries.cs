@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using Orleans.Raft.Cluster.Tests.Advice;
 using Orleans.Raft.Tool;
 
 namespace Orleans.Raft.Cluster.Tests.Deploy;
@@ -18,7 +19,7 @@ internal sealed partial class Queries
     {
         foreach (Match series in Series().Matches(scraped + "\nup{} 1"))
         {
-            _metrics.TryAdd(series.Groups[1].Value, [("job", job), ("instance", "")]);
+            _metrics.TryAdd(series.Groups[1].Value, [("job", job), ("instance", ""), ("raft_cluster", "$cluster")]);
             _metrics[series.Groups[1].Value].UnionWith(LabelsIn(series.Groups[2].Value));
         }
 
@@ -94,7 +95,8 @@ internal sealed partial class Queries
 
     // A healthy cluster has no series for most outcomes. The page lists them as in "`outcome`: done, unknown".
     private static bool IsDocumented((string Label, string Value) matcher) =>
-        Documented.Any(line => Regex.IsMatch(line, $@"`{matcher.Label}`: [^|;]*\b{Regex.Escape(matcher.Value)}\b"));
+        matcher.Label == "kind" && Array.Exists(RemedyTests.All, one => one.Kind == matcher.Value)
+        || Documented.Any(line => Regex.IsMatch(line, $@"`{matcher.Label}`: [^|;]*\b{Regex.Escape(matcher.Value)}\b"));
 
     private static (string Label, string Value)[] LabelsIn(string text) =>
         [
