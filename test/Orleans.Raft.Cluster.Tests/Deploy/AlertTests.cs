@@ -53,7 +53,11 @@ public sealed class AlertTests : IAsyncLifetime
             var text = await _server.RunAsync(
                 $"helm template shop deploy/chart -n {space} --set image=shop:1,monitoring.operator=true -s templates/monitoring.yaml"
             );
-            var objects = DeployFiles.ParseYaml(text).ToDictionary(one => one.Text("kind"), one => one["spec"]!);
+
+            // Helm first warns of the symbolic link in the chart.
+            var objects = DeployFiles
+                .ParseYaml(text[text.IndexOf("---", StringComparison.Ordinal)..])
+                .ToDictionary(one => one.Text("kind"), one => one["spec"]!);
             Assert.Contains(objects["PodMonitor"].Items("podMetricsEndpoints")[0].Items("relabelings"), one =>
                 $"{one["targetLabel"]}={one["replacement"]}" == $"raft_cluster={space}/shop"
             );
