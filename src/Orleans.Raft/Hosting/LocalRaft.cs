@@ -218,8 +218,8 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     {
         if (
             !_options.InMemory
-            && _services.GetRequiredService<ILogStoreFactory>() is IDataDirectories engine
-            && ReferenceEquals(engine, _services.GetService<IStateStoreFactory>())
+            && RemainingEngine.Find<ILogStoreFactory>(_services) is IDataDirectories engine
+            && ReferenceEquals(engine, RemainingEngine.Find<IStateStoreFactory>(_services))
         )
         {
             _settings = _settings with { Files = engine.At(StoreSettings) };
@@ -299,8 +299,10 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     private async Task OpenStoresAsync(CancellationToken cancellationToken)
     {
         var directory = StoreSettings;
-        var logs = _options.InMemory ? new MemoryLogStoreFactory() : _services.GetRequiredService<ILogStoreFactory>();
-        var states = _options.InMemory ? new MemoryStateStoreFactory() : _services.GetService<IStateStoreFactory>();
+        var logs = _options.InMemory ? new MemoryLogStoreFactory() : RemainingEngine.Find<ILogStoreFactory>(_services)!;
+        var states = _options.InMemory
+            ? new MemoryStateStoreFactory()
+            : RemainingEngine.Find<IStateStoreFactory>(_services);
         var store = await logs.OpenAsync(directory, cancellationToken);
         IStateStore stateStore;
         try

@@ -12,7 +12,8 @@ internal sealed class RaftOptionsValidator(
     IEnumerable<RaftGroupFamily> families,
     IEnumerable<ILogStoreFactory> stores,
     IEnumerable<ClusteringVoters> voters,
-    MistypedSettings? mistyped = null
+    MistypedSettings? mistyped = null,
+    RemainingEngine? remaining = null
 ) : IConfigurationValidator
 {
     /// <inheritdoc/>
@@ -41,7 +42,7 @@ internal sealed class RaftOptionsValidator(
         ValidateNames(value);
         ValidateFamilies();
         ValidateDirectory(value);
-        if (!value.InMemory && !stores.Any())
+        if (!value.InMemory && !stores.Any() && remaining is not { Exists: true })
         {
             throw new OrleansConfigurationException(
                 "RaftOptions.InMemory is false and no storage engine is registered. Add the package "

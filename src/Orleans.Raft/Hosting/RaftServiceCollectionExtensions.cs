@@ -51,6 +51,7 @@ public static class RaftServiceCollectionExtensions
             RaftSettings.Of(provider.GetRequiredService<IOptions<RaftOptions>>().Value, provider)
         );
         services.AddTransient<ISiloLinks, EndpointPeers>();
+        services.AddSingleton<RemainingEngine>();
         services.AddSingleton<LocalRaft>();
         services.AddSingleton<OpenedSilo>(static provider =>
             () => provider.GetRequiredService<LocalRaft>() is { IsOpen: true } raft ? raft.Opened : null

@@ -77,7 +77,7 @@ internal static class RaftSettings
             // An entry that fits no message would never get from its leader's log into another one's.
             MaxEntryBytes = Math.Min(options.MaxEntryBytes, maxRequestBytes / 2),
             WindowBytes = options.LaneWindowBytes,
-            Compacts = options.InMemory || services.GetService<IStateStoreFactory>() is not null,
+            Compacts = options.InMemory || RemainingEngine.Find<IStateStoreFactory>(services) is not null,
             CompactionEntries = options.CompactionEntries,
             TailEntries = options.CompactionTailEntries,
             HasConfiguredTail = options.CompactionTailEntries > RaftOptions.DefaultCompactionTailEntries,

@@ -83,4 +83,35 @@ public sealed class MoveOutTests
 
         IGrainStorage Storage(string name) => scene.Silos[0].GetRequiredKeyedService<IGrainStorage>(name);
     }
+
+    [Fact]
+    public async Task A_silo_whose_last_provider_is_removed_opens_its_data_directory()
+    {
+        using var data = new TemporaryDirectory();
+        var hasProvider = true;
+        await using var silos = new SiloSet(1, (orleans, _) =>
+        {
+            orleans.AddRaft(raft => (raft.InitialSilos, raft.DataDirectory) = (SiloSet.Names(1), data.Path));
+            if (hasProvider)
+            {
+                orleans.AddRaftGrainStorage("shop", static (RaftGrainStorageOptions options) =>
+                    (options.Groups, options.ReplicationFactor) = (1, 1)
+                );
+            }
+        });
+        await silos.StartAsync(0);
+        await silos.BecomeWholeAsync("shop");
+        await Basket().AddAsync("tea");
+        foreach (var next in (bool[])[false, true])
+        {
+            hasProvider = next;
+            await silos.StopAsync(0);
+            await silos.StartAsync(0);
+        }
+
+        await silos.BecomeWholeAsync("shop");
+        Assert.Equal(1, await Basket().CountAsync());
+
+        IBasketGrain Basket() => silos[0].GetRequiredService<IGrainFactory>().GetGrain<IBasketGrain>("a");
+    }
 }
