@@ -70,6 +70,7 @@ internal sealed class MoveRoutes : IAdminRoutes
             status.HasCopies,
             status.Copied,
             status.Absent,
+            status.Skipped,
             status.Failed,
             status.Pending,
             status.Unlisted,
@@ -115,7 +116,7 @@ internal sealed class MoveRoutes : IAdminRoutes
             ? $"All states of '{status.Provider}' will be written to '{status.OtherProvider}', which then follows each change."
             : $"Calls of '{status.Provider}' will wait for about three seconds, and Raft will then serve them. No other "
                 + $"program may write to '{status.OtherProvider}' from now on. Backups will lack these states until the move ends."
-                + (status.HasCopies ? " The outdated copies from the last move will be deleted." : "");
+                + (status.HasCopies ? " The copies from the last move must be discarded first." : "");
 
     private static string BackEffect(RaftMoveStatus status, string copies) =>
         status.IsOutward ? $"Raft will keep the states, and '{status.OtherProvider}' will no longer follow."
@@ -256,12 +257,20 @@ internal sealed class MoveRoutes : IAdminRoutes
             AllowUnlisted = call.Optional("allowUnlisted") is "true",
             AcceptedLosses = call.Number("acceptLoss", 0, long.MaxValue, 0),
         };
-        return Switch(call, kind, title, async (move, job) =>
+        var remarks = new List<string>();
+        return Switch(call, kind, title, EndAsync, remarks);
+
+        async Task EndAsync(IRaftMoveManagement move, Job job)
         {
             var counts = new Counts(job);
             try
             {
-                await move.EndAsync(ending, counts, job.Token);
+                var problems = (await move.EndAsync(ending, counts, job.Token)).Problems;
+                remarks.AddRange(
+                    from one in problems
+                    where ending.GoesBack && one.State is null
+                    select $" {one.Reason}"
+                );
             }
             finally
             {
@@ -271,14 +280,15 @@ internal sealed class MoveRoutes : IAdminRoutes
                     job.KeepState(new { report.Problems });
                 }
             }
-        });
+        }
     }
 
     private static Task<object?> Switch(
         AdminCall call,
         string kind,
         string title,
-        Func<IRaftMoveManagement, Job, Task> run
+        Func<IRaftMoveManagement, Job, Task> run,
+        List<string>? remarks = null
     )
     {
         var host = Choose(call);
@@ -291,7 +301,8 @@ internal sealed class MoveRoutes : IAdminRoutes
             // Not from the groups, whose failure would make a completed switch look as if it had failed.
             var (move, note) = (host.Move, host.Move.Note);
             return SummaryOf(note.Phase, note.IsSettled, move.Declared.IsOutward, move.Other.Name)
-                + (note.HasCopies ? KeepsCopies : "");
+                + (note.HasCopies ? KeepsCopies : "")
+                + string.Concat(remarks ?? []);
         });
     }
 

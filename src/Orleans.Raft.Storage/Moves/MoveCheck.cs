@@ -12,28 +12,34 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
 {
     private readonly MovePass _pass = new(move, progress);
     private readonly StorageProbe _probe = new(move);
+    private long _guesses;
+    private bool _isListed;
+
+    public SharedRows Shared => field ??= new(move, _probe);
 
     public async Task<RaftMoveReport> CompareAsync(CancellationToken cancellationToken)
     {
         if (note.Phase is RaftMovePhase.Moving)
         {
-            await VisitAsync(MoveRows.Records, move.Transfer.CompareAsync, cancellationToken);
+            await Shared.FindAliasesAsync(note, cancellationToken);
+            await VisitAsync(MoveRows.Records, CompareOneAsync, cancellationToken);
         }
 
-        await _pass.VisitListedAsync(
-            note.IsWhole ? move.Transfer.RequireKnownAsync : FindUncopiedAsync,
-            cancellationToken
-        );
+        await _pass.VisitListedAsync(note.IsWhole ? FindLeftAsync : FindUncopiedAsync, cancellationToken);
         return await ConcludeAsync(cancellationToken);
     }
 
     public async Task<RaftMoveReport> RepairAsync(bool force, CancellationToken cancellationToken)
     {
         await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
-        var sharesRow = await _probe.FindSharingAsync(cancellationToken);
+        var sharesRow = await Shared.FindAsync(note, cancellationToken);
+        await (sharesRow is null ? Task.CompletedTask : Shared.FindAliasesAsync(note, cancellationToken));
         await VisitAsync(
             MoveRows.Records,
-            (id, type, token) => move.Transfer.RepairAsync(id, type, ObjectionTo(id), token),
+            async (id, type, token) =>
+                await Shared.IsAliasAsync(id, token)
+                    ? StateVisit.Uncounted
+                    : await move.Transfer.RepairAsync(id, type, ObjectionTo(id), token),
             cancellationToken
         );
         if ((await ConcludeAsync(cancellationToken)).Failed == 0)
@@ -113,7 +119,6 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
     /// <exception cref="RaftException">It cannot.</exception>
     public async Task<RaftMoveReport> RequireNoLossAsync(RaftMoveEnd end, CancellationToken cancellationToken)
     {
-        // On the way back, the states that only the listing knows stay where they are.
         var keepsRaft = !note.IsOutward && !end.GoesBack;
         var isDown = keepsRaft && !await _probe.AnswersAsync(cancellationToken);
         await (
@@ -126,9 +131,12 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
             await _pass.VisitListedAsync(move.Transfer.RequireKnownAsync, cancellationToken);
         }
 
+        // A listing that has not got through once may never end, and must not block the way back.
+        var remark = end.GoesBack && note.Copied is not null ? await ListAgainAsync(cancellationToken) : null;
+        await (_isListed && !isDown ? Shared.FindAliasesAsync(note, cancellationToken) : Task.CompletedTask);
         await VisitAsync(
             MoveRows.Records,
-            (id, type, token) => isDown ? throw Down() : move.Transfer.CompareAsync(id, type, token),
+            (id, type, token) => isDown ? throw Down() : CompareOneAsync(id, type, token),
             cancellationToken
         );
         var report = await ConcludeAsync(cancellationToken);
@@ -157,13 +165,15 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
             );
         }
 
-        return report;
+        await (_guesses > 0 ? CopyGuessesAsync(report.Failed - _guesses, cancellationToken) : Task.CompletedTask);
+        return remark is null ? report : report with { Problems = [.. report.Problems, new(null, remark)] };
     }
 
-    private static RaftException Guessed() =>
+    private RaftException Guessed() =>
         MoveManagement.Refused(
-            "Some listed keys may not be those of their grains, which would then start empty. Give a rule with "
-                + $"{nameof(RaftMove.WithKeys)}. If the listed keys are exact, add --allow-unlisted."
+            $"The keys of {Words.Count(_guesses, "listed state")} may not be those of the grains, which would then start "
+                + $"empty. Give a rule with {nameof(RaftMove.WithKeys)}. To copy them under the listed keys instead, "
+                + $"add --accept-loss {_pass.Report.Failed}."
         );
 
     private RaftException Down() => new($"It cannot be checked, because '{move.Other.Name}' does not answer.");
@@ -176,6 +186,51 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
             ? _pass.Report
             : throw MoveManagement.Superseded();
 
+    private async Task<StateVisit> CompareOneAsync(RaftStateId id, StateClass type, CancellationToken token) =>
+        await Shared.IsAliasAsync(id, token) ? StateVisit.Uncounted : await move.Transfer.CompareAsync(id, type, token);
+
+    // After a move in, a record under a guessed key does not show that the grain has its state.
+    private async Task<StateVisit> FindLeftAsync(RaftStateId id, StateClass type, CancellationToken token)
+    {
+        await (move.Declared.IsOutward ? Task.CompletedTask : _probe.RequireExactKeyAsync(id, type, token));
+        return await move.Transfer.RequireKnownAsync(id, type, token);
+    }
+
+    // On the way back, the states that only the listing knows stay where they are. So they get a remark and no refusal.
+    // It names no grain, because every viewer sees it.
+    private async Task<string?> ListAgainAsync(CancellationToken cancellationToken)
+    {
+        var pass = new MovePass(move);
+        try
+        {
+            await pass.VisitListedAsync(FindUncopiedAsync, cancellationToken);
+            _isListed = true;
+        }
+        catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
+        {
+            return $"The listing has failed with {exception.GetType().Name}, so only Raft's states were checked.";
+        }
+
+        var count = pass.Report.Pending + pass.Report.Failed;
+        return count == 0
+            ? null
+            : $"'{move.Other.Name}' also has {Words.Count(count, "listed state")} that Raft may not have copied.";
+    }
+
+    // The operator has accepted their loss, which does not happen if the listed keys are the grains' own.
+    private async Task CopyGuessesAsync(long otherLosses, CancellationToken cancellationToken)
+    {
+        var pass = new MovePass(move);
+        await pass.VisitListedAsync(move.Transfer.CopyListedAsync, cancellationToken);
+        if (pass.Report.Failed > otherLosses)
+        {
+            throw new RaftUnavailableException(
+                $"{Words.Count(pass.Report.Failed, "listed state")} could not be copied, so the move continues. "
+                    + "'orleans-raft move rehearse' names the causes."
+            );
+        }
+    }
+
     // A listed state counts as pending if it has yet to be copied.
     private async Task<StateVisit> FindUncopiedAsync(
         RaftStateId id,
@@ -185,9 +240,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
     {
         var record = (await move.Groups.ReadAsync(id, cancellationToken)).Record;
         var exists = record?.Exists ?? (await type.ReadAsync(move.Other, id, cancellationToken)).Exists;
-        await (
-            exists && note.IsWatched ? _probe.RequireExactKeyAsync(id, type, cancellationToken) : Task.CompletedTask
-        );
+        await (exists ? _probe.RequireExactKeyAsync(id, type, cancellationToken) : Task.CompletedTask);
         return exists && record is null ? StateVisit.Pending : StateVisit.Uncounted;
     }
 
@@ -204,10 +257,11 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
     // The listing may have been corrected since the copy, or another program may have added states.
     private async Task CopyAgainAsync(RaftMoveEnd end, bool isDown, CancellationToken cancellationToken)
     {
-        var (hasStates, hasGuesses) = (false, false);
+        var hasStates = false;
         try
         {
             await _pass.VisitListedAsync(CopyAsync, cancellationToken);
+            _isListed = true;
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {
@@ -215,7 +269,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
             Doubt($"The listing has failed with {exception.GetType().Name}");
         }
 
-        if (hasGuesses)
+        if (_guesses > end.AcceptedLosses)
         {
             throw Guessed();
         }
@@ -240,10 +294,11 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
                 throw Down();
             }
 
-            if (!isDown && note.IsWatched && !end.AllowUnlisted && await _probe.IsGuessAsync(id, type, token))
+            if (!isDown && await _probe.IsGuessAsync(id, type, token))
             {
-                hasGuesses = true;
-                await _probe.RequireExactKeyAsync(id, type, token);
+                await move.Transfer.CountAsListedAsync(await move.Groups.ReadAsync(id, token), token);
+                Interlocked.Increment(ref _guesses);
+                throw _probe.Inexact(id);
             }
 
             var visit = await move.Transfer.CopyListedAsync(id, type, token);

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Moves;
 
@@ -153,7 +154,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
             await move.Groups.SweepAsync(gate, [MoveRows.Records], cancellationToken);
         }
 
-        var probe = new StorageProbe(move, "copy");
+        var (probe, skipped) = (new StorageProbe(move, "copy"), 0L);
         await pass.VisitListedAsync(
             note.IsOutward ? move.Transfer.RequireKnownAsync : CopyExactAsync,
             cancellationToken
@@ -165,13 +166,25 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
         }
 
         LogCopied(move.Logger, move.Provider, pass.Report.States);
-        return note with { IsSettled = true, Copied = pass.Report.States, Absent = pass.Report.Absent };
+        return note with
+        {
+            IsSettled = true,
+            Copied = pass.Report.States,
+            Absent = pass.Report.Absent,
+            Skipped = skipped,
+        };
 
-        // A record under a wrong key would share the row of the real state. The finish asks about these keys.
-        async Task<StateVisit> CopyExactAsync(RaftStateId id, StateClass type, CancellationToken token) =>
-            note.IsWatched && await probe.IsGuessAsync(id, type, token)
-                ? StateVisit.Uncounted
-                : await YieldingAsync(id, type, token);
+        // The finish asks about these keys. Below this level it may run on a silo that would leave them behind.
+        async Task<StateVisit> CopyExactAsync(RaftStateId id, StateClass type, CancellationToken token)
+        {
+            if (move.Ledger.HasLevel(FeatureLevels.WatchedMoves) && await probe.IsGuessAsync(id, type, token))
+            {
+                Interlocked.Increment(ref skipped);
+                return StateVisit.Uncounted;
+            }
+
+            return await YieldingAsync(id, type, token);
+        }
     }
 
     private async Task<StateVisit> YieldingAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)

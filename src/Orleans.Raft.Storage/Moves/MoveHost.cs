@@ -105,6 +105,10 @@ internal sealed class MoveHost
             using var limit = new CancellationTokenSource(MovePeers.Timeout, Move.Time);
             await Move.Watch.CheckAsync(note, limit.Token);
         }
+        else if (question.Checks)
+        {
+            await Move.Held.LoadAsync().WaitAsync(MovePeers.Timeout, Move.Time);
+        }
 
         RaftMoveProblem[] trouble = Move.Watch.Trouble is var (cause, _, advice)
             ? [new(null, $"The move is stuck, because {cause}. {advice}")]

@@ -12,6 +12,10 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         "The write of a new state to the other storage has an unknown outcome. The state stays pending until that write "
         + "has arrived, or for a minute.";
 
+    private const string SkippedKeys =
+        "The copy has skipped keys that the other storage may have changed. 'orleans-raft move rehearse' names those "
+        + "that still need a rule, and 'orleans-raft move finish' copies the others.";
+
     // What the estimate assumes for the read and the command with which a busy group takes a copy.
     private static readonly TimeSpan WriteTime = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan CatchUpLimit = TimeSpan.FromSeconds(30);
@@ -25,6 +29,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         var (note, silos) = (await move.ReadNoteAsync(cancellationToken), await peers.AskAsync());
         var copy = silos.Select(static one => one.Activity?.Copy).FirstOrDefault(static one => one is not null);
         var hasRows = note.Phase is RaftMovePhase.Moving or RaftMovePhase.Returning;
+        var skipped = hasRows ? note.Skipped : 0;
         return new()
         {
             Provider = move.Provider,
@@ -35,6 +40,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             HasCopies = note.HasCopies,
             Copied = note.Copied ?? copy?.States ?? 0,
             Absent = note.Copied is null ? copy?.Absent ?? 0 : note.Absent,
+            Skipped = skipped,
             Failed = copy?.Failed ?? 0,
             Pending = hasRows ? await CountAsync(MoveRows.Pending, cancellationToken) : 0,
             Unlisted = hasRows ? await CountAsync(MoveRows.Unlisted, cancellationToken) : 0,
@@ -44,6 +50,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
                     .SelectMany(static one => one.Activity?.Problems ?? [new(null, $"At present, {one.Failure}.")])
                     .Concat(copy?.Problems ?? [])
                     .Concat(AwaitsInserts(silos) ? [new(null, AwaitedInserts)] : [])
+                    .Concat(skipped > 0 ? [new(null, SkippedKeys)] : [])
                     .Distinct()
                     .Take(MovePass.MaxProblems),
             ],
@@ -125,14 +132,10 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         var marker = await CheckStartAsync(note, cancellationToken);
         if (note.HasCopies)
         {
-            // Copies that the other storage has had, and has not lost since, are merely outdated.
-            note =
-                note.Kept is KeptCopies.Equal && marker.Turn == note.Turn
-                    ? await DiscardAsync(note, cancellationToken)
-                    : throw Refused(
-                        $"Raft keeps copies from the last move, which '{move.Other.Name}' may lack. Return to them with "
-                            + "'orleans-raft move resume', or delete them with 'orleans-raft move discard'."
-                    );
+            throw Refused(
+                $"Raft keeps copies from the last move. If '{move.Other.Name}' has all states, delete the copies with "
+                    + "'orleans-raft move discard', and start again. 'orleans-raft move resume' returns to them."
+            );
         }
 
         var begun = Begin(isOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting, note, marker);
@@ -163,7 +166,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         {
             IsOutward = note.IsOutward,
             Copied = note.IsOutward ? note.Copied : null,
-            Kept = KeptCopies.Differing,
+            KeepsCopies = true,
             Setback = Platform.Current.NewGuid(),
             IsResumed = true,
         };
@@ -171,13 +174,20 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     }
 
     /// <inheritdoc/>
-    public async Task DiscardAsync(CancellationToken cancellationToken = default) =>
-        await DiscardAsync(
-            await AwaitSwitchAsync(cancellationToken) is { Phase: RaftMovePhase.InOther, Turn: > 0 } note
-                ? note
-                : throw Refused($"Raft has not handed the states over to '{move.Other.Name}'."),
-            cancellationToken
-        );
+    public async Task DiscardAsync(CancellationToken cancellationToken = default)
+    {
+        if (await AwaitSwitchAsync(cancellationToken) is not { Phase: RaftMovePhase.InOther, Turn: > 0 } note)
+        {
+            throw Refused($"Raft has not handed the states over to '{move.Other.Name}'.");
+        }
+
+        // The driver repeats the turn. A new one would end the leases under which the other storage serves.
+        await ChangeAsync(note, note with { KeepsCopies = false, IsSettled = false }, cancellationToken);
+        if ((await AwaitSettledAsync(RaftMovePhase.InOther, cancellationToken)).HasCopies)
+        {
+            throw Superseded();
+        }
+    }
 
     /// <inheritdoc/>
     public Task BackAsync(CancellationToken cancellationToken = default) =>
@@ -199,12 +209,13 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         await RequireLevelAsync(cancellationToken);
         var (note, report) = (await AwaitSwitchAsync(cancellationToken), new RaftMoveReport());
         var isOutward = note.Phase is RaftMovePhase.Moving ? note.IsOutward : move.Declared.IsOutward;
+        var check = new MoveCheck(move, note, progress);
         var goal = isOutward == ending.GoesBack ? RaftMovePhase.InRaft : RaftMovePhase.InOther;
         if (note.Phase is RaftMovePhase.Moving)
         {
             report =
-                isOutward && ending.GoesBack ? report : await CheckEndAsync(note, ending, progress, cancellationToken);
-            await SwitchAsync(note, goal, hasLosses: report.Failed > 0, cancellationToken);
+                isOutward && ending.GoesBack ? report : await CheckEndAsync(note, ending, check, cancellationToken);
+            await SwitchAsync(note, goal, cancellationToken);
         }
         else if (note.Phase != goal)
         {
@@ -224,6 +235,11 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         }
 
         await AwaitSettledAsync(goal, cancellationToken);
+        await (
+            goal is RaftMovePhase.InRaft
+                ? check.Shared.DeletePhantomsAsync(cancellationToken)
+                : peers.AwaitETagsAsync().WaitAsync(cancellationToken)
+        );
         return report;
     }
 
@@ -292,18 +308,10 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         }
     }
 
-    // The driver repeats the turn. A new one would end the leases under which the other storage serves.
-    private async Task<MoveNote> DiscardAsync(MoveNote note, CancellationToken cancellationToken)
-    {
-        await ChangeAsync(note, note with { Kept = KeptCopies.None, IsSettled = false }, cancellationToken);
-        var settled = await AwaitSettledAsync(RaftMovePhase.InOther, cancellationToken);
-        return settled.HasCopies ? throw Superseded() : settled;
-    }
-
     private async Task<RaftMoveReport> CheckEndAsync(
         MoveNote note,
         RaftMoveEnd ending,
-        IProgress<RaftMoveReport>? progress,
+        MoveCheck check,
         CancellationToken cancellationToken
     )
     {
@@ -325,7 +333,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             await CatchUpAsync(note, cancellationToken);
         }
 
-        return await new MoveCheck(move, note, progress).RequireNoLossAsync(ending, cancellationToken);
+        return await check.RequireNoLossAsync(ending, cancellationToken);
     }
 
     // A repair replaces any row, so the comparison must see its effect. That refuses the repairs which remain.
@@ -399,12 +407,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     }
 
     // Lets one storage serve alone.
-    private async Task SwitchAsync(
-        MoveNote note,
-        RaftMovePhase goal,
-        bool hasLosses,
-        CancellationToken cancellationToken
-    )
+    private async Task SwitchAsync(MoveNote note, RaftMovePhase goal, CancellationToken cancellationToken)
     {
         if (goal is RaftMovePhase.InOther)
         {
@@ -416,16 +419,12 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         // The copy may have ended meanwhile, which changes the note within its turn. The check has not covered a later
         // setback, for which the driver gives the switch up.
         var next = goal is RaftMovePhase.InOther ? RaftMovePhase.Returning : goal;
-        var kept =
-            !move.Ledger.HasLevel(FeatureLevels.WatchedMoves) ? KeptCopies.None
-            : hasLosses ? KeptCopies.Differing
-            : KeptCopies.Equal;
         await move.UpdateAsync(
             now =>
                 now.Turn == note.Turn
                     ? now.Then(next) with
                     {
-                        Kept = kept,
+                        KeepsCopies = move.Ledger.HasLevel(FeatureLevels.WatchedMoves),
                         Setback = now.Setback == note.Setback ? null : now.Setback,
                     }
                     : now,

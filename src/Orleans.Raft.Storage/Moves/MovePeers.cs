@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.Moves;
 /// <param name="Follows">Whether the silo first reads the note.</param>
 /// <param name="AwaitsQuiet">Whether it then waits until it has no call of the other storage under way.</param>
 /// <param name="Hurries">Whether its mirror omits a rest.</param>
-/// <param name="Checks">Whether it lastly checks its counter in the other storage.</param>
+/// <param name="Checks">Whether it lastly checks its counter in the other storage, or loads the ETags for that.</param>
 internal sealed record MoveQuestion(
     string Provider,
     bool Follows = false,
@@ -49,6 +49,9 @@ internal sealed class MovePeers(string provider, IServiceProvider services)
 
     /// <summary>Returns when each silo has recorded any setback that it can see, or after a limit.</summary>
     public Task CheckAsync() => AskAsync(new(provider, Checks: true));
+
+    /// <summary>Returns when each silo has loaded its <see cref="HeldETags"/>, or after a limit.</summary>
+    public Task AwaitETagsAsync() => AskAsync(new(provider, Follows: true, Checks: true));
 
     /// <summary>Like <see cref="AskAsync()"/>, and each silo's mirror begins its next round without a rest.</summary>
     public Task<(string Silo, MoveActivity? Activity, string Failure)[]> HurryAsync() =>

@@ -101,6 +101,12 @@ internal sealed partial class MoveWatch(ProviderMove move)
         {
             await RecordSetbackAsync(note, cancellationToken);
         }
+
+        await (
+            note.Phase is RaftMovePhase.InOther
+                ? move.Held.LoadAsync().WaitAsync(cancellationToken)
+                : Task.CompletedTask
+        );
     }
 
     private async Task CountAsync(MoveNote note, CancellationToken cancellationToken)

@@ -36,6 +36,7 @@ internal sealed class ProviderMove
 
     private readonly IServiceProvider _services;
     private Task _refresh = Task.CompletedTask;
+    private volatile bool _isKnownEmpty;
     private int _openCalls;
     private long _lastCall;
 
@@ -54,6 +55,7 @@ internal sealed class ProviderMove
         Other = new(Declared.OtherProvider, other, provider, Time);
         (Groups, Classes) = (new(Router), new(provider, Declared, services));
         (Inserts, Watch) = (new(this), new(this));
+        Held = new(this, services.GetService<IGrainContextAccessor>());
         Transfer = new(this, services.GetRequiredService<Serialization.Serializers.IActivatorProvider>());
     }
 
@@ -83,6 +85,8 @@ internal sealed class ProviderMove
 
     public MoveWatch Watch { get; }
 
+    public HeldETags Held { get; }
+
     public StateTransfer Transfer { get; }
 
     public LocalRaft Local { get; }
@@ -93,6 +97,9 @@ internal sealed class ProviderMove
 
     /// <summary>The note as this silo knows it. Before the first move, the declaration says which storage serves.</summary>
     public MoveNote Note => NoteIn(Local.IsOpen ? Ledger.Known : new());
+
+    /// <summary>Whether <see cref="RequireEmptyAsync"/> has passed on this silo.</summary>
+    public bool IsKnownEmpty => _isKnownEmpty;
 
     /// <summary>Whether this silo has calls of the other storage under way, for grains or for the mirror.</summary>
     public bool HasOpenCalls => Volatile.Read(ref _openCalls) > 0;
@@ -179,11 +186,15 @@ internal sealed class ProviderMove
     public IAsyncEnumerable<RaftStateId> ListAsync(CancellationToken cancellationToken)
     {
         var serviceId = _services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
-        return Declared
-            .List(new RaftMoveContext(_services, serviceId, Classes.All), cancellationToken)
+        var listing = Declared
+            .List(new RaftMoveContext(_services, serviceId, this), cancellationToken)
             .Where(static id => id.StateName != OtherStorage.MarkerName)
             .Select(Resolve)
-            .Select(RestoreKey);
+            .Select(RestoreKey)
+            .Where(id => Declared.OwnerRuleOf(id)?.Invoke(id.GrainId) is not false);
+        return Declared.IsOutward
+            ? new SharedRows(this, new(this, "listing")).ExceptOwnAsync(listing, cancellationToken)
+            : listing;
     }
 
     /// <summary>The state that an id from a text means. A grain type may contain slashes.</summary>
@@ -203,6 +214,8 @@ internal sealed class ProviderMove
                     + "If they were restored from a backup or imported, remove MoveFrom. To move them out, use MoveTo."
             );
         }
+
+        _isKnownEmpty = true;
     }
 
     /// <summary>Requires that no earlier cluster has finished a move out, which would make this one's states outdated.</summary>
@@ -234,7 +247,7 @@ internal sealed class ProviderMove
             ? id
             : throw new RaftException(
                 $"The rule of {nameof(RaftMove.WithKeys)} for '{id.GrainId.Type}' has returned the key of another row. It may "
-                    + "change only underscores, and the case and leading zeros of keys that are hexadecimal numbers."
+                    + "change only underscores, slashes, and the case and leading zeros of keys that are hexadecimal numbers."
             );
     }
 

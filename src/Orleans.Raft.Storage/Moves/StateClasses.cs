@@ -16,6 +16,9 @@ namespace Orleans.Raft.Storage.Moves;
 /// </summary>
 internal sealed class StateClasses(string provider, RaftMove move, IServiceProvider services)
 {
+    /// <summary>Joins the grain types in the id of a listed row that may belong to any of them.</summary>
+    public const string Alternative = " or ";
+
     private const string Default = ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
     private const string Subscriptions = "PubSubRendezvousGrain";
 
@@ -28,36 +31,60 @@ internal sealed class StateClasses(string provider, RaftMove move, IServiceProvi
             .. from state in move.States
             let grain = new GrainKeys(services).ClassOf($"{state.GrainType}")
             select new RaftMovedState(state.GrainType, state.StateName, state.StateClass, grain),
-            .. from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
-            where !grain.IsAbstract && !grain.ContainsGenericParameters
-            from state in StatesOf(grain)
-            let type = services.GetRequiredService<GrainTypeResolver>().GetGrainType(grain)
-            select new RaftMovedState(type, state.Name, state.Type, grain),
+            .. Shown(areGeneric: false),
         ];
+
+    /// <summary>The states of generic grain classes, without type arguments.</summary>
+    public IReadOnlyList<RaftMovedState> Generic => field ??= [.. Shown(areGeneric: true)];
 
     /// <summary>A state's class, and whether its grain keeps it in this provider.</summary>
     /// <exception cref="RaftException">The class is not known.</exception>
     public (StateClass Class, bool IsOfProvider) Find(RaftStateId id)
     {
-        var (found, owner) = _found.GetOrAdd((id.GrainId.Type, id.StateName), Search)
-            ?? throw new RaftException(
-                $"No grain class of this silo shows a state '{id.StateName}' for the grain type '{id.GrainId.Type}'. "
-                    + $"Declare its class with {nameof(RaftMove)}.{nameof(RaftMove.WithState)}<TState>"
-                    + $"(\"{id.GrainId.Type}\", \"{id.StateName}\"). If it is no longer "
-                    + "needed, leave it out of the listing, or clear it."
-            );
+        var (found, owner) = Lookup(id) ?? throw Unknown(id);
 
-        // A stream provider keeps its subscriptions in the storage of its own name, if there is one.
-        if (id.StateName == Subscriptions && $"{id.GrainId.Key}".Split('/')[0] is var streams)
+        // A stream provider keeps its subscriptions in the storage of its own name, if there is one. A key that has
+        // lost its slashes does not tell which, and must not be skipped.
+        if (id.StateName == Subscriptions && $"{id.GrainId.Key}".Split('/') is [var streams, .. var rest])
         {
-            owner = services.GetKeyedService<Orleans.Storage.IGrainStorage>(streams) is null ? owner : streams;
+            owner =
+                rest is [] ? provider
+                : services.GetKeyedService<Orleans.Storage.IGrainStorage>(streams) is null ? owner
+                : streams;
         }
 
         return (found, owner == provider);
     }
 
-    public bool HasStringKeys(GrainType grain) =>
-        _keys.GetOrAdd(grain, type => new GrainKeys(services).KindOf($"{type}")) is KeyKind.String;
+    public KeyKind KeysOf(GrainType grain) => _keys.GetOrAdd(grain, type => new GrainKeys(services).KindOf($"{type}"));
+
+    /// <summary>Whether a storage may have changed a listed key.</summary>
+    public bool IsBlurred(RaftStateId id, KeyFolding folding) =>
+        folding.Blurs($"{id.GrainId.Key}", isNumber: KeysOf(id.GrainId.Type) is KeyKind.Integer or KeyKind.Guid);
+
+    /// <summary>Whether a listed row may have been written under another grain type or key.</summary>
+    public bool MayBeInexact(RaftStateId id) =>
+        Lookup(id) is null || move.OwnerRuleOf(id) is not null || IsBlurred(id, KeyFolding.All);
+
+    /// <summary>Whether a state is known to belong to another provider.</summary>
+    public bool IsForeign(RaftStateId id) => Lookup(id) is not null && !Find(id).IsOfProvider;
+
+    private static RaftException Unknown(RaftStateId id)
+    {
+        var (type, name) = ($"{id.GrainId.Type}", id.StateName);
+        var (rule, declare) = (nameof(RaftMove.WithOwners), nameof(RaftMove.WithState));
+        return new(
+            type.Contains(Alternative, StringComparison.Ordinal)
+                ? $"The row does not tell whether its grain type is {type}. For each type of this provider, say which "
+                    + $"grains have the state, as in {rule}(\"{type.Split(Alternative)[0]}\", \"{name}\", grain => …)."
+            : type.Contains('`', StringComparison.Ordinal) && !type.EndsWith(']')
+                ? "The row does not tell the type arguments of its generic grain. Declare each grain type as "
+                    + $"GetGrainId().Type prints it, for example with {declare}<TState>(\"{type}[[int]]\", \"{name}\")."
+            : $"No grain class of this silo shows a state '{name}' for the grain type '{type}'. Declare its class with "
+                + $"{nameof(RaftMove)}.{declare}<TState>(\"{type}\", \"{name}\"). If it is no longer needed, leave it "
+                + $"out with {rule}(\"{type}\", \"{name}\", _ => false)."
+        );
+    }
 
     private static string OrDefault(object? name) => name is string { Length: > 0 } given ? given : Default;
 
@@ -71,6 +98,16 @@ internal sealed class StateClasses(string provider, RaftMove move, IServiceProvi
         return type;
     }
 
+    private IEnumerable<RaftMovedState> Shown(bool areGeneric) =>
+        from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
+        where !grain.IsAbstract && grain.ContainsGenericParameters == areGeneric
+        from state in StatesOf(grain)
+        let type = services.GetRequiredService<GrainTypeResolver>().GetGrainType(grain)
+        select new RaftMovedState(type, state.Name, state.Type, grain);
+
+    private (StateClass Class, string Provider)? Lookup(RaftStateId id) =>
+        _found.GetOrAdd((id.GrainId.Type, id.StateName), Search);
+
     private (StateClass, string)? Search((GrainType Type, string Name) state)
     {
         if (move.States.Find(one => (one.GrainType, one.StateName) == state) is { } declared)
@@ -78,7 +115,9 @@ internal sealed class StateClasses(string provider, RaftMove move, IServiceProvi
             return (StateClass.Of(declared.StateClass), provider);
         }
 
-        var shown = new GrainKeys(services).ClassOf($"{state.Type}") is { } grain ? StatesOf(grain) : [];
+        var shown = new GrainKeys(services).ClassOf($"{state.Type}") is { ContainsGenericParameters: false } grain
+            ? StatesOf(grain)
+            : [];
         return
             shown.Where(one => one.Name == state.Name).OrderBy(one => one.Provider != provider).ToList()
                 is [var first, ..]

@@ -135,7 +135,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
 
         // A storage from which the states came stores what it always has, and the way back must not depend on more.
         var copy = move.Note.IsOutward ? await type.ReadAsync(move.Other, id, cancellationToken) : null;
-        if (copy is not null && await FindDifferenceAsync(type, found, copy, cancellationToken) is { } difference)
+        if (copy is not null && await FindDifferenceAsync(id, type, found, copy, cancellationToken) is { } difference)
         {
             return copy.Exists && copy.ETag != written.ETag
                 ? StateVisit.Pending
@@ -237,6 +237,15 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         return StateVisit.Present(command.Payload.Length);
     }
 
+    public async Task CountAsListedAsync(MovedRecord found, CancellationToken cancellationToken)
+    {
+        if (found.IsUnlisted)
+        {
+            var command = new GrainCommand(GrainCommandKind.Clear, found.Location, default, Expectation.Absent);
+            await SendAsync(MoveMessageKind.CopyListed, found, command.Encode(), cancellationToken);
+        }
+    }
+
     private static RaftException Disagreement(string difference) =>
         new(
             $"The storages disagree: {difference}. 'orleans-raft move fetch' takes that storage's version, and "
@@ -283,7 +292,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         // On the way out, two states that share a row may have equal values for now.
         var other = await type.ReadAsync(move.Other, id, cancellationToken);
         var checksETag = found.IsPending || found.Gate is { IsWatched: true, Stage: MoveStage.Mirroring };
-        var difference = found.IsPending ? null : await FindDifferenceAsync(type, found, other, cancellationToken);
+        var difference = found.IsPending ? null : await FindDifferenceAsync(id, type, found, other, cancellationToken);
         difference ??= checksETag && !found.Expected.Admits(other) ? ForeignRow : null;
         if (difference is null)
         {
@@ -324,15 +333,6 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             : StateVisit.Absent;
     }
 
-    private async Task CountAsListedAsync(MovedRecord found, CancellationToken cancellationToken)
-    {
-        if (found.IsUnlisted)
-        {
-            var command = new GrainCommand(GrainCommandKind.Clear, found.Location, default, Expectation.Absent);
-            await SendAsync(MoveMessageKind.CopyListed, found, command.Encode(), cancellationToken);
-        }
-    }
-
     private Task<MoveAnswer> SendAsync(MoveMessageKind kind, MovedRecord found, byte[] body, CancellationToken token) =>
         move.Groups.SendAsync(new(kind, found.Location.Slot, found.Gate, body), token);
 
@@ -359,6 +359,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
 
     // With a new object, since the other storage's serializer may have filled the lazy members of one that it has written.
     private async Task<string?> FindDifferenceAsync(
+        RaftStateId id,
         StateClass type,
         MovedRecord found,
         OtherState other,
@@ -372,18 +373,6 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
 
         var own = await DeserializeAsync(type, found, cancellationToken);
 
-        // Two readings of one row differ if the class initializes a member that the row lacks, as with a new Guid.
-        if (
-            found is { Gate.Stage: MoveStage.Copying, Record: { } record }
-            && MoveETags.IsCopy(record.Operation)
-            && other.HasETag
-            && record.Operation.Process == MoveETags.HashOf(other.ETag)
-            && move.Note.Setback is null
-        )
-        {
-            return null;
-        }
-
         // A storage from which the states came need not keep members that it has never stored.
         if (
             other.Exists
@@ -395,10 +384,25 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             own = move.Other.Serializer is { } serializer ? type.PassThrough(serializer, own) : other.State;
         }
 
-        return
-            other.Exists
-            && StateComparison.FindChanged(own, other.State, move.Options.TransientMembers) is { Count: > 0 } changed
-            ? $"'{move.Other.Name}' has another value of {string.Join(", ", changed.Keys)}"
-            : null;
+        var changed = other.Exists ? Compare(own) : [];
+
+        // Two readings of one row differ if the class initializes a member that the row lacks, as with a new Guid.
+        if (
+            changed.Length > 0
+            && found is { Gate.Stage: MoveStage.Copying, Record: { } copy }
+            && MoveETags.IsCopy(copy.Operation)
+        )
+        {
+            var again = await type.ReadAsync(move.Other, id, cancellationToken);
+            changed =
+                again.ETag == other.ETag && found.Expected.Admits(other)
+                    ? [.. changed.Except(Compare(again.State))]
+                    : changed;
+        }
+
+        return changed is [] ? null : $"'{move.Other.Name}' has another value of {string.Join(", ", changed)}";
+
+        string[] Compare(object? state) =>
+            [.. StateComparison.FindChanged(state, other.State, move.Options.TransientMembers).Keys];
     }
 }

@@ -1,6 +1,4 @@
 using System.Collections.Concurrent;
-using System.IO.Hashing;
-using System.Text;
 using Orleans.Raft.Storage.Provider;
 
 namespace Orleans.Raft.Storage.Moves;
@@ -40,8 +38,18 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
                 // A storage that rejects the character does not replace it. In an outage, the clear fails too.
                 await TryFindAsync(move.Other.RowOf($"0ab+a/{user}"), cancellationToken) is true
             );
+            var replaces = !folding.ReplacesSigns && await TryAsync(ReplacesBackslashAsync, cancellationToken) is true;
             await ClearAsync(id, type, stored, cancellationToken);
-            return folding;
+            return folding with { ReplacesBackslashes = replaces };
+        }
+
+        async Task<bool> ReplacesBackslashAsync()
+        {
+            var (id, type) = (move.Other.RowOf($"slash\\{user}"), StateClass.Of<MoveMarker>());
+            var stored = await StoreAsync(id, type, new MoveMarker(), cancellationToken);
+            var replaces = await TryFindAsync(move.Other.RowOf($"slash/{user}"), cancellationToken) is true;
+            await ClearAsync(id, type, stored, cancellationToken);
+            return replaces;
         }
 
         async Task<bool> ExistsAsync(RaftStateId id) =>
@@ -54,10 +62,9 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
 
     /// <summary>Whether a listed state exists under a key that may be wrong, and lead to its row anyway.</summary>
     public async Task<bool> IsGuessAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken) =>
-        KeyFolding.All.Blurs($"{id.GrainId.Key}")
+        move.Classes.IsBlurred(id, KeyFolding.All)
         && !move.Declared.KeyRules.ContainsKey(id.GrainId.Type)
-        && move.Classes.HasStringKeys(id.GrainId.Type)
-        && (await FindFoldingAsync(cancellationToken)).Blurs($"{id.GrainId.Key}")
+        && move.Classes.IsBlurred(id, await FindFoldingAsync(cancellationToken))
         && (await type.ReadAsync(move.Other, id, cancellationToken)).Exists;
 
     /// <summary>Requires that a listed key is not a guess.</summary>
@@ -65,47 +72,27 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
     {
         if (await IsGuessAsync(id, type, cancellationToken))
         {
-            throw new RaftException(
-                $"'{move.Other.Name}' does not store such keys exactly. The grain's own key may differ in case, leading zeros "
-                    + "or the characters / \\ # ?, and the grain would then start empty. Say how its key follows from the "
-                    + $"listed one, with {nameof(RaftMove.WithKeys)}(\"{id.GrainId.Type}\", key => …)."
-            );
+            throw Inexact(id);
         }
     }
+
+    public RaftException Inexact(RaftStateId id) =>
+        new(
+            $"'{move.Other.Name}' does not store such keys exactly. The grain's own key may differ in case, leading zeros "
+                + "or the characters / \\ # ?, and the grain would then start empty. Say how its key follows from the "
+                + $"listed one, with {nameof(RaftMove.WithKeys)}(\"{id.GrainId.Type}\", key => …)."
+        );
 
     /// <summary>Requires that no state so far would have the same row. A cleared one counts, since it clears the row.</summary>
     public async Task RequireOwnRowAsync(RaftStateId id, CancellationToken cancellationToken)
     {
-        var (folding, own) = (await FindFoldingAsync(cancellationToken), HashOf(default(KeyFolding).RowOf(id)));
-        if (folding != default && _owners.GetOrAdd(HashOf(folding.RowOf(id)), own) != own)
+        var (folding, own) = (await FindFoldingAsync(cancellationToken), default(KeyFolding).HashOf(id));
+        if (folding != default && _owners.GetOrAdd(folding.HashOf(id), own) != own)
         {
             throw new RaftException(
                 $"It would share its row in '{move.Other.Name}' with a state of the same name, whose grain has another type "
                     + "or a similar key. Wrap that storage in one that adds the grain's id to each state's name."
             );
-        }
-    }
-
-    /// <summary>Returns a test for the records of Raft that share a row with another; null if none does.</summary>
-    public async Task<Predicate<RaftStateId>?> FindSharingAsync(CancellationToken cancellationToken)
-    {
-        return await FindAsync(KeyFolding.All) is null
-            ? null
-            : await FindAsync(await FindFoldingAsync(cancellationToken));
-
-        async Task<Predicate<RaftStateId>?> FindAsync(KeyFolding folding)
-        {
-            var (owners, shared) = (new Dictionary<UInt128, UInt128>(), new HashSet<UInt128>());
-            await foreach (var id in move.Groups.ListAsync(MoveRows.Records, cancellationToken))
-            {
-                var (row, own) = (HashOf(folding.RowOf(id)), HashOf(default(KeyFolding).RowOf(id)));
-                if (!owners.TryAdd(row, own) && owners[row] != own)
-                {
-                    shared.Add(row);
-                }
-            }
-
-            return shared.Count == 0 ? null : id => shared.Contains(HashOf(folding.RowOf(id)));
         }
     }
 
@@ -117,16 +104,20 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
         await ClearAsync(id, type, await StoreAsync(id, type, state, cancellationToken), cancellationToken);
     }
 
-    private static UInt128 HashOf(string text) => XxHash128.HashToUInt128(Encoding.UTF8.GetBytes(text));
+    private Task<bool?> TryFindAsync(RaftStateId id, CancellationToken cancellationToken) =>
+        TryAsync(
+            async () => (await move.Other.ReadAsync<MoveMarker>(id, cancellationToken)).RecordExists,
+            cancellationToken
+        );
 
-    // Whether a row exists; null if each attempt to read it fails.
-    private async Task<bool?> TryFindAsync(RaftStateId id, CancellationToken cancellationToken)
+    // Null if each attempt fails.
+    private async Task<bool?> TryAsync(Func<Task<bool>> test, CancellationToken cancellationToken)
     {
         for (var attempt = 1; ; attempt++)
         {
             try
             {
-                return (await move.Other.ReadAsync<MoveMarker>(id, cancellationToken)).RecordExists;
+                return await test();
             }
             catch (RaftUnavailableException)
             {

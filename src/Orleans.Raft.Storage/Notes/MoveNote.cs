@@ -30,6 +30,10 @@ internal sealed record MoveNote(RaftMovePhase Phase, long Turn, long FirstTurn, 
     /// <summary>How many states of that pass did not exist.</summary>
     public long Absent { get; init; }
 
+    /// <summary>How many states that pass has left out, because their keys may not be exact.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long Skipped { get; init; }
+
     /// <summary>Whether the move began at <see cref="Wire.FeatureLevels.WatchedMoves"/>.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsWatched { get; init; }
@@ -42,9 +46,9 @@ internal sealed record MoveNote(RaftMovePhase Phase, long Turn, long FirstTurn, 
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsResumed { get; init; }
 
-    /// <summary>What the groups keep when the other storage serves.</summary>
+    /// <summary>Whether the groups keep their records when the other storage serves.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
-    public KeptCopies Kept { get; init; }
+    public bool KeepsCopies { get; init; }
 
     /// <summary>Whether Raft serves because the move was given up. A new declaration then begins anew.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
@@ -68,20 +72,8 @@ internal sealed record MoveNote(RaftMovePhase Phase, long Turn, long FirstTurn, 
 
     /// <summary>Whether the groups still have what they had when the other storage took over.</summary>
     [JsonIgnore]
-    public bool HasCopies => Phase is RaftMovePhase.InOther && Kept is not KeptCopies.None;
+    public bool HasCopies => Phase is RaftMovePhase.InOther && KeepsCopies;
 
     /// <summary>The note of the next turn.</summary>
     public MoveNote Then(RaftMovePhase phase) => this with { Phase = phase, Turn = Turn + 1, IsSettled = false };
-}
-
-/// <summary>The copies that Raft keeps after it has handed its states over. The numbers are stored.</summary>
-internal enum KeptCopies
-{
-    None = 0,
-
-    /// <summary>The other storage had the same at that time.</summary>
-    Equal = 1,
-
-    /// <summary>Some may be the only good ones.</summary>
-    Differing = 2,
 }

@@ -16,7 +16,6 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
     private static readonly TimeSpan PauseLimit = TimeSpan.FromSeconds(20);
     private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(5), TimeSpan.FromMilliseconds(100));
 
-    private volatile bool _isKnownEmpty;
     private volatile bool _isKnownCurrent;
 
     private enum Operation
@@ -28,7 +27,9 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
 
     // A provider whose groups do not exist yet has no states.
     private bool MayHideStates =>
-        !_isKnownEmpty && move.Note.Turn == 0 && move.Local.Opened.Catalog.Current?.FamilyOf(move.Provider) is not null;
+        !move.IsKnownEmpty
+        && move.Note.Turn == 0
+        && move.Local.Opened.Catalog.Current?.FamilyOf(move.Provider) is not null;
 
     /// <inheritdoc/>
     public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
@@ -129,6 +130,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
                 RequireWhole(call = call with { Snapshot = TakeSnapshot(call) });
             }
 
+            move.Held.Add(call.Id);
             return await TryRaftAsync(call, cancellationToken);
         }
 
@@ -247,7 +249,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
             {
                 etag = MoveETags.WithCopies($"{record.Version}", [operation]);
             }
-            else if (found.Record is null && MoveETags.StandsFor(etag, MoveETags.HashOf(null), found.Mirrored))
+            else if (found.Record is null && await StandsForAbsenceAsync(call, found, cancellationToken))
             {
                 etag = null;
             }
@@ -260,6 +262,26 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         }
         catch (RaftUnavailableException exception) when (MoveGate.IsRefusal(exception))
         {
+            return false;
+        }
+    }
+
+    // A listing need not name cleared rows, so Raft may have no record for the ETag that a grain got with its clear.
+    private async Task<bool> StandsForAbsenceAsync<T>(Call<T> call, MovedRecord found, CancellationToken token)
+    {
+        var etag = call.State.ETag;
+        try
+        {
+            return MoveETags.StandsFor(etag, MoveETags.HashOf(null), found.Mirrored)
+                || (
+                    !call.State.RecordExists
+                    && await move.Other.ReadAsync<T>(call.Id, token) is { RecordExists: false } row
+                    && MoveETags.StandsFor(etag, MoveETags.HashOf(row.ETag), found.Mirrored)
+                );
+        }
+        catch (RaftUnavailableException)
+        {
+            // That storage may be gone after the move. The conflict makes the grain read its state again.
             return false;
         }
     }
@@ -324,7 +346,6 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         if (MayHideStates)
         {
             await move.RequireEmptyAsync(cancellationToken);
-            _isKnownEmpty = true;
         }
 
         var passed = new GrainState<T>(
@@ -396,7 +417,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         var found = await move.Other.ReadAsync<T>(call.Id, cancellationToken);
         var (etag, hash) = (passed.ETag, MoveETags.HashOf(found.ETag));
         (passed.ETag, passed.RecordExists) =
-            MoveETags.StandsFor(etag, hash, mirrored: null)
+            MoveETags.StandsFor(etag, hash, move.Held.Find(call.Id))
             || MoveETags.StandsFor(etag, hash, (await move.Groups.ReadAsync(call.Id, cancellationToken)).Mirrored)
                 ? (found.ETag, found.RecordExists)
                 : throw new InconsistentStateException(

@@ -14,7 +14,7 @@ internal sealed class MoveCommand : IRemoteCommand
     );
     private readonly Option<bool> _allowUnlisted = Flag(
         "--allow-unlisted",
-        "Finish although the listing is empty, lacks states that grains have read, or may have inexact keys."
+        "Finish although the listing is empty, fails, or lacks states that grains have read."
     );
     private readonly Option<string> _acceptLoss = Text(
         "--accept-loss",
@@ -105,7 +105,8 @@ internal sealed class MoveCommand : IRemoteCommand
             ("copied", static one => Figure.Of(one.Number("copied"))),
             ("failed", static one => Figure.Of(one.Number("failed"))),
             ("pending", static one => Figure.Of(one.Number("pending"))),
-            ("unlisted", static one => Figure.Of(one.Number("unlisted")))
+            ("unlisted", static one => Figure.Of(one.Number("unlisted"))),
+            ("skipped", static one => Figure.Of(one.Number("skipped")))
         );
         foreach (var move in moves)
         {

@@ -80,6 +80,7 @@ internal sealed class MoveBenchmark : IBenchmark
             ("Redis follows", () => Pause.ForAsync(span)),
             ("Going back", () => move.BackAsync())
         );
+        await move.DiscardAsync();
         await move.StartAsync();
         await MeasureAsync([("A second copy, without callers", CopyAsync)]);
         await UnderLoadAsync(("Finishing", () => move.FinishAsync()), ("Raft alone", () => Pause.ForAsync(span)));

@@ -38,6 +38,9 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
     /// <summary>The longest text of a note that can be written.</summary>
     public int MaxText { get; set; } = int.MaxValue;
 
+    /// <summary>Whether the listing has the rows of cleared states.</summary>
+    public bool ListsCleared { get; set; } = true;
+
     /// <summary>The id under which a grain's rows are stored.</summary>
     public Func<GrainId, GrainId> Fold { get; set; } = static grain => grain;
 
@@ -63,7 +66,11 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
         _rows[(Fold(grain), MovingWorkload.Name)] = (new Note { Text = text }, $"{++_versions}");
 
     public IAsyncEnumerable<RaftStateId> List(RaftMoveContext context, CancellationToken cancellationToken) =>
-        _rows.Keys.Select(static key => new RaftStateId(key.Grain, key.Name)).ToList().ToAsyncEnumerable();
+        _rows
+            .Where(row => ListsCleared || row.Value.Value is not null)
+            .Select(static row => new RaftStateId(row.Key.Grain, row.Key.Name))
+            .ToList()
+            .ToAsyncEnumerable();
 
     public void Delete(string stateName, GrainId grainId) => _rows.Remove((grainId, stateName));
 

@@ -117,8 +117,7 @@ internal static class MoveMistakeScenarios
     public static async Task MovesOutRefuseSharedRows(World world)
     {
         using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false) { IsOutward = true };
-        moving.Other.Fold = static grain =>
-            GrainId.Create(grain.Type, $"{grain.Key}".TrimStart('0').Replace('A', 'a').Replace('B', 'b'));
+        moving.Other.Fold = AsNumber;
         await Health.AwaitAsync(moving.Cluster);
         OnlyWriter[] twins = [new(moving.Cluster, "7"), new(moving.Cluster, "007")];
         await Task.WhenAll(twins.Select(static grain => grain.WriteAsync()));
@@ -130,6 +129,50 @@ internal static class MoveMistakeScenarios
         await RefusedAsync("--accept-loss 1", move.FinishAsync());
         await move.BackAsync();
         await ReadAsync(twins);
+    }
+
+    /// <summary>A move at the level of 0.4.0 has copied states under guessed keys.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task MovesReplaceGuessedKeys(World world)
+    {
+        using var moving = new MovingCluster(
+            world,
+            new Mix { FirstLevel = FeatureLevels.Moves },
+            otherDeletesOnClear: false
+        );
+        moving.Other.Fold = AsNumber;
+        await Health.AwaitAsync(moving.Cluster);
+        OnlyWriter[] padded = [new(moving.Cluster, "007"), new(moving.Cluster, "008"), new(moving.Cluster, "009")];
+        await Task.WhenAll(padded.Select(static grain => grain.WriteAsync()));
+        var (move, _) = await StartAsync(moving);
+        await RefusedAsync("Give a rule", move.FinishAsync(allowUnlisted: true));
+
+        // The grain 9 exists too, so its record is no phantom.
+        var real = new OnlyWriter(moving.Cluster, "9").Expecting(padded[2].Text);
+        await real.ReadAsync();
+        await Task.WhenAll(padded[0].WriteAsync(), real.WriteAsync());
+        moving.KeyRule = static key => key.Length == 1 ? $"00{key}" : key;
+        await moving.DeployAsync(isOutward: false, staysHealthy: false);
+        await moving.CatchUpAsync();
+        await (await moving.AnyAsync()).FinishAsync();
+        await ReadAsync([.. padded[..2], real, new(moving.Cluster, "7"), new(moving.Cluster, "8")]);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task MovesCopyAcceptedGuesses(World world)
+    {
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false);
+        moving.Other.Fold = AsNumber;
+        await Health.AwaitAsync(moving.Cluster);
+        OnlyWriter[] exact = [new(moving.Cluster, "7"), new(moving.Cluster, "8")];
+        await Task.WhenAll(exact.Select(static grain => grain.WriteAsync()));
+        var (move, _) = await StartAsync(moving);
+        Assert.Equal(2, (await move.GetStatusAsync()).Skipped);
+        Assert.True(await move.FetchAsync(null) is { States: 0, Failed: 2 }, "a guess is fetched");
+        await exact[0].WriteAsync();
+        await RefusedAsync("--accept-loss 2", move.FinishAsync(allowUnlisted: true));
+        Assert.Equal(2, (await move.EndAsync(new() { AcceptedLosses = 2 })).Problems.Count);
+        await ReadAsync(exact);
     }
 
     /// <summary>The other storage loses writes just after it has taken over, in either direction.</summary>
@@ -257,8 +300,10 @@ internal static class MoveMistakeScenarios
         await Health.AwaitAsync(moving.Cluster);
         await grains[1].WriteAsync();
         var move = await moving.AnyAsync();
-        await move.BackAsync();
-        Assert.True((await move.GetStatusAsync()).HasCopies);
+        moving.Other.Overwrite(GrainId.Create(Name, "new"), "foreign");
+        var remark = Assert.Single((await move.EndAsync(new() { GoesBack = true })).Problems);
+        Assert.Contains("also has 1 listed state", remark.Reason, StringComparison.Ordinal);
+        await RefusedAsync("Raft keeps copies", move.StartAsync());
         await ReadAsync(grains);
     }
 
@@ -294,6 +339,9 @@ internal static class MoveMistakeScenarios
         await grains[0].WriteAsync();
         await Health.CompareReplicasAsync(cluster);
     }
+
+    private static GrainId AsNumber(GrainId grain) =>
+        GrainId.Create(grain.Type, $"{grain.Key}".TrimStart('0').Replace('A', 'a').Replace('B', 'b'));
 
     private static async Task<(IRaftMoveManagement Move, OnlyWriter[] Grains)> StartAsync(MovingCluster moving)
     {

@@ -59,7 +59,7 @@ internal static class StateMoveScenarios
         await faults;
         (moving.Other.FailurePercent, moving.Other.LatePercent) = (0, 0);
         await Task.WhenAll(commands);
-        await InsistAsync(moving, static move => move.StartAsync());
+        await InsistAsync(moving, StartAnewAsync);
         await world.WaitAsync(Seconds(8));
         await InsistAsync(moving, move => RepairStraysAsync(moving, move));
         await Health.AwaitAsync(cluster);
@@ -80,6 +80,7 @@ internal static class StateMoveScenarios
     {
         var mix = new Mix { DeletesOnClear = world.Random.Percent(50) };
         using var moving = new MovingCluster(world, mix, otherDeletesOnClear: world.Random.Percent(50));
+        moving.Other.ListsCleared = world.Random.Percent(30);
         await Health.AwaitAsync(moving.Cluster);
         var grains = Enumerable.Range(0, 40).Select(number => new OnlyWriter(moving.Cluster, $"g{number}")).ToArray();
         foreach (var step in "write start back start finish out start back start finish".Split(' '))
@@ -100,7 +101,7 @@ internal static class StateMoveScenarios
 
             var command = step switch
             {
-                "start" => move.StartAsync(),
+                "start" => StartAnewAsync(move),
                 "back" => move.BackAsync(),
                 "finish" => move.FinishAsync(),
                 _ => Task.CompletedTask,
@@ -499,6 +500,12 @@ internal static class StateMoveScenarios
         await silos.ReadAsync(0, 0);
         Assert.True((await backups.CreateAsync()).Parts is [{ IsElsewhere: true, Records: 0 }]);
         var during = await BackupPlace.MarkAsync(silos, "old");
+        var locked = await place.RestoreAsync("m", during.Name);
+        await locked.UntilAsync(
+            () => locked[0].Process.CallAsync(() => locked[0].Local.GetHealthWithClusterAsync(default)),
+            static health => health.Advise().Contains("another Raft cluster has taken over", StringComparison.Ordinal)
+        );
+        place.Lose(locked);
         await move.BackAsync();
         var undone = await backups.CreateAsync();
         Assert.True(Assert.Single(undone.Parts).IsElsewhere);
@@ -508,7 +515,7 @@ internal static class StateMoveScenarios
         Assert.Equal("old", (await copy.ReadAsync(0, 0)).State!.Text);
         place.Lose(copy);
 
-        await move.StartAsync();
+        await StartAnewAsync(move);
         await silos.UntilDoneAsync(() => move.FinishAsync());
         await backups.CreateAsync();
         var after = await BackupPlace.MarkAsync(silos, "new");
@@ -630,6 +637,12 @@ internal static class StateMoveScenarios
             StringComparison.Ordinal
         );
 
+    private static async Task StartAnewAsync(IRaftMoveManagement move)
+    {
+        await ((await move.GetStatusAsync()).HasCopies ? move.DiscardAsync() : Task.CompletedTask);
+        await move.StartAsync();
+    }
+
     private static Task InsistAsync(MovingCluster moving, Func<IRaftMoveManagement, Task> command) =>
         moving.Cluster.World.UntilAsync("a command of the move keeps failing", Seconds(180), async () =>
         {
@@ -669,7 +682,7 @@ internal static class StateMoveScenarios
     private static async Task<Task> SwitchAsync(MovingCluster moving, Load load, bool isStart)
     {
         var (world, move) = (moving.Cluster.World, await moving.AnyAsync());
-        var call = Outcomes.OfAsync(isStart ? move.StartAsync() : BackAsync());
+        var call = Outcomes.OfAsync(isStart ? StartAnewAsync(move) : BackAsync());
         for (var end = world.Now + Seconds(15); !isStart && !call.IsCompleted && !IsReturning() && world.Now < end; )
         {
             await world.WaitAsync(Millis(5));

@@ -26,6 +26,9 @@ internal sealed class MovingCluster : IDisposable
     /// <summary>The beginning of the keys that the listing leaves out.</summary>
     public string? Unlisted { get; set; }
 
+    /// <summary>The rule for keys that silos declare when they start next.</summary>
+    public Func<string, string>? KeyRule { get; set; }
+
     /// <summary>Whether a listing waits before it looks at the other storage.</summary>
     public bool HoldsListing { get; set; }
 
@@ -88,6 +91,7 @@ internal sealed class MovingCluster : IDisposable
                 null => null,
             };
             move?.WithState<Note>(MovingWorkload.Name, MovingWorkload.Name);
+            _ = KeyRule is null ? null : move?.WithKeys(MovingWorkload.Name, KeyRule);
         });
     }
 

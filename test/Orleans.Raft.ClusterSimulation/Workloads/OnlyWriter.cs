@@ -12,6 +12,8 @@ internal sealed class OnlyWriter(SimCluster cluster, string key)
 
     public GrainId Id => GrainId.Create(Name, key);
 
+    public string? Text => _value;
+
     public OnlyWriter Reactivated() => new(cluster, key) { _value = _value };
 
     /// <summary>A new activation that must read a certain text; null for no state.</summary>

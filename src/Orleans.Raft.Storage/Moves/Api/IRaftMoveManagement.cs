@@ -25,10 +25,10 @@ public interface IRaftMoveManagement
 
     /// <summary>
     /// Starts the move, and returns when Raft serves. On the way in, calls of the provider wait for about three seconds.
-    /// The states are then copied in the background. Outdated copies from an earlier move are deleted first.
+    /// The states are then copied in the background.
     /// </summary>
-    /// <exception cref="RaftException">A silo does not declare the move, the provider has states of its own, or the
-    /// switch was given up.</exception>
+    /// <exception cref="RaftException">A silo does not declare the move, the provider has states of its own or
+    /// copies from an earlier move, or the switch was given up.</exception>
     Task StartAsync(CancellationToken cancellationToken = default);
 
     /// <summary>
@@ -96,7 +96,7 @@ public interface IRaftMoveManagement
     /// <param name="ending">Which of them, and what may be lost.</param>
     /// <param name="progress">Gets the counts after each state.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>The comparison, whose problems are the accepted losses.</returns>
+    /// <returns>The comparison, whose problems are the accepted losses, and remarks on the listing.</returns>
     /// <exception cref="RaftException">As for those methods.</exception>
     Task<RaftMoveReport> EndAsync(
         RaftMoveEnd ending,

@@ -27,6 +27,25 @@ public sealed class RaftMove
 
     internal Dictionary<GrainType, Func<string, string>> KeyRules { get; } = [];
 
+    private Dictionary<(GrainType, string), Func<GrainId, bool>> OwnerRules { get; } = [];
+
+    /// <summary>
+    /// Declares which grains of a type own the listed rows of a state. The others are left out of the move. This
+    /// decides between grain types where a row does not tell, as in ADO.NET, and leaves obsolete states behind.
+    /// </summary>
+    /// <param name="grainType">The grain type, as in a <see cref="GrainId"/>.</param>
+    /// <param name="stateName">The state's name.</param>
+    /// <param name="isOwner">Gets each grain of that type that a row may belong to, after any rule for its key.</param>
+    /// <returns>This declaration.</returns>
+    public RaftMove WithOwners(string grainType, string stateName, Func<GrainId, bool> isOwner)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(grainType);
+        ArgumentNullException.ThrowIfNull(stateName);
+        ArgumentNullException.ThrowIfNull(isOwner);
+        OwnerRules[(GrainType.Create(grainType), stateName)] = isOwner;
+        return this;
+    }
+
     /// <summary>
     /// Declares how the string keys of a grain type follow from the listed ones, for a storage that does not keep them
     /// exactly. ADO.NET, for example, stores <c>0042</c> and <c>42</c> alike. A rehearsal names the types that need this.
@@ -57,4 +76,7 @@ public sealed class RaftMove
         States.Add(new(GrainType.Create(grainType), stateName, typeof(TState), grainClass: null));
         return this;
     }
+
+    internal Func<GrainId, bool>? OwnerRuleOf(RaftStateId id) =>
+        OwnerRules.GetValueOrDefault((id.GrainId.Type, id.StateName));
 }

@@ -1,10 +1,12 @@
+using Orleans.Raft.Storage.Moves;
+
 namespace Orleans.Raft;
 
 /// <summary>What the code that lists the states of another grain storage gets from the silo.</summary>
 public sealed class RaftMoveContext
 {
-    internal RaftMoveContext(IServiceProvider services, string serviceId, IReadOnlyList<RaftMovedState> states) =>
-        (Services, ServiceId, States) = (services, serviceId, states);
+    internal RaftMoveContext(IServiceProvider services, string serviceId, ProviderMove move) =>
+        (Services, ServiceId, Move) = (services, serviceId, move);
 
     /// <summary>The silo's services.</summary>
     public IServiceProvider Services { get; }
@@ -17,5 +19,7 @@ public sealed class RaftMoveContext
     /// are included, because providers may share a table, and the move skips them. Those of generic grain classes are here
     /// only if they were declared with <see cref="RaftMove.WithState"/>.
     /// </summary>
-    public IReadOnlyList<RaftMovedState> States { get; }
+    public IReadOnlyList<RaftMovedState> States => Move.Classes.All;
+
+    internal ProviderMove Move { get; }
 }

@@ -7,12 +7,12 @@ public sealed class RaftMoveEnd
     public bool GoesBack { get; init; }
 
     /// <summary>Whether to finish although the listing is empty, fails, or lacks states that grains have read.</summary>
-    /// <remarks>It also takes the listed keys as exact, without <see cref="RaftMove.WithKeys"/>.</remarks>
     public bool AllowUnlisted { get; init; }
 
     /// <summary>
     /// How many states may differ or be unreadable; 0 by default. The storage that stays keeps its version of each, except
-    /// that a pending change is still written over the other storage's row.
+    /// that a pending change is still written over the other storage's row. A state whose key may not be exact counts
+    /// too, and is copied under the listed key.
     /// </summary>
     public long AcceptedLosses { get; init; }
 }

@@ -32,6 +32,12 @@ public sealed record RaftMoveStatus
     /// <summary>The listed states that were cleared or do not exist.</summary>
     public long Absent { get; init; }
 
+    /// <summary>
+    /// The listed states that the completed copy has left out, because they lacked a rule of
+    /// <see cref="RaftMove.WithKeys"/>.
+    /// </summary>
+    public long Skipped { get; init; }
+
     /// <summary>The listed states that have failed. They are tried again every ten seconds.</summary>
     public long Failed { get; init; }
 
