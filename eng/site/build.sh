@@ -6,7 +6,7 @@ root=$PWD
 source=$root/artifacts/site-source
 
 # These reference all other libraries. DocFX reads their assemblies and XML documentation.
-for project in Orleans.Raft.Admin Orleans.Raft.Journaling Orleans.Raft.Testing Orleans.Raft.Backup.{S3,Azure}; do
+for project in Orleans.Raft.Admin Orleans.Raft.Journaling Orleans.Raft.Testing Orleans.Raft.Migration Orleans.Raft.Backup.{S3,Azure}; do
   dotnet build "src/$project" -c Release --nologo -v quiet -p:CopyLocalLockFileAssemblies=true
 done
 

@@ -28,11 +28,11 @@ var port = int.Parse(args.ElementAtOrDefault(3) ?? "11811", CultureInfo.Invarian
 await using var silos = new ThreeSilos(args.ElementAtOrDefault(2) ?? "move-data", port, orleans =>
 {
     // The old provider gets a new name, and Raft takes the name that the grains use.
-    var list = AddOldStorage(orleans, "old");
+    AddOldStorage(orleans, "old");
     orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions options) => options
-            .MoveFrom("old", list)
+            .MoveFrom("old")
             .WithState<Rating>("product", "rating")
-            // PostgreSQL has stored keys such as "c1" as numbers. The listing's lower case is right for them.
+            // PostgreSQL stores "c1" like "0C1", and a blob has "a/b" for "a\b". The listed forms are the right ones.
             .WithKeys("cart", static key => key));
 
     // This provider shares the database, and stays there.
@@ -44,8 +44,10 @@ var (alice, bob) = (grains.GetGrain<ICartGrain>("alice"), grains.GetGrain<ICartG
 
 // An operator would run 'orleans-raft move rehearse', 'start', 'status', 'compare' and 'back'.
 var move = silos[0].GetRequiredKeyedService<IRaftMoveManagement>("shop");
-if ((await move.GetStatusAsync()).Phase is RaftMovePhase.InOther)
+if (await move.GetStatusAsync() is { Phase: RaftMovePhase.InOther } before)
 {
+    // Raft keeps the copies of an earlier run until they are discarded.
+    await (before.HasCopies ? move.DiscardAsync() : Task.CompletedTask);
     await FillAsync();
     Show("can be moved", await move.RehearseAsync());
 }
@@ -78,7 +80,7 @@ Console.WriteLine($"No call has failed, and the old storage lacks {items - await
 Console.WriteLine($"Bob's cart, which was emptied in Raft, has {await CountAsync(bob)} items there.");
 return 0;
 
-Func<RaftMoveContext, CancellationToken, IAsyncEnumerable<RaftStateId>> AddOldStorage(ISiloBuilder orleans, string name)
+void AddOldStorage(ISiloBuilder orleans, string name)
 {
     switch (kind)
     {
@@ -86,18 +88,18 @@ Func<RaftMoveContext, CancellationToken, IAsyncEnumerable<RaftStateId>> AddOldSt
             orleans.AddRedisGrainStorage(name, options =>
                 options.ConfigurationOptions = ConfigurationOptions.Parse(connection)
             );
-            return (context, token) => RedisListing.ListAsync(connection, context, token);
+            break;
         case "postgresql":
             orleans.AddAdoNetGrainStorage(name, options =>
                 (options.Invariant, options.ConnectionString) = ("Npgsql", connection)
             );
-            return (context, token) => PostgreSqlListing.ListAsync(connection, context, token);
+            break;
         default:
             var blobs = new BlobServiceClient(connection);
             orleans.AddAzureBlobGrainStorage(name, options =>
                 (options.BlobServiceClient, options.ContainerName) = (blobs, "shop")
             );
-            return (context, token) => BlobListing.ListAsync(blobs.GetBlobContainerClient("shop"), context, token);
+            break;
     }
 }
 

@@ -118,6 +118,12 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
                 + $"SingleActivation {Hosts}"
         ),
         new("Aspire", "Orleans.Raft.Aspire", "Aspire.Hosting Aspire.Hosting.ApplicationModel", "Microsoft.Extensions"),
+        new(
+            "Migration",
+            "Orleans.Raft.Migration",
+            "Orleans.Raft.Migration",
+            $"Abstractions Hosting Moves Provider {Hosts}"
+        ),
         new("S3", "Orleans.Raft.Backup.S3", "Orleans.Raft.Backup.S3", $"Abstractions Backup {Hosts}"),
         new("Azure", "Orleans.Raft.Backup.Azure", "Orleans.Raft.Backup.Azure", $"Abstractions Backup {Hosts}"),
         new(

@@ -33,15 +33,26 @@ public sealed class MoveKeyTests
         await scene.ExpectAsync("move rehearse shop", 1, "4 states in all");
         await StartAsync(scene, "shop");
         var status = await scene.Silos[0].GetRequiredKeyedService<IRaftMoveManagement>("shop").GetStatusAsync();
-        Assert.Equal(0, status.Copied);
+        Assert.Equal((0, 4), (status.Copied, status.Skipped));
+        await scene.ExpectAsync("move status shop", 0, "has skipped keys");
+        await scene.ExpectAsync("move fetch shop --yes", 1, "WithKeys(\"basket\"");
+        await scene.ExpectAsync("move finish shop --yes --allow-unlisted", 1, "--accept-loss 4");
         await scene.ExpectAsync("move finish shop --yes", 1, "WithKeys(\"basket\"");
 
         var move = scene.Silos[0].GetRequiredKeyedService<IMoveOptions>("shop").Move!;
         move.WithKeys("basket", static key => $"{key}0");
         await scene.ExpectAsync("move rehearse shop", 1, "the key of another row");
+
+        // A wrong rule makes phantoms, one of which differs from its row after the real grain's write.
+        move.WithKeys("basket", static key => key);
+        await scene.ExpectAsync("move fetch shop --yes", 0, "fetched 4 states");
+        await scene.Grains.GetGrain<IBasketGrain>("01067").AddAsync("tea");
+        await StartAsync(scene, "shop");
         move.WithKeys("basket", static key => key.ToUpperInvariant().PadLeft(5, '0'));
         await scene.ExpectAsync("move finish shop --yes");
-        await AssertHasAsync(scene, "shop", "contents", grains);
+        await AssertHasAsync(scene, "shop", "contents", grains[1..]);
+        Assert.Equal(0, await scene.Grains.GetGrain<IBasketGrain>("1067").CountAsync());
+        Assert.Equal(0, await scene.Grains.GetGrain<IBasketGrain>("42").CountAsync());
     }
 
     private static async Task MoveOutAsync(AdminScene scene)
@@ -57,7 +68,7 @@ public sealed class MoveKeyTests
         await AssertHasAsync(scene, "separate", "w", grains);
     }
 
-    private static async Task StartAsync(AdminScene scene, string provider)
+    internal static async Task StartAsync(AdminScene scene, string provider)
     {
         var move = scene.Silos[0].GetRequiredKeyedService<IRaftMoveManagement>(provider);
         await move.StartAsync();
@@ -90,9 +101,7 @@ public sealed class MoveKeyTests
             );
             orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions options) =>
                 options.MoveFrom("sql", (context, token) =>
-                    PostgreSqlListing
-                        .ListAsync(server.Connection, context, token)
-                        .Where(static id => id.StateName == "contents")
+                    context.ListStatesAsync("sql", token).Where(static id => id.StateName == "contents")
                 )
             );
             foreach (var other in (string[])["sql", "separate"])

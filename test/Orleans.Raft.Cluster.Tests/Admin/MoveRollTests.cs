@@ -1,7 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
-using MoveShop;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft.Cluster.Tests.Provider;
 using Orleans.Raft.Cluster.Tests.Provider.Backing;
 using Orleans.Runtime;
 using Orleans.Runtime.Placement;
@@ -15,6 +15,8 @@ namespace Orleans.Raft.Cluster.Tests.Admin;
 [Trait("Suite", "Nightly")]
 public sealed class MoveRollTests
 {
+    private static readonly string[] Providers = ["shop", "deleting"];
+
     [SkippableFact]
     public async Task Grains_work_on_each_silo_while_a_move_is_rolled_out_and_back()
     {
@@ -25,17 +27,35 @@ public sealed class MoveRollTests
         await silos.StartAsync(0, 1, 2);
         await RollAsync(toRaft: true);
         await silos.BecomeWholeAsync("shop");
-        var move = silos[0].GetRequiredKeyedService<IRaftMoveManagement>("shop");
-        await move.StartAsync();
+        await silos.BecomeWholeAsync("deleting");
+        var moves = Array.ConvertAll(Providers, name => silos[0].GetRequiredKeyedService<IRaftMoveManagement>(name));
+        await Task.WhenAll(moves.Select(static move => move.StartAsync()));
         await UseAsync();
-        await move.BackAsync();
+        await UseIdleAsync(1);
+        await Task.WhenAll(moves.Select(static move => move.BackAsync()));
         await RollAsync(toRaft: false);
+        await UseIdleAsync(3);
+
+        // These grains stay active on the last silo, and still have Raft's ETags when its groups have no majority.
+        async Task UseIdleAsync(int round)
+        {
+            var grains = silos[2].GetRequiredService<IGrainFactory>();
+            RequestContext.Set(
+                IPlacementDirector.PlacementHintKey,
+                silos[2].GetRequiredService<ILocalSiloDetails>().SiloAddress
+            );
+            await grains.GetGrain<IAccountGrain>("idle").Add(1);
+            await grains.GetGrain<IBasketGrain>("idle").AddAsync("tea");
+            Assert.Equal(round, await grains.GetGrain<IAccountGrain>("idle").Balance());
+            Assert.Equal(round, await grains.GetGrain<IBasketGrain>("idle").CountAsync());
+        }
 
         async Task RollAsync(bool toRaft)
         {
             hasRaft = toRaft;
             for (var silo = 0; silo < 3; silo++)
             {
+                await (!toRaft && silo == 2 ? UseIdleAsync(2) : Task.CompletedTask);
                 await silos.StopAsync(silo);
                 await silos.StartAsync(silo);
                 await UseAsync();
@@ -66,21 +86,27 @@ public sealed class MoveRollTests
 
         void Configure(ISiloBuilder orleans, int silo)
         {
-            orleans.AddRedisGrainStorage(hasRaft ? "old" : "shop", options =>
-                options.ConfigurationOptions = ConfigurationOptions.Parse(redis.Connection)
-            );
-            if (hasRaft)
+            // The default directory deactivates grains when their part of it changes hands.
+#pragma warning disable ORLEANSEXP003
+            orleans.UseTransactions().AddDistributedGrainDirectory();
+#pragma warning restore ORLEANSEXP003
+            foreach (var name in hasRaft ? ["old"] : Providers)
+            {
+                orleans.AddRedisGrainStorage(name, options =>
+                    options.ConfigurationOptions = ConfigurationOptions.Parse(redis.Connection)
+                );
+            }
+
+            foreach (var name in hasRaft ? Providers : [])
             {
                 orleans
                     .AddRaft(raft =>
                         (raft.InitialSilos, raft.DataDirectory) = (SiloSet.Names(3), Path.Combine(data.Path, $"{silo}"))
                     )
-                    .AddRaftGrainStorage("shop", (RaftGrainStorageOptions options) =>
+                    .AddRaftGrainStorage(name, static (RaftGrainStorageOptions options) =>
                     {
                         options.Groups = 2;
-                        options.MoveFrom("old", (context, token) =>
-                            RedisListing.ListAsync(redis.Connection, context, token)
-                        );
+                        options.MoveFrom("old");
                     });
             }
         }

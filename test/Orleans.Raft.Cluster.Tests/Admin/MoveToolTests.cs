@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using MoveShop;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Advice;
@@ -61,6 +60,8 @@ public sealed class MoveToolTests
         Assert.Equal(2, stored.State!.Count);
         await UseAsync(3);
 
+        await scene.ExpectAsync("move start Default --yes", 1, "Raft keeps copies");
+        await ForAllAsync("discard");
         await ForAllAsync("start");
         await UseAsync(4);
         await CatchUpAsync(scene);
@@ -101,9 +102,7 @@ public sealed class MoveToolTests
                 {
                     if (declares)
                     {
-                        options.MoveFrom("old", (context, token) =>
-                            RedisListing.ListAsync(redis.Connection, context, token)
-                        );
+                        options.MoveFrom("old");
                     }
                 }));
         await scene.StartAsync(0);
@@ -180,9 +179,7 @@ public sealed class MoveToolTests
                 orleans.AddRaftGrainStorage(provider, (RaftGrainStorageOptions options) =>
                 {
                     (options.Groups, options.ReplicationFactor) = (2, 1);
-                    options
-                        .MoveFrom("old", (context, token) => RedisListing.ListAsync(redis.Connection, context, token))
-                        .WithState<RedisMigrationTests.Wallet>("wallet", "w");
+                    options.MoveFrom("old").WithState<RedisMigrationTests.Wallet>("wallet", "w");
                 });
             }
         });

@@ -148,15 +148,15 @@ internal sealed class AzureServer : StoreServer
     public override Dictionary<string, string> Variables =>
         new() { ["AZURE_STORAGE_CONNECTION_STRING"] = ConnectionStringFor(Endpoint, Key) };
 
-    public static string ConnectionStringFor(string endpoint, string key) =>
-        $"DefaultEndpointsProtocol=http;AccountName={Account};AccountKey={key};BlobEndpoint={endpoint}/{Account}";
+    public static string ConnectionStringFor(string endpoint, string key, string service = "Blob") =>
+        $"DefaultEndpointsProtocol=http;AccountName={Account};AccountKey={key};{service}Endpoint={endpoint}/{Account}";
 
-    public static async Task<AzureServer> StartAsync()
+    public static async Task<AzureServer> StartAsync(string service = "blob")
     {
-        var program = Installed("azurite/node_modules/azurite/dist/src/blob/main.js");
+        var program = Installed($"azurite/node_modules/azurite/dist/src/{service}/main.js");
         var node = Requires.Command("node", "nodejs");
         var server = new AzureServer();
-        string[] address = ["--blobHost", "127.0.0.1", "--blobPort", $"{server.Port}"];
+        string[] address = [$"--{service}Host", "127.0.0.1", $"--{service}Port", $"{server.Port}"];
         string[] flags = ["--disableTelemetry", "--inMemoryPersistence", "--skipApiVersionCheck", "--silent"];
         var start = server.Prepare(new(node, [program, .. address, .. flags]) { WorkingDirectory = server.Data });
         start.Environment["AZURITE_ACCOUNTS"] = $"{Account}:{Key}";

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using MySqlConnector;
 using Npgsql;
 
 namespace Orleans.Raft.Cluster.Tests.Provider.Backing;
@@ -24,6 +25,7 @@ internal sealed class DatabaseServer : IAsyncDisposable
         {
             "redis" => StartRedisAsync(),
             "postgresql" => StartPostgreSqlAsync(),
+            "mariadb" => StartMariaDbAsync(),
             "memory" => Task.FromResult(
                 new DatabaseServer(Directory.CreateTempSubdirectory("memory-").FullName, null, kind, "none")
             ),
@@ -99,6 +101,28 @@ internal sealed class DatabaseServer : IAsyncDisposable
         return server;
     }
 
+    // Without accounts, the server needs no system tables.
+    private static async Task<DatabaseServer> StartMariaDbAsync()
+    {
+        const string Command = "/usr/sbin/mariadbd";
+        Requires.That(File.Exists(Command), "MariaDB (apt-get install mariadb-server)");
+        var (data, port) = (Directory.CreateTempSubdirectory("mariadb-").FullName, SiloSet.FreePorts(1)[0]);
+        var process = Start(
+            Command,
+            $"--no-defaults --user={Environment.UserName} --datadir={data} --tmpdir={data} --socket={data}/socket "
+                + $"--bind-address=127.0.0.1 --port={port} --skip-grant-tables --skip-innodb --default-storage-engine=MyISAM"
+        );
+        var connection = $"Server=127.0.0.1;Port={port};User=root;SslMode=None;MaximumPoolSize=40";
+        await using var database = new MySqlConnection(connection);
+        await ReachedAsync(database.OpenAsync);
+        await using var script = new MySqlCommand(
+            await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "mariadb.sql")),
+            database
+        );
+        await script.ExecuteNonQueryAsync();
+        return new(data, process, "mariadb", $"{connection};Database=orleans");
+    }
+
     private static Child Start(string command, string arguments) =>
         new(new ProcessStartInfo(command, arguments) { WorkingDirectory = "/tmp" });
 
@@ -117,7 +141,8 @@ internal sealed class DatabaseServer : IAsyncDisposable
                     await connect();
                     return true;
                 }
-                catch (Exception exception) when (exception is NpgsqlException or System.Net.Sockets.SocketException)
+                catch (Exception exception)
+                    when (exception is System.Data.Common.DbException or System.Net.Sockets.SocketException)
                 {
                     return false;
                 }
