@@ -23,7 +23,11 @@ public sealed class MoveRollTests
         using var data = new TemporaryDirectory();
         await using var redis = await DatabaseServer.StartAsync("redis");
         var (hasRaft, shared, writes) = (false, GrainId.Create("basket", "shared"), 0);
-        await using var silos = new SiloSet(3, Configure, canRestartFirst: true);
+        await using var silos = new SiloSet(
+            3,
+            (orleans, silo) => Configure(orleans, redis, Path.Combine(data.Path, $"{silo}"), hasRaft),
+            canRestartFirst: true
+        );
         await silos.StartAsync(0, 1, 2);
         await RollAsync(toRaft: true);
         await silos.BecomeWholeAsync("shop");
@@ -31,31 +35,17 @@ public sealed class MoveRollTests
         var moves = Array.ConvertAll(Providers, name => silos[0].GetRequiredKeyedService<IRaftMoveManagement>(name));
         await Task.WhenAll(moves.Select(static move => move.StartAsync()));
         await UseAsync();
-        await UseIdleAsync(1);
+        await UseIdleAsync(silos, 1);
         await Task.WhenAll(moves.Select(static move => move.BackAsync()));
         await RollAsync(toRaft: false);
-        await UseIdleAsync(3);
-
-        // These grains stay active on the last silo, and still have Raft's ETags when its groups have no majority.
-        async Task UseIdleAsync(int round)
-        {
-            var grains = silos[2].GetRequiredService<IGrainFactory>();
-            RequestContext.Set(
-                IPlacementDirector.PlacementHintKey,
-                silos[2].GetRequiredService<ILocalSiloDetails>().SiloAddress
-            );
-            await grains.GetGrain<IAccountGrain>("idle").Add(1);
-            await grains.GetGrain<IBasketGrain>("idle").AddAsync("tea");
-            Assert.Equal(round, await grains.GetGrain<IAccountGrain>("idle").Balance());
-            Assert.Equal(round, await grains.GetGrain<IBasketGrain>("idle").CountAsync());
-        }
+        await UseIdleAsync(silos, 3);
 
         async Task RollAsync(bool toRaft)
         {
             hasRaft = toRaft;
             for (var silo = 0; silo < 3; silo++)
             {
-                await (!toRaft && silo == 2 ? UseIdleAsync(2) : Task.CompletedTask);
+                await (!toRaft && silo == 2 ? UseIdleAsync(silos, 2) : Task.CompletedTask);
                 await silos.StopAsync(silo);
                 await silos.StartAsync(silo);
                 await UseAsync();
@@ -83,32 +73,44 @@ public sealed class MoveRollTests
                 await storage.WriteStateAsync("contents", shared, state);
             }
         }
+    }
 
-        void Configure(ISiloBuilder orleans, int silo)
-        {
-            // The default directory deactivates grains when their part of it changes hands.
+    // These grains stay active on the last silo, and still have Raft's ETags when its groups have no majority.
+    private static async Task UseIdleAsync(SiloSet silos, int round)
+    {
+        var grains = silos[2].GetRequiredService<IGrainFactory>();
+        RequestContext.Set(
+            IPlacementDirector.PlacementHintKey,
+            silos[2].GetRequiredService<ILocalSiloDetails>().SiloAddress
+        );
+        await grains.GetGrain<IAccountGrain>("idle").Add(1);
+        await grains.GetGrain<IBasketGrain>("idle").AddAsync("tea");
+        Assert.Equal(round, await grains.GetGrain<IAccountGrain>("idle").Balance());
+        Assert.Equal(round, await grains.GetGrain<IBasketGrain>("idle").CountAsync());
+    }
+
+    private static void Configure(ISiloBuilder orleans, DatabaseServer redis, string directory, bool hasRaft)
+    {
+        // The default directory deactivates grains when their part of it changes hands.
 #pragma warning disable ORLEANSEXP003
-            orleans.UseTransactions().AddDistributedGrainDirectory();
+        orleans.UseTransactions().AddDistributedGrainDirectory();
 #pragma warning restore ORLEANSEXP003
-            foreach (var name in hasRaft ? ["old"] : Providers)
-            {
-                orleans.AddRedisGrainStorage(name, options =>
-                    options.ConfigurationOptions = ConfigurationOptions.Parse(redis.Connection)
-                );
-            }
+        foreach (var name in hasRaft ? ["old"] : Providers)
+        {
+            orleans.AddRedisGrainStorage(name, options =>
+                options.ConfigurationOptions = ConfigurationOptions.Parse(redis.Connection)
+            );
+        }
 
-            foreach (var name in hasRaft ? Providers : [])
-            {
-                orleans
-                    .AddRaft(raft =>
-                        (raft.InitialSilos, raft.DataDirectory) = (SiloSet.Names(3), Path.Combine(data.Path, $"{silo}"))
-                    )
-                    .AddRaftGrainStorage(name, static (RaftGrainStorageOptions options) =>
-                    {
-                        options.Groups = 2;
-                        options.MoveFrom("old");
-                    });
-            }
+        foreach (var name in hasRaft ? Providers : [])
+        {
+            orleans
+                .AddRaft(raft => (raft.InitialSilos, raft.DataDirectory) = (SiloSet.Names(3), directory))
+                .AddRaftGrainStorage(name, static (RaftGrainStorageOptions options) =>
+                {
+                    options.Groups = 2;
+                    options.MoveFrom("old");
+                });
         }
     }
 }
