@@ -47,7 +47,7 @@ containers:
       - name: Orleans__Clustering__VoterCount
         value: "{{ .Values.voters | default (ternary 3 1 (ge (int .Values.silos) 3)) }}"
       - name: Orleans__Clustering__EvictAfter
-        value: "{{ .Values.evictAfter }}"
+        value: "{{ .Values.evictAfter | default "00:00:06" }}"
       - name: Orleans__Clustering__Secret
         valueFrom:
           secretKeyRef: { name: {{ $secret }}, key: clustering-secret }

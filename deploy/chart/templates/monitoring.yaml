@@ -1,9 +1,15 @@
 {{- if .Values.monitoring.operator -}}
-{{- $cluster := printf "%s/%s" .Release.Namespace .Release.Name -}}
+{{ include "raft.object" (list . "podMonitor") }}
+---
+{{ include "raft.object" (list . "prometheusRule") }}
+{{- end }}
+
+{{- define "raft.object.podMonitor" -}}
+{{- $cluster := printf "%s/%s" .Release.Namespace (include "raft.name" .) -}}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "raft.name" . }}
   labels: {{ toJson .Values.monitoring.labels }}
 spec:
   selector:
@@ -31,11 +37,14 @@ spec:
         - { action: replace, targetLabel: raft_cluster, replacement: {{ quote $cluster }} }
         # A pod keeps its name when it restarts, but not its address.
         - { action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name] }
----
+{{- end }}
+
+{{- define "raft.object.prometheusRule" -}}
+{{- $cluster := printf "%s/%s" .Release.Namespace (include "raft.name" .) -}}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "raft.name" . }}
   labels: {{ toJson .Values.monitoring.labels }}
 spec:
   groups:
