@@ -44,6 +44,9 @@ public sealed class SickSiloTests(ITestOutputHelper output)
         Requires.Command("nft", "nftables");
         await using var network = await RigNetwork.CreateAsync(3);
         await using var rig = new SiloRig(output.WriteLine) { Network = network };
+
+        // An evicted silo exits, and could not be asked.
+        rig.Settings["Orleans:Clustering:EvictAfter"] = "00:03:00";
         await rig.StartAsync(1, 2, 3);
         await Task.WhenAll(rig.Running.Select(static silo => silo.ExpectAsync("check raft-traffic", "Healthy")));
         await WriteAsync(rig, rounds: 6);
