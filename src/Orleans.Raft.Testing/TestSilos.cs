@@ -242,6 +242,9 @@ internal sealed class TestSilos
         services.PostConfigure<RaftOptions>(raft =>
             (raft.InMemory, raft.InitialSilos, raft.ReplacementDelay) = (true, [.. _names], TimeSpan.Zero)
         );
+
+        // A purge would make the effect of a fault depend on how long the cluster has run.
+        services.PostConfigureAll<RaftGrainStorageOptions>(static one => one.ClearedStateRetention = TimeSpan.MaxValue);
         RealTime.Keep(services);
 
         // Orleans sets no timer for a reminder beyond this window, so a jump of a fake clock would pass it by.

@@ -19,14 +19,14 @@ internal sealed class GroupUsage(string family, bool hasStates)
 
     private readonly PriorityQueue<byte[], long> _largest = new();
     private readonly List<KindUsage> _kinds = [];
-    private readonly Dictionary<string, long> _parts = [];
+    private readonly Dictionary<string, (long Rows, long Bytes)> _parts = [];
 
     // The start of the keys of the kind that is being counted. Rows come in the order of their keys.
     private byte[]? _prefix;
     private (long States, long Bytes) _open;
 
-    /// <summary>Bytes by purpose: states, indexes, outbox, or rows for any other.</summary>
-    public IReadOnlyDictionary<string, long> Parts => _parts;
+    /// <summary>Rows by purpose: states, cleared, indexes, outbox, or rows for any other.</summary>
+    public IReadOnlyDictionary<string, (long Rows, long Bytes)> Parts => _parts;
 
     public IEnumerable<KindUsage> Kinds =>
         _kinds.Count == 0 ? [] : [.. _kinds[..^1], _kinds[^1] with { States = _open.States, Bytes = _open.Bytes }];
@@ -40,12 +40,13 @@ internal sealed class GroupUsage(string family, bool hasStates)
         var part = row.Key[0] switch
         {
             _ when !hasStates => "rows",
-            StoredTags.StateRows.Record => "states",
+            StoredTags.StateRows.Record => RecordRow.Decode(row.Value).Exists ? "states" : "cleared",
             StoredTags.StateRows.IndexEntry or StoredTags.StateRows.IndexDefinition => "indexes",
             StoredTags.StateRows.OutboxHead or StoredTags.StateRows.OutboxEvent => "outbox",
             _ => "rows",
         };
-        _parts[part] = _parts.GetValueOrDefault(part) + bytes;
+        var before = _parts.GetValueOrDefault(part);
+        _parts[part] = (before.Rows + 1, before.Bytes + bytes);
         if (part is "states" && RecordRow.Decode(row.Value) is { Exists: true } record && TryEnterKind(row.Key))
         {
             _open = (_open.States + 1, _open.Bytes + bytes);

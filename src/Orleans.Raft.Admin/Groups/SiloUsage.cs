@@ -4,7 +4,7 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Admin;
 
 /// <summary>The bytes of a family's rows that serve one purpose.</summary>
-internal sealed record PartUsage(string Family, string Part, long Bytes);
+internal sealed record PartUsage(string Family, string Part, long Bytes, long Rows = 0);
 
 /// <summary>What one silo knows about busy and large states, and about its disk.</summary>
 /// <param name="Busiest">By its own callers' rates in the last interval of the charts.</param>
@@ -60,8 +60,8 @@ internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> 
 
     public static PartUsage[] Sum(IEnumerable<PartUsage> all) =>
         [
-            .. all.GroupBy(one => one with { Bytes = 0 })
-                .Select(same => same.Key with { Bytes = same.Sum(one => one.Bytes) })
+            .. all.GroupBy(one => one with { Bytes = 0, Rows = 0 })
+                .Select(same => same.Key with { Bytes = same.Sum(one => one.Bytes), Rows = same.Sum(one => one.Rows) })
                 .OrderByDescending(one => one.Bytes),
         ];
 
@@ -74,7 +74,12 @@ internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> 
             Kinds = Sum(groups.Values.SelectMany(one => one.Kinds)),
             Parts = Sum(
                 groups.SelectMany(one =>
-                    one.Value.Parts.Select(part => new PartUsage(one.Key.Name, part.Key, part.Value))
+                    one.Value.Parts.Select(part => new PartUsage(
+                        one.Key.Name,
+                        part.Key,
+                        part.Value.Bytes,
+                        part.Value.Rows
+                    ))
                 )
             ),
         };

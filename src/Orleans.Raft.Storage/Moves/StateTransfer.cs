@@ -220,10 +220,17 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         var command = source.Exists
             ? GrainCommand.Write(found.Location, operation, expected, Serialize(id, type, writer, source))
             : new GrainCommand(GrainCommandKind.Clear, found.Location, operation, expected);
-        if (
-            (await move.Router.ProposeAsync(found.Location, command, cancellationToken)).Verdict
-            is not (GrainVerdict.Written or GrainVerdict.Cleared)
-        )
+        var answer = overwrites
+            ? await move.Router.ProposeAsync(found.Location, command, cancellationToken)
+            : await move.Router.ProposeAsync(found.Location, command.Encode(), cancellationToken);
+        if (answer.Verdict is GrainVerdict.Fenced)
+        {
+            throw new RaftException(
+                "The state may have been cleared and purged in Raft, so it is fetched only by name."
+            );
+        }
+
+        if (answer.Verdict is not (GrainVerdict.Written or GrainVerdict.Cleared))
         {
             throw new RaftException("The state was not fetched, because its grain has written it meanwhile.");
         }

@@ -13,7 +13,7 @@ internal sealed class GrainRowLayout(string serviceId, GroupOrigin origin) : IRo
 {
     /// <inheritdoc/>
     public int SlotOf(ReadOnlySpan<byte> key) =>
-        key is [StoredTags.StateRows.MoveGate] ? IRowLayout.Shared
+        key is [StoredTags.StateRows.MoveGate] or [StoredTags.StateRows.PurgeFence, ..] ? IRowLayout.Shared
         : !MoveRows.IsOfStates(key[0]) ? IndexKeys.SlotOf(key) ?? OutboxKeys.SlotOf(key)
         : !RecordKey.TryParse(key[1..], out var grain, out var state) ? IRowLayout.Stays
         : key[1..].SequenceEqual(FamilyNotes.UnmarkedKey) ? IRowLayout.Shared

@@ -21,6 +21,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
 {
     private readonly StoredFacts _facts = new(origin);
     private readonly IndexRows _indexes = new();
+    private readonly Tombstones _tombstones = new(new GrainRowLayout(serviceId, origin));
     private readonly MoveRows _moves = new(new GrainRowLayout(serviceId, origin));
 
     /// <inheritdoc/>
@@ -47,6 +48,11 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         if (MoveMessage.Is(command))
         {
             return _moves.Apply(rows, position, (_facts.Of(rows), _indexes), MoveMessage.Decode(command)).Encode();
+        }
+
+        if (Tombstones.IsMessage(command))
+        {
+            return _tombstones.Apply(rows, position, _facts.Of(rows), command);
         }
 
         if (command.IsEmpty || command.Span[0] > GrainCommand.FormatWithParts)
@@ -78,6 +84,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             }
         : IndexRead.TryDecode(query, out var read) ? IndexReads.Answer(this, rows, read)
         : MoveMessage.Is(query) ? QueryMove(rows, MoveMessage.Decode(query))
+        : Tombstones.IsMessage(query) ? FindPurge(rows, query)
         : OutboxMessage.TryDecode(query, out var message) && Outbox.Query(rows, message) is { } page ? page.Encode()
         : new GrainAnswer(GrainVerdict.Malformed, _facts.First.Groups, null).Encode();
 
@@ -85,6 +92,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
     public byte[]? RowOf(ReadOnlyMemory<byte> command) =>
         !IndexCommand.Is(command)
         && !MoveMessage.Is(command)
+        && !Tombstones.IsMessage(command)
         && GrainCommand.KeyOf(OutboxWrite.Unwrap(command)) is { IsEmpty: false } key
             ? RecordRow.KeyOf(key.Span)
             : null;
@@ -93,8 +101,9 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
     public void ForgetSharedRows(IScannedRows rows) => IndexRows.Forget(rows);
 
     /// <inheritdoc/>
-    /// <remarks>The builder of an index changes only the terms in a record.</remarks>
-    public bool AffectsBackups(ReadOnlyMemory<byte> command) => !IndexCommand.Is(command);
+    /// <remarks>The builder of an index changes only the terms in a record, and backups have no tombstones.</remarks>
+    public bool AffectsBackups(ReadOnlyMemory<byte> command) =>
+        !IndexCommand.Is(command) && !Tombstones.IsMessage(command);
 
     /// <inheritdoc/>
     public bool TakesHints => true;
@@ -148,6 +157,9 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             ? new GrainAnswer(GrainVerdict.Moved, facts.Groups, null)
             : new GrainAnswer(GrainVerdict.Read, facts.Groups, record);
     }
+
+    private byte[] FindPurge(GenerationRows rows, ReadOnlyMemory<byte> query) =>
+        rows.AtOneMoment(now => Tombstones.FindStep(now, _facts.Of(now), query));
 
     private byte[] QueryMove(GenerationRows rows, MoveMessage query) =>
         rows.AtOneMoment(now => _moves.Query(now, _facts.Of(now), query)).Encode();
@@ -211,6 +223,12 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             return new GrainAnswer(GrainVerdict.Conflict, facts.Groups, stored);
         }
 
+        var fence = row is null && !hint.HasRow ? _tombstones.FenceOf(rows, command.Key.Span) : command.Fence;
+        if (fence != command.Fence)
+        {
+            return new GrainAnswer(GrainVerdict.Fenced, facts.Groups, null) { Fence = fence };
+        }
+
         if (events is not null && !Outbox.TryAdd(rows, position, command, stored, events, storesCounts))
         {
             return new GrainAnswer(GrainVerdict.OutboxFull, facts.Groups, null);
@@ -228,6 +246,17 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             return new GrainAnswer(GrainVerdict.Cleared, facts.Groups, null);
         }
 
+        return Store(rows, position, facts, key, command with { Terms = terms });
+    }
+
+    private static GrainAnswer Store(
+        IScannedRows rows,
+        CommandPosition position,
+        GroupFacts facts,
+        byte[] key,
+        in GrainCommand command
+    )
+    {
         var written = new GrainRecord(
             new RecordVersion(facts.Incarnation, position.Index, position.Offset),
             command.Operation,
@@ -236,9 +265,14 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             command.Payload
         )
         {
-            Terms = terms,
+            Terms = command.Terms,
         };
         rows.Put(key, RecordRow.Encode(written));
+        if (!written.Exists)
+        {
+            Tombstones.OnCleared(rows, command.Key.Span, position.Index);
+        }
+
         return new GrainAnswer(written.Exists ? GrainVerdict.Written : GrainVerdict.Cleared, facts.Groups, written);
     }
 

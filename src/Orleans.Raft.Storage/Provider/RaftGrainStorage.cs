@@ -36,6 +36,9 @@ internal sealed partial class RaftGrainStorage(
     // The value is Unsettled if a read has begun to make the outcome final, and has not ended.
     private readonly ConditionalWeakTable<object, object> _doubtful = [];
 
+    // The fence that the first of a state's lost writes with events has named.
+    private readonly ConditionalWeakTable<object, StrongBox<ulong>> _lostFences = [];
+
     /// <summary>Keeps grains away during a restore; null where there is no catalog.</summary>
     public ClusterLedger? Ledger { get; init; }
 
@@ -412,6 +415,15 @@ internal sealed partial class RaftGrainStorage(
         // If the read fails from here on, the grain may write again. That write accepts the copy if it accepts the original.
         void Accept(OperationId copy)
         {
+            if (
+                found is null
+                && staged is { FollowsLostEvents: true }
+                && LostFenceOf(grainState) != router.FenceOf(location)
+            )
+            {
+                return;
+            }
+
             if (Expectation.Parse(grainState.ETag) is var known && known.Holds(found))
             {
                 grainState.ETag = known.OrWrittenBy(copy, deletes: false).ToETag();
@@ -436,6 +448,14 @@ internal sealed partial class RaftGrainStorage(
         cancellationToken.ThrowIfCancellationRequested();
         GrainAnswer answer;
         var isAnswered = false;
+
+        // After a purge, a missing record no longer shows that lost events were not stored.
+        var followsLost = events is { FollowsLostEvents: true };
+        if (command.Expectation.AcceptsAbsence)
+        {
+            command = command with { Fence = followsLost ? LostFenceOf(grainState) : router.FenceOf(location) };
+        }
+
         try
         {
             var encoded = events?.Encode(command) ?? command.Encode();
@@ -448,14 +468,8 @@ internal sealed partial class RaftGrainStorage(
         }
         catch (Exception exception) when (isAnswered || exception is not RaftException)
         {
-            // Only a definite refusal proves that the command was not applied; a cancelled wait or an unreadable answer
-            // does not. The state's next write must accept both the old record and this command's, or the grain would
-            // conflict with its own write (docs/internals/safety.md#unknown-outcome).
-            events?.OnUnknown(command.Operation);
-            _doubtful.AddOrUpdate(grainState, grainState);
-            grainState.ETag = command
-                .Expectation.OrWrittenBy(command.Operation, command.Kind is GrainCommandKind.Delete)
-                .ToETag();
+            // Only a refusal proves that it was not applied. A cancelled wait or an unreadable answer does not.
+            OnUnknown(command, grainState, events);
             LogOutcomeUnknown(exception, location.Group.Id, id.Name, id.Grain, command.Kind, command.Operation);
             if (isAnswered)
             {
@@ -474,22 +488,58 @@ internal sealed partial class RaftGrainStorage(
             return await DecideAsync(command, owner, id, grainState, events, cancellationToken, wait);
         }
 
+        if (answer.Verdict is GrainVerdict.Fenced && !followsLost)
+        {
+            router.OnFenced(location, answer.Fence);
+            return await DecideAsync(command, location, id, grainState, events, cancellationToken, wait);
+        }
+
         if (answer.Verdict is GrainVerdict.OutboxFull)
         {
             throw events!.Full(location.Group.Id);
         }
 
         _doubtful.Remove(grainState);
-        return answer.Verdict is GrainVerdict.Conflict
-            ? throw new InconsistentStateException(
-                $"{command.Kind} of state {id} in group {location.Group.Id}: expected "
-                    + $"{command.Expectation.ToETag() ?? "no record"}, found "
-                    + $"{answer.Record?.ToString() ?? "no record"}. Somebody else changed the state; read it again.",
-                answer.Record?.Version.ToString(),
-                grainState.ETag
-            )
+        return answer.Verdict is GrainVerdict.Conflict or GrainVerdict.Fenced
+            ? throw Conflict(command, answer, $"{id} in group {location.Group.Id}", grainState.ETag)
             : answer;
     }
+
+    // The state's next write must accept both the old record and this command's, or the grain would conflict with its
+    // own write (docs/internals/safety.md#unknown-outcome).
+    private void OnUnknown<T>(in GrainCommand command, IGrainState<T> grainState, EventOperation? events)
+    {
+        if (events is { FollowsLostEvents: false })
+        {
+            _lostFences.AddOrUpdate(grainState, new(command.Fence));
+        }
+
+        events?.OnUnknown(command.Operation);
+        _doubtful.AddOrUpdate(grainState, grainState);
+
+        // The record of a clear may be purged. If it has had events, only that record allows a further write.
+        var deletes = command.Kind is not GrainCommandKind.Write && events is not { HasAdded: true };
+        grainState.ETag = command.Expectation.OrWrittenBy(command.Operation, deletes).ToETag();
+    }
+
+    private ulong LostFenceOf(object grainState) =>
+        _lostFences.TryGetValue(grainState, out var fence) ? fence.Value : 0;
+
+    private static InconsistentStateException Conflict(
+        in GrainCommand command,
+        in GrainAnswer answer,
+        string state,
+        string? etag
+    ) =>
+        new(
+            answer.Verdict is GrainVerdict.Fenced
+                ? $"{command.Kind} of state {state}: an earlier write with events has an unknown outcome, and its record "
+                    + "may have been cleared and purged since. Read the state again."
+                : $"{command.Kind} of state {state}: expected {command.Expectation.ToETag() ?? "no record"}, found "
+                    + $"{answer.Record?.ToString() ?? "no record"}. Somebody else changed the state; read it again.",
+            Expectation.Of(answer.Record).ToETag(),
+            etag
+        );
 
     // Failures that no retry fixes are logged as well as thrown: Orleans' event sourcing catches every failure of the
     // storage and keeps retrying, so the grain would hang without a message.

@@ -35,10 +35,17 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions,
 
     /// <summary>
     /// True: clearing a state removes its record, and the state's ETag is null afterwards. False: a small tombstone
-    /// with a new ETag remains, so that a writer with an older ETag gets a conflict.
+    /// with a new ETag remains for <see cref="ClearedStateRetention"/>, which rejects a late first write.
     /// </summary>
     /// <value>False by default.</value>
     public bool DeleteStateOnClear { get; set; }
+
+    /// <summary>
+    /// How long the tombstone of a cleared state is kept before it is purged. Late writes are rejected afterwards too.
+    /// Raise it only while imports must tell cleared states from those that never existed.
+    /// </summary>
+    /// <value>10 minutes by default.</value>
+    public TimeSpan ClearedStateRetention { get; set; } = TimeSpan.FromMinutes(10);
 
     /// <summary>
     /// Largest serialized state in bytes. The write of a larger one is logged as an error, and fails before anything is

@@ -141,6 +141,11 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
             );
         }
 
+        if (options.ClearedStateRetention is { TotalSeconds: < 1 } retention)
+        {
+            Refuse($"{nameof(options.ClearedStateRetention)} is {retention}; it must be at least 00:00:01");
+        }
+
         var effective = options.RequestTimeout ?? _raft.RequestTimeout;
         if (effective >= _messaging.ResponseTimeout)
         {

@@ -86,6 +86,9 @@ public static class RaftGrainStorageServiceCollectionExtensions
         ProviderCheck.Add(services, name);
         services.AddOutboxes();
         services.AddExpiry(name);
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
+            ActivatorUtilities.CreateInstance<TombstonePurger>(provider, name)
+        );
         services.AddRaftGroups(name);
         services.AddIndexes(name);
         services.AddBackupFamily(provider => RaftGrainStorageFactory.CreateBackupFamily(provider, name));

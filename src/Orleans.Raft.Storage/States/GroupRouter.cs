@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
@@ -19,6 +20,9 @@ internal readonly record struct StateLocation(ushort Slot, ushort Groups, byte[]
 /// </summary>
 internal sealed class GroupRouter(string serviceId, string providerName, IRaftGroupFactory factory)
 {
+    private const int MaxFences = 1 << 16;
+
+    private readonly ConcurrentDictionary<(int Group, ulong Kind), ulong> _fences = new();
     private readonly IFamilyCatalog _catalog = SuppliedGroups.Adapt(factory);
     private volatile Family? _family;
 
@@ -121,15 +125,44 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
             KeepsTerms = TakesTerms,
         };
 
+    /// <summary>The <see cref="GrainCommand.Fence"/> for a state, as far as its group has told it.</summary>
+    public ulong FenceOf(StateLocation location) =>
+        _fences.GetValueOrDefault((location.Group.Id.Index, RecordKey.KindOf(location.Key)));
+
+    /// <summary>Remembers what a group has answered with <see cref="GrainVerdict.Fenced"/>.</summary>
+    public void OnFenced(StateLocation location, ulong fence)
+    {
+        if (_fences.Count >= MaxFences)
+        {
+            _fences.Clear();
+        }
+
+        _fences[(location.Group.Id.Index, RecordKey.KindOf(location.Key))] = fence;
+    }
+
     /// <summary>Proposes a command to the group that owns its slot by now.</summary>
     /// <exception cref="OutcomeUnknownException">Whether it was applied is not known.</exception>
     /// <exception cref="RaftException">It was not applied, or its answer can't be read.</exception>
-    public ValueTask<GrainAnswer> ProposeAsync(
+    public async ValueTask<GrainAnswer> ProposeAsync(
         StateLocation location,
         GrainCommand command,
         CancellationToken cancellationToken
-    ) => ProposeAsync(location, command.Encode(), cancellationToken);
+    )
+    {
+        while (true)
+        {
+            command = command with { Fence = FenceOf(location) };
+            var answer = await ProposeAsync(location, command.Encode(), cancellationToken);
+            if (answer.Verdict is not GrainVerdict.Fenced)
+            {
+                return answer;
+            }
 
+            OnFenced(location, answer.Fence);
+        }
+    }
+
+    /// <summary>Proposes a command as it is. Without a fence, it cannot create a state that may have been purged.</summary>
     /// <inheritdoc cref="ProposeAsync(StateLocation, GrainCommand, CancellationToken)"/>
     public async ValueTask<GrainAnswer> ProposeAsync(
         StateLocation location,

@@ -43,7 +43,11 @@ internal sealed class UsageCommand : IRemoteCommand
                 Bytes("size", "bytes"),
             ]
         );
-        Section("One copy of the data, uncompressed", "parts", [Text("family"), Text("part"), Bytes("size", "bytes")]);
+        Section(
+            "One copy of the data, uncompressed",
+            "parts",
+            [Text("family"), Text("part"), Bytes("size", "bytes"), ("rows", row => Figure.Of(row.Number("rows")))]
+        );
         Section(
             "Data directories",
             "disks",

@@ -46,6 +46,7 @@ internal static class StoredTags
         public const byte IndexRead = 92;
         public const byte IndexPage = 93;
         public const byte Move = 100;
+        public const byte Purge = 110;
     }
 
     /// <summary>The same in a group of reminders, streams or journals.</summary>
@@ -123,6 +124,9 @@ internal static class StoredTags
         public const byte MovePending = 101;
         public const byte MoveMirrored = 102;
         public const byte MoveUnlisted = 103;
+        public const byte PurgePass = 110;
+        public const byte PurgeNote = 111;
+        public const byte PurgeFence = 112;
     }
 
     /// <summary>The tables of a group of reminders. Here and below, an odd table sorts by slot and an even one by name.</summary>

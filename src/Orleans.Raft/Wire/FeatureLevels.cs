@@ -89,8 +89,11 @@ internal static class FeatureLevels
     /// </summary>
     public const int WatchedMoves = 14;
 
+    /// <summary>Groups of grain states purge the records of cleared states, and commands name a fence.</summary>
+    public const int Purges = 15;
+
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = WatchedMoves;
+    public const int Known = Purges;
 
     /// <summary>The lowest level at which an upgrade can be held.</summary>
     public const int OldestHeld = OversizedLanes;
@@ -104,7 +107,7 @@ internal static class FeatureLevels
     public static string NewerThan(int level) =>
         level < Moves
             ? "moving states from or to another provider, long values in indexes, and dropping groups"
-            : "noticing other writers during a move of states, and keeping Raft's copies after it";
+            : "purging cleared states, noticing other writers during a move, and keeping Raft's copies after it";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

@@ -42,6 +42,7 @@ public sealed class UsageTests
         );
         Assert.Equal(("shop", "states"), (usage["parts"]![0]!.Text("family"), usage["parts"]![0]!.Text("part")));
         Assert.InRange(usage["parts"]![0].Number("bytes") ?? 0, 100_000, 110_000);
+        Assert.InRange(usage["parts"]![0].Number("rows") ?? 0, 22, 30);
         Assert.InRange(usage["disks"]![0].Number("log") ?? 0, 1, long.MaxValue);
         await scene.ExpectAsync("usage", text: "heavy");
         foreach (var form in (string[])["usage", "usage --json"])

@@ -52,12 +52,13 @@ public sealed class EarlierReleaseTests : IDisposable
             {
                 var storage = hosts[number % 3].Services.GetRequiredKeyedService<IGrainStorage>(line[0]);
                 var read = await StorageCaller.DoAsync(storage, "read", line[1], null, null);
-                Assert.Equal((line[2], line[3]), (read.Text ?? "-", read.ETag ?? "-"));
+                var etag = line is [_, _, "-", not "-"] ? line[3] + "+none" : line[3];
+                Assert.Equal((line[2], etag), (read.Text ?? "-", read.ETag ?? "-"));
 
                 // The ETag counts: a record is changed by its owner and not by who has not read it.
                 var blind = await StorageCaller.DoAsync(storage, "write", line[1], null, "blind");
                 Assert.Equal(line[3] == "-" ? "done" : "conflict", blind.Outcome);
-                var owned = line[3] == "-" ? blind.ETag : read.ETag;
+                var owned = line[3] == "-" ? blind.ETag : line[3];
                 var changed = await StorageCaller.DoAsync(storage, "write", line[1], owned, $"changed {number}");
                 Assert.Equal("done", changed.Outcome);
             }

@@ -134,7 +134,7 @@ public sealed class GoldenDataTests(ITestOutputHelper output) : IDisposable
                 var (provider, number) = (line[0], int.Parse(line[1], CultureInfo.InvariantCulture));
                 var state = await StateAsync(storage, provider, number);
                 Assert.Equal(
-                    (line[2], line[3]),
+                    (line[2], line is [_, _, Nothing, not Nothing] ? line[3].Split('+')[0] + "+none" : line[3]),
                     (state.RecordExists ? state.State!.Text : Nothing, state.ETag ?? Nothing)
                 );
 

@@ -31,7 +31,7 @@ public sealed class GoldenClusterTests : IDisposable
         await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, file), _directory.Path);
         var expected = (await File.ReadAllLinesAsync(Path.Combine(_directory.Path, GoldenHost.List)))
             .Select(static line => line.Split('\t'))
-            .Select(static parts => (Family: parts[0], Key: parts[1], Text: parts[2], ETag: parts[3]))
+            .Select(static parts => (Family: parts[0], Key: parts[1], Text: parts[2], ETag: ETagOf(parts)))
             .ToList();
         var existing = expected.Where(static record => record.Text != Nothing).ToList();
         Assert.Equal((144, 114), (expected.Count, existing.Count));
@@ -161,4 +161,7 @@ public sealed class GoldenClusterTests : IDisposable
             Array.ForEach(hosts, static host => host.Dispose());
         }
     }
+
+    // The ETag of a cleared state also accepts its purge.
+    private static string ETagOf(string[] line) => line is [_, _, Nothing, not Nothing] ? line[3] + "+none" : line[3];
 }

@@ -31,7 +31,7 @@ public sealed class GoldenLabelTests(ITestOutputHelper output) : IDisposable
         await RunAsync(output, _data.Path, ["s1", "s2", "s3"], options: "labels", settings: settings, use: async silo =>
         {
             var cleared = (await File.ReadAllLinesAsync(Path.Combine(_data.Path, "expected.tsv"))).Single().Split('\t');
-            await AnswersAsync(silo, cleared[0], cleared[1], cleared[2]);
+            await AnswersAsync(silo, cleared[0], cleared[1], cleared[2] + "+none");
             await AssertLabelsAsync(silo);
 
             await AnswersAsync(silo, "progress", "-", "Moving/0/0");

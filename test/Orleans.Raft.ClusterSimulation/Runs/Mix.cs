@@ -59,6 +59,7 @@ internal sealed record Mix
     public bool ReadsByLease { get; init; }
     public bool Hibernates { get; init; } = true;
     public bool DeletesOnClear { get; init; }
+    public TimeSpan ClearedRetention { get; init; } = Seconds(600);
     public bool HasTinyLogs { get; init; }
     public bool HasTinyQueues { get; init; }
     public bool HasTinyWindows { get; init; }
@@ -169,6 +170,7 @@ internal sealed record Mix
         silo.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions storage) =>
         {
             (storage.Groups, storage.ReplicationFactor, storage.DeleteStateOnClear) = (Groups, Factor, DeletesOnClear);
+            storage.ClearedStateRetention = ClearedRetention;
             storage.MaxOutboxBytes = HasTinyQueues ? 4 << 10 : storage.MaxOutboxBytes;
             storage.MaxStateSize = HasTinyReserves ? 6 << 10 : storage.MaxStateSize;
             storage.ChangeFeedProvider = HasChangeFeed ? SiloServices.Streams : null;

@@ -43,6 +43,7 @@ internal static class Scenarios
             11 => ExpiryScenarios.BusyExpiry(world),
             12 => IncrementScenarios.BusyIncrements(world),
             13 => StateMoveScenarios.BusyStateMoves(world),
+            14 => PurgeScenarios.BusyPurges(world),
             _ => new Story(world, Mix.Choose(world.Random)).RunAsync(),
         };
 

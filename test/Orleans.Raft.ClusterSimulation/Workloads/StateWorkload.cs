@@ -122,7 +122,7 @@ internal sealed class StateWorkload(SimCluster cluster, Load load, string round,
     {
         var parts = (copy.State.ETag ?? "").Split('?', '!', '+');
         copy.Seen = value;
-        copy.Lost.RemoveAll(_ => parts.Length == 1);
+        copy.Lost.RemoveAll(_ => parts is [_] or [_, "none"]);
 
         // A recovery may give the ETag of a lost write to another one.
         if (

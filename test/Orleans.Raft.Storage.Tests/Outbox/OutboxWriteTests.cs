@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Streams;
@@ -36,6 +37,27 @@ public sealed partial class OutboxWriteTests : IDisposable
         await grain.WriteAsync();
         await ExpectAsync(1, 2);
         Assert.Empty(await ModelQueues.LanesOfAsync(Group));
+    }
+
+    [Fact]
+    public async Task Lost_events_are_not_stored_again_after_their_record_was_purged()
+    {
+        var (grain, other) = (Activate(), Activate());
+        await FailAsync(Fate.IsAppliedButUnanswered, () => grain.AddAndWriteAsync(1));
+        await other.ReadAsync();
+        await other.ClearAsync();
+        var query = Tombstones.Encode(new PurgeQuery());
+        while (await Group.ReadAsync(query, RaftReadOptions.Linearizable, default) is { IsEmpty: false } step)
+        {
+            await Group.ProposeAsync(step, default);
+        }
+
+        // The silo learns the new fence.
+        await Activate(key: 1).WriteAsync();
+        await Assert.ThrowsAsync<InconsistentStateException>(() => grain.AddAndWriteAsync(2));
+        await other.AddAndWriteAsync(3);
+        await _queues.CarryAsync(Group);
+        Assert.Equal([1, 3], _queues.EventsOf<int>(grain.Stream));
     }
 
     [Fact]

@@ -38,6 +38,7 @@ export default {
     card('One copy of the data, uncompressed', table(parts, row => `${row.family} ${row.part}`, [
       { title: 'Family', cell: row => visible(row.family) },
       { title: 'Part', cell: row => capital(row.part) },
+      { title: 'Rows', cell: row => number(row.rows), isNumber: true, isMinor: true },
       size('Size'),
     ])),
     card('Data directories', table(disks, row => row.silo, [

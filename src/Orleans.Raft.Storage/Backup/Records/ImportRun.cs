@@ -8,6 +8,7 @@ internal enum ImportOutcome
     Restored,
     Kept,
     Cleared,
+    Untraced,
 }
 
 /// <summary>What imports of states and of reminders have in common: several items at once, and the counts.</summary>
@@ -87,5 +88,6 @@ internal static class ImportRun
             ImportOutcome.Restored => counts with { Written = counts.Written + 1, Restored = counts.Restored + 1 },
             ImportOutcome.Kept => counts with { Kept = counts.Kept + 1 },
             ImportOutcome.Cleared => counts with { Cleared = counts.Cleared + 1 },
+            ImportOutcome.Untraced => counts with { Untraced = counts.Untraced + 1 },
         };
 }

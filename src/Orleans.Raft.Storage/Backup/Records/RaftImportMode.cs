@@ -11,7 +11,8 @@ public enum RaftImportMode
     /// <summary>
     /// Writes only states that never existed; cleared states stay cleared. States cleared with
     /// <see cref="Configuration.RaftGrainStorageOptions.DeleteStateOnClear"/> leave no record, so they are written
-    /// again.
+    /// again. Once a group has purged states of a grain type and state name, the absent ones are not written, and
+    /// count as <see cref="RaftImportProgress.Untraced"/>.
     /// </summary>
     KeepCleared,
 

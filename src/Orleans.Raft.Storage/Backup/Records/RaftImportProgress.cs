@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Orleans.Raft;
 
-/// <summary>The progress of an import. Read is the sum of Written, Absent, Kept and Cleared.</summary>
+/// <summary>The progress of an import. Read is the sum of Written, Absent, Kept, Cleared and Untraced.</summary>
 /// <param name="Read">Sources looked at.</param>
 /// <param name="Written">States written.</param>
 /// <param name="Absent">Sources that had no state.</param>
@@ -15,10 +15,13 @@ public readonly record struct RaftImportProgress(long Read, long Written, long A
     /// <summary>States that had been cleared here and were left so.</summary>
     public long Cleared { get; init; }
 
+    /// <summary>States that were not written, because they may have been cleared and purged here.</summary>
+    public long Untraced { get; init; }
+
     /// <inheritdoc/>
     public override string ToString() =>
         string.Create(
             CultureInfo.InvariantCulture,
             $"{Read} read, {Written} written ({Restored} of them had been cleared), {Absent} absent, {Kept} kept, {Cleared} left cleared"
-        );
+        ) + (Untraced == 0 ? "" : $", {Untraced} not written because they may have been cleared and purged");
 }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.IO.Hashing;
 using System.Text;
 
 namespace Orleans.Raft.Storage.Backup;
@@ -49,6 +50,15 @@ internal static class RecordKey
         grainId = GrainId.Create(new GrainType(type.ToArray()), new IdSpan(key.ToArray()));
         stateName = Encoding.UTF8.GetString(state);
         return true;
+    }
+
+    /// <summary>A hash of the grain type and the state name in a key. It is on disk too.</summary>
+    public static ulong KindOf(ReadOnlySpan<byte> key)
+    {
+        var rest = key;
+        return TryReadPart(ref rest, out _) && TryReadPart(ref rest, out _)
+            ? XxHash64.HashToUInt64(key[..^rest.Length])
+            : 0;
     }
 
     /// <summary>Writes a part of a key behind its two-byte length, and returns the room that follows.</summary>

@@ -100,7 +100,9 @@ internal sealed class LaneCarrier(Serializer serializer, TimeProvider time)
             grain,
             stateName,
             kind is GrainCommandKind.Write ? RaftStateChangeKind.Written : RaftStateChangeKind.Cleared,
-            kind is GrainCommandKind.Delete ? null : version.ToString(),
+            kind is GrainCommandKind.Delete
+                ? null
+                : new Expectation(kind is GrainCommandKind.Clear, version, []).ToETag(),
             state,
             mark.Value
         )

@@ -67,7 +67,7 @@ public interface IRaftStorageCatalog
     /// Copies states from any other grain storage. The caller supplies the ids, because grain storages can't list them.
     /// States that exist here or were cleared here are left alone, so an interrupted copy can be run again. Stop all
     /// writes to the source first: later writes are not copied. Each state is serialized, read back and compared with
-    /// its source before it is written.
+    /// its source before it is written. The copy stops at a state that may have been cleared and purged.
     /// </summary>
     /// <typeparam name="T">Type of the state, as the grain declares it.</typeparam>
     /// <param name="source">The other grain storage: a keyed service under its provider's name.</param>

@@ -146,7 +146,7 @@ internal sealed class RaftStorageCatalog(
         var writer = await serializers.ChooseAsync(cancellationToken);
 
         // A copy that is run again must not bring back what the grains here have cleared since.
-        var import = new StateImport(router, maxStateSize, RaftImportMode.KeepCleared);
+        var import = new StateImport(router, maxStateSize, RaftImportMode.KeepCleared) { StopsAtPurged = true };
         return await Foreign.ImportAsync<T>((source, stateName), grains, (import, writer), progress, cancellationToken);
     }
 

@@ -15,6 +15,9 @@ internal sealed class StateImport(
     Func<Task<bool>>? mayReplace = null
 )
 {
+    /// <summary>Whether a state that may have been purged ends the import, instead of being counted.</summary>
+    public bool StopsAtPurged { get; init; }
+
     // All attempts use one operation id, so a record written by an unanswered attempt is recognized as this import's.
     public async Task<ImportOutcome> WriteAsync(RaftStateRecord state, CancellationToken cancellationToken)
     {
@@ -34,7 +37,10 @@ internal sealed class StateImport(
             GrainAnswer answer;
             try
             {
-                answer = await router.ProposeAsync(location, command, cancellationToken);
+                answer =
+                    mode is RaftImportMode.KeepCleared
+                        ? await router.ProposeAsync(location, command.Encode(), cancellationToken)
+                        : await router.ProposeAsync(location, command, cancellationToken);
             }
             catch (OutcomeUnknownException) when (attempt < ImportRun.MaxAttempts)
             {
@@ -52,6 +58,8 @@ internal sealed class StateImport(
                     return ImportOutcome.Kept;
                 case { Verdict: GrainVerdict.Conflict, Record.Exists: false } when mode is RaftImportMode.KeepCleared:
                     return ImportOutcome.Cleared;
+                case { Verdict: GrainVerdict.Fenced }:
+                    return StopsAtPurged ? throw Purged(state) : ImportOutcome.Untraced;
                 case { Verdict: GrainVerdict.Conflict } when attempt < ImportRun.MaxAttempts:
                     // The next attempt expects the record that was found, or no record if it was deleted meanwhile.
                     wasCleared = answer.Record is { Exists: false };
@@ -70,4 +78,11 @@ internal sealed class StateImport(
             }
         }
     }
+
+    private static RaftException Purged(RaftStateRecord state) =>
+        new(
+            $"State '{state.StateName}' of grain {state.GrainId} was not imported. Cleared states of that type and "
+                + "name have been purged here, and it may be one of them. If it is not, import it into a new Raft "
+                + "provider, and pass that provider's ExportAsync to this one's ImportAsync."
+        );
 }

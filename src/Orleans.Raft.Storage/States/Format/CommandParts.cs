@@ -20,6 +20,9 @@ internal static class CommandParts
     /// <summary>The part for <see cref="GrainCommand.KeepsTerms"/>, which has no content.</summary>
     public const byte KeepTerms = 129;
 
+    /// <summary>The part for <see cref="GrainCommand.Fence"/>.</summary>
+    public const byte Fence = 130;
+
     /// <summary>Adds parts to their command; false if the bytes are not a well-formed sequence of parts.</summary>
     /// <exception cref="NotSupportedException">A required part is unknown to this release.</exception>
     public static bool TryRead(ReadOnlyMemory<byte> parts, ref GrainCommand command)
@@ -37,6 +40,10 @@ internal static class CommandParts
             if (number is Terms or KeepTerms)
             {
                 command = number == Terms ? command with { Terms = content } : command with { KeepsTerms = true };
+            }
+            else if (number == Fence && content.Length == sizeof(ulong))
+            {
+                command = command with { Fence = new ByteReader(content).UInt64() };
             }
             else if (number >= FirstNeeded)
             {

@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.States;
 /// to "the ETag, or what my lost operation wrote" (docs/internals/safety.md#unknown-outcome). It is encoded in the
 /// state's ETag text, so it migrates with the state: <c>500.3-…</c>, or <c>none?process:number</c>, or
 /// <c>500.3-…+none?process:number!process:number</c>. An exclamation mark precedes a lost operation that deletes the
-/// record.
+/// record, or lets it be purged. A cleared state has <c>500.3-…+none</c>.
 /// </summary>
 /// <param name="AcceptsAbsence">Holds when there is no record at all.</param>
 /// <param name="Version">Holds when the record has this version.</param>
@@ -39,6 +39,10 @@ internal readonly record struct Expectation(
 
     /// <summary>The record must have exactly this version.</summary>
     public static Expectation Exactly(RecordVersion version) => new(false, version, []);
+
+    /// <summary>The record must be this one. That of a cleared state may also have been purged.</summary>
+    public static Expectation Of(in GrainRecord? record) =>
+        record is { } present ? new(!present.Exists, present.Version, []) : Absent;
 
     /// <summary>Reads a state's ETag; null and empty mean that there must be no record.</summary>
     public static Expectation Parse(string? etag)
@@ -115,7 +119,7 @@ internal readonly record struct Expectation(
     /// </summary>
     public Expectation AfterReading(in GrainRecord? record)
     {
-        var found = record is { } present ? Exactly(present.Version) : Absent;
+        var found = Of(record);
         if (!Operations.IsDefaultOrEmpty)
         {
             var writer = record is { } written ? Operations.IndexOf(written.Operation) : -1;

@@ -28,12 +28,16 @@ internal enum GrainVerdict : byte
 
     /// <summary>The group's part in a move of its states does not allow it. Nothing changed.</summary>
     Moved = 100,
+
+    /// <summary>The state has no record, and the command may be older than its purge. Nothing changed.</summary>
+    Fenced = 110,
 }
 
 /// <summary>
 /// The answer to a command or to a query for one record. Format 1, little-endian: format byte, verdict byte, flags byte
 /// (bit 0 a record follows, bit 1 it exists, bit 2 it has terms), number of groups (2, 0 while it is not fixed), then of
 /// the record version (20), operation (16), and for a read checksum (8), terms (4 + n, if any) and payload.
+/// The verdict <see cref="GrainVerdict.Fenced"/> has the fence (8) in place of a record.
 /// </summary>
 /// <param name="Verdict">What was decided.</param>
 /// <param name="Groups">Number of groups of the provider, as the answering group knows it.</param>
@@ -45,6 +49,9 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
     private const byte TermsFlag = 4;
     private const int HeaderSize = 3 + sizeof(ushort);
 
+    /// <summary>The <see cref="GrainCommand.Fence"/> that a fenced command must name.</summary>
+    public ulong Fence { get; init; }
+
     /// <summary>Encodes the answer.</summary>
     public byte[] Encode()
     {
@@ -52,6 +59,7 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
         var payloadSize = withPayload && Record is { } read ? sizeof(ulong) + read.Payload.Length : 0;
         var terms = withPayload ? Record?.Terms ?? default : default;
         payloadSize += terms.IsEmpty ? 0 : sizeof(int) + terms.Length;
+        payloadSize += Verdict is GrainVerdict.Fenced ? sizeof(ulong) : 0;
         var bytes = new byte[HeaderSize + (Record is null ? 0 : RecordVersion.Size + OperationId.Size) + payloadSize];
         var writer = new ByteWriter(bytes);
         writer.Byte(GrainCommand.Format);
@@ -59,6 +67,11 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
         var flags = Record is null ? 0 : RecordFlag | (Record.Value.Exists ? ExistsFlag : 0);
         writer.Byte((byte)(terms.IsEmpty ? flags : flags | TermsFlag));
         writer.UInt16(Groups);
+        if (Verdict is GrainVerdict.Fenced)
+        {
+            writer.UInt64(Fence);
+        }
+
         if (Record is { } record)
         {
             writer.Version(record.Version);
@@ -87,6 +100,7 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
         var verdict = (GrainVerdict)reader.Byte();
         var flags = reader.Byte();
         var groups = reader.UInt16();
+        var fence = verdict is GrainVerdict.Fenced ? reader.UInt64() : 0;
         GrainRecord? record = null;
         if ((flags & RecordFlag) != 0)
         {
@@ -105,7 +119,10 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
             || format != GrainCommand.Format
             || verdict
                 is < GrainVerdict.Written
-                    or (> GrainVerdict.NotOwned and not (GrainVerdict.OutboxFull or GrainVerdict.Moved))
+                    or (
+                        > GrainVerdict.NotOwned
+                        and not (GrainVerdict.OutboxFull or GrainVerdict.Moved or GrainVerdict.Fenced)
+                    )
         )
         {
             throw new RaftException(
@@ -115,6 +132,6 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
             );
         }
 
-        return new GrainAnswer(verdict, groups, record);
+        return new GrainAnswer(verdict, groups, record) { Fence = fence };
     }
 }

@@ -82,6 +82,12 @@ internal readonly record struct GrainCommand(
     /// </summary>
     public bool KeepsTerms { get; init; }
 
+    /// <summary>
+    /// The latest purge that the sender knows of (docs/internals/safety.md#purges); 0 for none. Only a group can tell
+    /// it, so none is sent below <see cref="Wire.FeatureLevels.Purges"/>.
+    /// </summary>
+    public ulong Fence { get; init; }
+
     /// <summary>XXH64 of a payload.</summary>
     public static ulong ChecksumOf(ReadOnlySpan<byte> payload) => XxHash64.HashToUInt64(payload);
 
@@ -97,7 +103,8 @@ internal readonly record struct GrainCommand(
     public byte[] Encode()
     {
         var operations = Expectation.Operations;
-        var parts = KeepsTerms || !Terms.IsEmpty ? CommandParts.HeaderSize + Terms.Length : 0;
+        var terms = KeepsTerms || !Terms.IsEmpty ? CommandParts.HeaderSize + Terms.Length : 0;
+        var parts = terms + (Fence == 0 ? 0 : CommandParts.HeaderSize + sizeof(ulong));
         var hasParts = Groups == 0 || parts > 0;
         var size =
             FixedSize
@@ -131,7 +138,14 @@ internal readonly record struct GrainCommand(
         }
 
         writer.Bytes(Key.Span);
-        if (parts > 0)
+        if (Fence != 0)
+        {
+            writer.Byte(CommandParts.Fence);
+            writer.UInt16(sizeof(ulong));
+            writer.UInt64(Fence);
+        }
+
+        if (terms > 0)
         {
             writer.Byte(KeepsTerms ? CommandParts.KeepTerms : CommandParts.Terms);
             writer.UInt16((ushort)Terms.Length);

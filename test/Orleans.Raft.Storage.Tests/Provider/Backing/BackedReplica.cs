@@ -119,6 +119,15 @@ internal sealed class BackedReplica
         await _state.CommitAsync(new EntryId(1, _index), Alone);
     }
 
+    public async Task DeleteTombstonesAsync()
+    {
+        while (await _state.QueryAsync(Tombstones.Encode(new Wire.PurgeQuery())) is { IsEmpty: false } step)
+        {
+            _state.Apply(new CommandPosition(1, ++_index, 0), step);
+            await _state.CommitAsync(new EntryId(1, _index), Alone);
+        }
+    }
+
     public async Task<IndexPage> ReadAsync(IndexRead read) =>
         IndexPage.Decode(Group, await _state.QueryAsync(read.Encode()));
 

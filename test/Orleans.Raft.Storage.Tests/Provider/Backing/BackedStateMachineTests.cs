@@ -36,6 +36,16 @@ public sealed class BackedStateMachineTests
     }
 
     [Fact]
+    public async Task A_state_whose_payload_is_in_the_storage_is_not_purged_with_the_cleared_ones()
+    {
+        await _replica.WriteAsync(1, Expectation.Absent, "apples");
+        await _replica.SendAsync(GrainCommandKind.Clear, 2, Expectation.Absent, []);
+        await _replica.DeleteTombstonesAsync();
+        Assert.Equal("apples", await _replica.ReadAsync(1));
+        Assert.Equal(GrainVerdict.Fenced, (await _replica.WriteAsync(2, Expectation.Absent, "late")).Verdict);
+    }
+
+    [Fact]
     public async Task The_applied_index_moves_only_when_the_backing_storage_has_acknowledged()
     {
         await _replica.WriteAsync(1, Expectation.Absent, "first");

@@ -1,0 +1,90 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// Proposes the steps that <see cref="Tombstones"/> finds, in the groups of a provider that this silo leads. The
+/// progress is in the groups, so the next leader continues.
+/// </summary>
+internal sealed partial class TombstonePurger(
+    string provider,
+    IOptionsMonitor<RaftGrainStorageOptions> monitor,
+    LocalRaft raft,
+    ILogger<TombstonePurger> logger
+) : ILifecycleParticipant<ISiloLifecycle>
+{
+    private static readonly TimeSpan LongestInterval = TimeSpan.FromSeconds(150);
+
+    private readonly BackgroundWork _work = new(raft.Time);
+
+    /// <inheritdoc/>
+    public void Participate(ISiloLifecycle observer) =>
+        _work.RunFrom(observer, $"{nameof(TombstonePurger)} {provider}", ServiceLifecycleStage.Active, RunAsync);
+
+    // While a move is declared, grains may have ETags of the other storage, and states may be fetched from there.
+    private Task RunAsync() =>
+        monitor.Get(provider) is { Move: null, ClearedStateRetention: var retention }
+            ? RoundLoop.RunAsync(
+                new TimeSpan(Math.Min(retention.Ticks / 4, LongestInterval.Ticks)),
+                raft.Time,
+                token => PurgeAsync(retention, token),
+                exception => LogFailed(exception, provider),
+                _work.Stopping
+            )
+            : Task.CompletedTask;
+
+    private async Task PurgeAsync(TimeSpan retention, CancellationToken stopping)
+    {
+        if (!raft.IsOpen || !(raft.Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.Purges))
+        {
+            return;
+        }
+
+        // The groups take turns, and each step is followed by a rest of the same length.
+        var turns = new Queue<Replica>(raft.Leaders.Where(one => one.Group.Name == provider));
+        while (turns.TryDequeue(out var replica))
+        {
+            var began = raft.Time.GetTimestamp();
+            if (replica.IsLeader && await TryStepAsync(replica, retention, stopping))
+            {
+                turns.Enqueue(replica);
+                await Task.Delay(raft.Time.GetElapsedTime(began), raft.Time, stopping);
+            }
+        }
+    }
+
+    // True if the pass has further steps.
+    private async Task<bool> TryStepAsync(Replica replica, TimeSpan retention, CancellationToken stopping)
+    {
+        try
+        {
+            var query = new PurgeQuery { Now = raft.Time.GetUtcNow().UtcTicks, Retention = retention.Ticks };
+            var step = await replica.QueryAsync(Tombstones.Encode(query)).WaitAsync(stopping);
+            var group = raft.Groups.GetGroup(provider, replica.Group.Index);
+            return !step.IsEmpty && !(await group.ProposeAsync(step, stopping)).IsEmpty;
+        }
+        catch (Exception exception)
+            when (exception
+                    is RaftException
+                        or OutcomeUnknownException
+                        or StateElsewhereException
+                        or CorruptionException
+            )
+        {
+            LogPostponed(replica.Group, exception.Message);
+            return false;
+        }
+    }
+
+    [LoggerMessage(1, LogLevel.Information, "The purge of cleared states in the group {Group} is postponed. {Reason}")]
+    private partial void LogPostponed(RaftGroupId group, string reason);
+
+    [LoggerMessage(2, LogLevel.Error, "The purge of cleared states of '{Name}' has failed and will be retried")]
+    private partial void LogFailed(Exception exception, string name);
+}

@@ -1,0 +1,188 @@
+using System.Buffers.Binary;
+using Google.Protobuf;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>Purges the records of cleared states from one group (docs/internals/safety.md#purges).</summary>
+/// <remarks>
+/// <para>
+/// A clear leaves a <b>tombstone</b>, which rejects a first write that arrives late. A <b>pass</b> begins with a
+/// <b>mark</b> in the log, waits for the retention, and then deletes the tombstones from before the mark, a page with
+/// each command. A group's first pass reads all its records. From then on each clear also leaves a <b>note</b>, so
+/// later passes read only those. Passes and notes stay behind in a split, and the new group begins with a first pass.
+/// </para>
+/// <para>
+/// A <b>fence</b> takes the place of the purged tombstones of one grain type and state name. It is a number that each
+/// pass replaces. A command for a state without a record must name it, and is otherwise refused and told the number. A
+/// caller that still waits sends its command again, and a command that was given up is never applied. So the clock
+/// decides only when tombstones are purged, and not whether that is safe.
+/// </para>
+/// </remarks>
+internal sealed class Tombstones(IRowLayout layout)
+{
+    private const byte Tag = StoredTags.StateMessages.Purge;
+    private const byte Records = StoredTags.StateRows.Record;
+    private const byte Notes = StoredTags.StateRows.PurgeNote;
+    private const int ScannedBytes = 1 << 20;
+    private const int KeyBytes = 32 << 10;
+    private const int MaxKnownFences = 256;
+
+    private static readonly byte[] PassKey = [StoredTags.StateRows.PurgePass];
+
+    // As of the commands so far. They are first read when the group owns slots, so no page of a split changes them.
+    private readonly Dictionary<(long Generation, ulong Kind), ulong> _fences = [];
+
+    private static int PageKeys => Platform.Current.Limit(512);
+
+    public static bool IsMessage(ReadOnlyMemory<byte> bytes) => bytes.Span is [Tag, ..];
+
+    public static byte[] Encode(IMessage message) => PrefixedMessages.Encode(Tag, message);
+
+    /// <summary>Lets the next pass find a new tombstone.</summary>
+    public static void OnCleared(IScannedRows rows, ReadOnlySpan<byte> key, long index)
+    {
+        if (rows.Get(PassKey) is not null)
+        {
+            rows.Put([Notes, .. key], BytesOf((ulong)index));
+        }
+    }
+
+    /// <summary>The command that is due, from rows that are of one moment; empty if there is none.</summary>
+    public static byte[] FindStep(IStateReader rows, GroupFacts facts, ReadOnlyMemory<byte> bytes)
+    {
+        var query = Decode(PurgeQuery.Parser, bytes);
+        var gate = MoveGate.Decode(rows.Get([StoredTags.StateRows.MoveGate]));
+        var pass = PassOf(rows.Get(PassKey), gate);
+        if (!MayPurge(facts, gate) || (pass is not null && Math.Abs(query.Now - pass.MarkedAt) < query.Retention))
+        {
+            return [];
+        }
+
+        var from = pass?.Cursor.ToByteArray() ?? [Records];
+        var (step, scanned, taken) = (new PurgeStep { Pass = pass, Now = query.Now }, 0L, 0);
+        foreach (var row in rows.Scan(from, new[] { (byte)(from[0] + 1) }))
+        {
+            if (step.Keys.Count >= PageKeys || scanned >= ScannedBytes || taken >= KeyBytes)
+            {
+                step.Next = ByteString.CopyFrom(row.Key);
+                break;
+            }
+
+            scanned += row.Key.Length + row.Value.Length;
+            if (from[0] == Notes ? (long)NumberOf(row.Value) < pass!.Mark : !RecordRow.Decode(row.Value).Exists)
+            {
+                step.Keys.Add(ByteString.CopyFrom(row.Key.AsSpan(1)));
+                taken += row.Key.Length;
+            }
+        }
+
+        // A group that is known to have no tombstones keeps sleeping.
+        var hasNone = pass is null ? step is { Keys.Count: 0, Next.IsEmpty: true } : from is [Notes] && scanned == 0;
+        return hasNone ? [] : Encode(pass is null ? new PurgeStep { Now = query.Now } : step);
+    }
+
+    /// <summary>The number that a command must name if its state has no record; 0 if none was ever purged.</summary>
+    public ulong FenceOf(IScannedRows rows, ReadOnlySpan<byte> key)
+    {
+        var kind = RecordKey.KindOf(key);
+        if (!_fences.TryGetValue((rows.Generation, kind), out var fence))
+        {
+            if (_fences.Count == MaxKnownFences)
+            {
+                _fences.Clear();
+            }
+
+            _fences[(rows.Generation, kind)] = fence = rows.Get(FenceKeyOf(kind)) is { } row ? NumberOf(row) : 0;
+        }
+
+        return fence;
+    }
+
+    /// <summary>Applies a step, unless it is late or repeated. The answer is empty once a new pass has begun.</summary>
+    public byte[] Apply(IScannedRows rows, CommandPosition position, GroupFacts facts, ReadOnlyMemory<byte> command)
+    {
+        var step = Decode(PurgeStep.Parser, command);
+        var gate = MoveGate.Decode(rows.Get([StoredTags.StateRows.MoveGate]));
+        var pass = PassOf(rows.Get(PassKey), gate);
+        if (!MayPurge(facts, gate) || !Equals(pass, step.Pass))
+        {
+            return [Tag];
+        }
+
+        foreach (var key in step.Keys)
+        {
+            Purge(rows, facts, pass?.Mark ?? 0, key.Span);
+        }
+
+        var next =
+            pass is not null && !step.Next.IsEmpty
+                ? new PurgePass(pass) { Cursor = step.Next }
+                : new PurgePass
+                {
+                    Mark = position.Index,
+                    MarkedAt = step.Now,
+                    Cursor = ByteString.CopyFrom(pass is null ? Records : Notes),
+                    MoveTurn = gate.Turn,
+                };
+        rows.Put(PassKey, next.ToByteArray());
+        return step.Next.IsEmpty ? [] : [Tag];
+    }
+
+    // During a move, and among kept copies, a tombstone says that the other storage's version must not be used.
+    private static bool MayPurge(GroupFacts facts, MoveGate gate) =>
+        !facts.Slots.IsEmpty && gate.Stage is MoveStage.Open;
+
+    // A move copies tombstones without notes, so a first pass follows it.
+    private static PurgePass? PassOf(byte[]? row, MoveGate gate) =>
+        row is not null && PurgePass.Parser.ParseFrom(row) is var pass && pass.MoveTurn == gate.Turn ? pass : null;
+
+    private static byte[] FenceKeyOf(ulong kind) => [StoredTags.StateRows.PurgeFence, .. BytesOf(kind)];
+
+    private static ulong NumberOf(byte[] bytes) => BinaryPrimitives.ReadUInt64LittleEndian(bytes);
+
+    private static byte[] BytesOf(ulong number)
+    {
+        var bytes = new byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes, number);
+        return bytes;
+    }
+
+    private static T Decode<T>(MessageParser<T> parser, ReadOnlyMemory<byte> bytes)
+        where T : class, IMessage<T> =>
+        PrefixedMessages.TryRead(Tag, parser, bytes)
+        ?? throw new NotSupportedException("A purge of cleared states is of a later release. Upgrade this silo.");
+
+    private void Purge(IScannedRows rows, GroupFacts facts, long mark, ReadOnlySpan<byte> key)
+    {
+        var rowKey = RecordRow.KeyOf(key);
+        if (
+            layout.SlotOf(rowKey) is var slot and >= 0
+            && facts.Owns((ushort)slot)
+            && rows.Get(rowKey) is { } row
+            && RecordRow.Decode(row) is { Exists: false } record
+        )
+        {
+            // A record of another incarnation came with a split, and so before any mark of this group.
+            if (record.Version.Incarnation == facts.Incarnation && record.Version.Index >= mark)
+            {
+                OnCleared(rows, key, record.Version.Index);
+                return;
+            }
+
+            rows.Delete(rowKey, row.Length);
+            var fence = facts.Incarnation ^ (ulong)mark;
+            if (FenceOf(rows, key) != fence)
+            {
+                rows.Put(FenceKeyOf(RecordKey.KindOf(key)), BytesOf(fence));
+                _fences.Clear();
+            }
+        }
+
+        rows.Delete([Notes, .. key], sizeof(ulong));
+    }
+}
