@@ -157,6 +157,8 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
 
         private unsafe void Ingest(bool byLink)
         {
+            using var writing = store._gaps.BeginWrite();
+            writing.Forget(generation);
             var options = new IngestExternalFileOptions().SetMoveFiles(byLink);
             fixed (byte* file = NativePath)
             {

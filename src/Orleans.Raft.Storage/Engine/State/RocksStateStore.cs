@@ -39,6 +39,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
     private readonly SemaphoreSlim _flushing = new(1);
     private readonly StateOverlay _overlay;
     private readonly SpaceReclaimer _reclaimer;
+    private readonly KeyGaps _gaps = new();
     private readonly Thread _writer;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -166,6 +167,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
     public IStateView[] OpenViews(long[] generations)
     {
         var use = _gate.Enter();
+        var number = _gaps.Number;
         var pending = PendingGeneration.Capture(generations, _overlay.Find, _database, out var snapshot);
         var options = new ReadOptions().SetSnapshot(snapshot);
         return
@@ -178,6 +180,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
                         snapshot,
                         options,
                         pending[at],
+                        number,
                         at == generations.Length - 1 ? use : null
                     )
             ),
@@ -187,13 +190,22 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
     private RocksView OpenView(long generation, bool isBrief)
     {
         var use = _gate.Enter();
+        var number = _gaps.Number;
         Snapshot? snapshot = null;
         var pending = _overlay.Find(generation)?.Capture(_database, out snapshot);
         snapshot ??= _database.CreateSnapshot();
 
         try
         {
-            var view = new RocksView(this, generation, snapshot, new ReadOptions().SetSnapshot(snapshot), pending, use);
+            var view = new RocksView(
+                this,
+                generation,
+                snapshot,
+                new ReadOptions().SetSnapshot(snapshot),
+                pending,
+                number,
+                use
+            );
             if (!isBrief)
             {
                 view.ReadApplied();
@@ -497,13 +509,15 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
         {
             while (_overlay.TryTake(taken))
             {
+                using (var writing = _gaps.BeginWrite())
                 using (var batch = new RocksDbSharp.WriteBatch())
                 {
                     foreach (var (generation, rows) in taken)
                     {
-                        Add(batch, generation, rows);
+                        Add(batch, generation, rows, writing);
                     }
 
+                    writing.Cut();
                     WriteWhenNotStalled(batch);
                 }
 
@@ -521,7 +535,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
         }
     }
 
-    private static void Add(RocksDbSharp.WriteBatch into, long generation, PendingRows rows)
+    private static void Add(RocksDbSharp.WriteBatch into, long generation, PendingRows rows, KeyGaps.Writing writing)
     {
         if (rows.HidesStored)
         {
@@ -545,6 +559,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
                 else
                 {
                     into.Put(whole, value);
+                    writing.OnPut(whole);
                 }
             }
         );

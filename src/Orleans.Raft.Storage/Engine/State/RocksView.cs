@@ -18,6 +18,7 @@ internal sealed partial class RocksStateStore
     /// <param name="snapshot">The database at that moment.</param>
     /// <param name="options">Read from the snapshot.</param>
     /// <param name="pending">What was not in the database yet at that moment; null for nothing.</param>
+    /// <param name="number">That of the store's <see cref="KeyGaps"/>, from before the snapshot.</param>
     /// <param name="held">Holds the database open; null if a view that is disposed later owns the snapshot.</param>
     private sealed class RocksView(
         RocksStateStore store,
@@ -25,9 +26,11 @@ internal sealed partial class RocksStateStore
         Snapshot snapshot,
         ReadOptions options,
         PendingView? pending,
+        long number,
         UseGate.Use? held
     ) : IStateView, IBackwardView
     {
+        private readonly KeyGaps.Gap[] _gaps = store._gaps.All;
         private int _isDisposed;
         private AppliedState? _applied = pending?.Applied;
 
@@ -50,27 +53,68 @@ internal sealed partial class RocksStateStore
         public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
         {
             ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
-            var stored = ScanStored(from, to);
+            var stored = ScanAroundGaps(from, to, isBackward: false);
             return pending?.Scan(from, to, stored) ?? stored;
         }
 
         public IEnumerable<StateRow> ScanBackward(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
         {
             ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
-            var stored = ScanStoredBackward(from, to);
+            var stored = ScanAroundGaps(from, to, isBackward: true);
             return pending?.Scan(from, to, stored, isBackward: true) ?? stored;
         }
 
+        private IEnumerable<StateRow> ScanAroundGaps(
+            ReadOnlyMemory<byte> from,
+            ReadOnlyMemory<byte> to,
+            bool isBackward
+        )
+        {
+            var (first, end) = (RowKey(from), to.IsEmpty ? StateKeys.FirstRow(generation + 1) : RowKey(to));
+            var parts = KeyGaps.Around(_gaps, number, first, end);
+            var (last, skipped, seeks) = (default(byte[]), KeyGaps.SkippedDeletions, 0);
+            foreach (var part in isBackward ? parts.Reverse() : parts)
+            {
+                seeks++;
+                var rows = isBackward
+                    ? ScanStoredBackward(part.From, part.To)
+                    : ScanStored(part.From, part.To, fillsCache: !from.IsEmpty);
+                foreach (var row in rows)
+                {
+                    OnReached(row.Key);
+                    yield return row;
+                }
+            }
+
+            OnReached(null);
+
+            // After a change of threads the count is wrong, which at worst reports a gap that saves nothing.
+            void OnReached(byte[]? key)
+            {
+                var now = KeyGaps.SkippedDeletions;
+                if (now - skipped >= KeyGaps.LeastDeletions || seeks > 1)
+                {
+                    var (low, high) = isBackward ? (key, last) : (last, key);
+                    store._gaps.Report(
+                        number,
+                        low is null ? first : [.. RowKey(low), 0],
+                        high is null ? end : RowKey(high)
+                    );
+                }
+
+                (last, skipped, seeks) = (key, now, 0);
+            }
+        }
+
         // Only queries read backwards, a page at a time, so the iterator needs no renewal.
-        private IEnumerable<StateRow> ScanStoredBackward(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
+        private IEnumerable<StateRow> ScanStoredBackward(byte[] first, byte[] end)
         {
             using var use = store._gate.Enter();
-            var end = to.IsEmpty ? StateKeys.FirstRow(generation + 1) : RowKey(to);
             for (var isOver = false; !isOver; )
             {
                 var reading = new ReadOptions()
                     .SetSnapshot(snapshot)
-                    .SetIterateLowerBound(RowKey(from))
+                    .SetIterateLowerBound(first)
                     .SetIterateUpperBound(end);
                 using (var iterator = store._database.NewIterator(null, reading))
                 {
@@ -92,19 +136,16 @@ internal sealed partial class RocksStateStore
             }
         }
 
-        private IEnumerable<StateRow> ScanStored(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
+        private IEnumerable<StateRow> ScanStored(byte[] first, byte[] end, bool fillsCache)
         {
             using var use = store._gate.Enter();
 
             // Without the bound, a seek steps over all deleted rows up to the next live one, wherever that is.
             // Snapshots, checksums and splits read everything once, and would push what others need out of the cache. So
             // only the beginning of a scan fills it.
-            var reading = new ReadOptions()
-                .SetSnapshot(snapshot)
-                .SetIterateUpperBound(to.IsEmpty ? StateKeys.FirstRow(generation + 1) : RowKey(to))
-                .SetFillCache(!from.IsEmpty);
-            var limit = from.IsEmpty ? IteratorBytes : CachedScanBytes;
-            for (var next = RowKey(from); next is not null; limit = IteratorBytes, reading.SetFillCache(false))
+            var reading = new ReadOptions().SetSnapshot(snapshot).SetIterateUpperBound(end).SetFillCache(fillsCache);
+            var limit = fillsCache ? CachedScanBytes : IteratorBytes;
+            for (var next = first; next is not null; limit = IteratorBytes, reading.SetFillCache(false))
             {
                 using var iterator = store._database.NewIterator(null, reading);
                 var (began, bytes) = (Stopwatch.GetTimestamp(), 0L);
