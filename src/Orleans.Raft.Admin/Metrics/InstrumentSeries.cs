@@ -75,7 +75,10 @@ internal sealed class InstrumentSeries
         var key = (tags.Length > 0 ? tags[0].Value : null, tags.Length > 1 ? tags[1].Value : null);
         if (!_cells.TryGetValue(key, out var cell))
         {
-            cell = _cells.GetOrAdd(key, new Cell(LabelsOf(tags), _bounds.Length));
+            cell = _cells.GetOrAdd(
+                key,
+                new Cell(LabelsOf(tags), _bounds.Length) { IsOfPeer = tags is [{ Key: "peer" }] }
+            );
         }
 
         lock (cell)
@@ -97,6 +100,15 @@ internal sealed class InstrumentSeries
         if (Type == "gauge")
         {
             _cells.Clear();
+        }
+    }
+
+    /// <summary>Ends the series of the peers that another instrument no longer has.</summary>
+    public void KeepPeersOf(InstrumentSeries present)
+    {
+        foreach (var (key, _) in _cells.Where(one => one.Value.IsOfPeer && !present._cells.ContainsKey(one.Key)))
+        {
+            _cells.TryRemove(key, out _);
         }
     }
 
@@ -153,6 +165,8 @@ internal sealed class InstrumentSeries
     private sealed class Cell(string labels, int bounds)
     {
         public string Labels { get; } = labels;
+
+        public bool IsOfPeer { get; init; }
 
         public long[] Buckets { get; } = new long[bounds + 1];
 

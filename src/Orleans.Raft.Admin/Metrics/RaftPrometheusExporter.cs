@@ -72,6 +72,11 @@ public sealed class RaftPrometheusExporter : IDisposable
                 text.Append(CultureInfo.InvariantCulture, $"# HELP {name} {first.Help}\n# TYPE {name} {first.Type}\n");
                 foreach (var series in same.OrderBy(series => series.Silo, StringComparer.Ordinal))
                 {
+                    if (_series.TryGetValue(("orleans-raft-lane-up", series.Silo), out var peers))
+                    {
+                        series.KeepPeersOf(peers);
+                    }
+
                     series.Write(text);
                 }
             }

@@ -28,6 +28,9 @@ internal sealed class ReplicaProposals(
     // group writes and sends few large entries, and a single command does not wait. Distance allows more.
     private const int MaxOpenEntries = 2;
 
+    // Empty batches are kept for reuse, but not one for each silo that has ever called.
+    private const int MaxKeptBatches = 8;
+
     // Commands that are held and not yet applied, with the silo that gets the answer; null is this silo.
     private readonly Dictionary<(long Session, long Sequence), string?> _held = [];
 
@@ -193,6 +196,10 @@ internal sealed class ReplicaProposals(
             if (batch.Answers.Count > 0)
             {
                 SendAnswers(silo, batch);
+            }
+            else if (_answers.Count > MaxKeptBatches)
+            {
+                _answers.Remove(silo);
             }
         }
     }
