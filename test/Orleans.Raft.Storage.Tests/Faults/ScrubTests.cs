@@ -44,6 +44,45 @@ public sealed class ScrubTests(ITestOutputHelper output) : IAsyncLifetime, IDisp
     public void Dispose() => _directory.Dispose();
 
     [Fact]
+    public async Task Scrubs_that_are_always_interrupted_reach_the_last_file()
+    {
+        var state = Path.Combine(_directory.Path, "state");
+        foreach (var generation in (long[])[1000, 1001, 1002])
+        {
+            using var load = ((IBulkLoadStore)_states).BeginLoad(generation);
+            var value = new byte[16 << 10];
+            _random.NextBytes(value);
+            Assert.True(
+                await load.TryAddAsync(
+                    [
+                        .. Enumerable
+                            .Range(0, 100)
+                            .Select(key => ((ReadOnlyMemory<byte>)new[] { (byte)key }, (ReadOnlyMemory<byte>)value)),
+                    ],
+                    isLast: true
+                )
+            );
+        }
+
+        await _states.DisposeAsync();
+        var last = Directory.GetFiles(state, "*.sst").Where(static one => new FileInfo(one).Length > 1 << 20).Max()!;
+        var bytes = await File.ReadAllBytesAsync(last);
+        bytes[50_000] ^= 1;
+        await File.WriteAllBytesAsync(last, bytes);
+        string? damage = null;
+        for (var starts = 0; damage is null && starts < 1000; starts++)
+        {
+            var pauses = 0;
+            var scrub = StateScrub.RunAsync(state, _ =>
+                ++pauses > 4 ? Task.FromCanceled(new(true)) : Task.CompletedTask
+            );
+            damage = scrub.IsCanceled ? null : await scrub;
+        }
+
+        Assert.Contains(Path.GetFileName(last), damage);
+    }
+
+    [Fact]
     public async Task Files_that_come_and_go_under_a_scrub_are_no_damage()
     {
         var writing = Task.Run(async () =>

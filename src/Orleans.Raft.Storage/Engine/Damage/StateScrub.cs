@@ -7,6 +7,10 @@ namespace Orleans.Raft.Storage.Engine;
 /// of the database. The store's compactions delete files meanwhile, which fails that instance. The scrub then opens
 /// another, and continues at the same key. Only an error that several instances meet in a row is damage.
 /// </summary>
+/// <remarks>
+/// It begins at a random file and wraps around, so a silo that always restarts before the end still checks every file in
+/// time.
+/// </remarks>
 internal static class StateScrub
 {
     private const int Repeats = 3;
@@ -70,7 +74,8 @@ internal static class StateScrub
         using (var iterator = database.NewIterator(null, reading))
         {
             var (unpaid, read) = (0L, 0L);
-            for (iterator.Seek(cursor.Key); iterator.Valid() && read < SliceBytes; iterator.Next())
+            cursor.Start ??= cursor.Key = ChooseStart(database);
+            for (iterator.Seek(cursor.Key); cursor.Covers(iterator) && read < SliceBytes; iterator.Next())
             {
                 unpaid += Math.Max(LeastRowBytes, iterator.GetKeySpan().Length + iterator.GetValueSpan().Length);
                 if (unpaid >= Portion)
@@ -83,17 +88,53 @@ internal static class StateScrub
 
             // An iterator that meets a damaged block ends as if there were no more rows; only this call reports it.
             Native.Instance.rocksdb_iter_get_error(iterator.Handle);
-            cursor.IsAtEnd = !iterator.Valid();
+            if (!cursor.Covers(iterator))
+            {
+                cursor.IsAtEnd = cursor.HasWrapped || cursor.Start is [0];
+                (cursor.Key, cursor.HasWrapped) = ([0], true);
+            }
         }
 
         GC.KeepAlive(options);
         GC.KeepAlive(reading);
     }
 
+    private static unsafe byte[] ChooseStart(RocksDb database)
+    {
+        var native = Native.Instance;
+        var files = native.rocksdb_livefiles(database.Handle);
+        try
+        {
+            var count = (ulong)native.rocksdb_livefiles_count(files);
+            if (count == 0)
+            {
+                return [0];
+            }
+
+            var key = native.rocksdb_livefiles_smallestkey(
+                files,
+                (int)(Platform.Current.NewNumber() % count),
+                out var length
+            );
+            return new ReadOnlySpan<byte>((void*)key, (int)length).ToArray();
+        }
+        finally
+        {
+            native.rocksdb_livefiles_destroy(files);
+        }
+    }
+
     private sealed class Cursor
     {
         public byte[] Key { get; set; } = [0];
 
+        public byte[]? Start { get; set; }
+
+        public bool HasWrapped { get; set; }
+
         public bool IsAtEnd { get; set; }
+
+        public bool Covers(Iterator iterator) =>
+            iterator.Valid() && (!HasWrapped || iterator.GetKeySpan().SequenceCompareTo(Start) < 0);
     }
 }
