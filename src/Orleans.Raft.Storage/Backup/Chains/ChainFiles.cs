@@ -35,6 +35,15 @@ internal sealed class ChainFiles
     /// <summary>A file as it was listed; null if it was not.</summary>
     public RaftBackupFile? Find(string name, string file) => _files?[name].FirstOrDefault(one => one.Name == file);
 
+    /// <summary>Whether the listing alone shows all files of a link, in their lengths.</summary>
+    public bool ShowsWhole(RaftBackup link) =>
+        Find(link.Name, BackupManifest.Complete) is not null
+        && link.Parts.All(part => Find(link.Name, part.File)?.Bytes == part.Bytes);
+
+    /// <summary>A number that changes with any listed file of some links. It holds only within this process.</summary>
+    public long DigestOf(IEnumerable<string> names) =>
+        names.SelectMany(name => _files?[name] ?? []).Sum(static file => (long)file.GetHashCode());
+
     /// <summary>Reads a link's manifest, and compares the files' lengths with it.</summary>
     /// <param name="name">The full backup or increment.</param>
     /// <param name="parts">The parts that it would have, which show that it was complete if its manifest is

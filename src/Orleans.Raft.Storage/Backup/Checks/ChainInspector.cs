@@ -7,6 +7,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// their lengths, follows its predecessor, and has a key that is at hand. Manifests never change, so one is read again
 /// only if the listing shows another file in its place. A listing also shows files that cannot be read, so the largest
 /// part of the full backup is opened: lifecycle rules may leave small files out of the archive.
+/// Of the intact beginning of a chain, only the last manifest and a digest of the listing are remembered.
 /// </summary>
 /// <param name="sink">Where the chains are.</param>
 /// <param name="keys">The keys that a restore would have; null if they are not known.</param>
@@ -15,6 +16,7 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
     private const int LinksAtOnce = 16;
 
     private readonly ConcurrentDictionary<string, (RaftBackupFile File, RaftBackup Manifest)> _read = new();
+    private readonly ConcurrentDictionary<string, IntactLinks> _intact = new();
 
     /// <summary>Inspects a chain; null if there is no sign that its full backup was ever complete.</summary>
     /// <param name="name">The full backup.</param>
@@ -59,34 +61,13 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
             await sink.HasAsync(name, largest.File, cancellationToken);
         }
 
-        var links = await ExamineAllAsync(present, one => ExamineAsync(files, one.Text, full.Parts, cancellationToken));
-
-        // An increment is begun only when the one before it is complete.
-        var completed = links
-            .Select(static link => link.Name.Number - (link.State.WasCompleted ? 0 : 1))
-            .Append(known?.Increments ?? 0)
-            .Max();
-        var numbered = links.ToLookup(static link => link.Name.Number);
-        var (last, fault) = first.Problem is null
-            ? Follow(full, numbered, completed)
-            : (full, new(name, 0, first.Problem));
-        last = failed <= last.Increment?.Number ? Follow(full, numbered, failed.Value - 1).Last : last;
-        string[] needed =
-        [
-            .. links
-                .Select(static link => link.State.Manifest)
-                .Prepend(full)
-                .Select(static link => link?.Encryption?.Key)
-                .OfType<string>()
-                .Distinct(),
-        ];
-        return KeptBackup.Of(full) with
-        {
-            Increments = completed,
-            Intact = ChainListing.WithChain(full, last).Chain,
-            Keys = needed.Length == 0 ? null : string.Join(',', needed),
-            Fault = fault,
-        };
+        return await InspectLinksAsync(
+            files,
+            (name, full, first.Problem),
+            present,
+            (known?.Increments ?? 0, failed),
+            cancellationToken
+        );
     }
 
     /// <summary>Examines some increments, several at a time.</summary>
@@ -111,21 +92,79 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
             .Increments.SelectMany(static chain => chain)
             .Select(static one => one.Text)
             .Concat(listing.Bases);
-        foreach (var name in _read.Keys.Except(names))
+        foreach (var name in _read.Keys.Concat(_intact.Keys).Except(names))
         {
+            _intact.TryRemove(name, out _);
             _read.TryRemove(name, out _);
         }
+    }
+
+    private async Task<KeptBackup> InspectLinksAsync(
+        ChainFiles files,
+        (string Name, RaftBackup Manifest, string? Problem) first,
+        IncrementName[] present,
+        (int Increments, int? Failed) known,
+        CancellationToken cancellationToken
+    )
+    {
+        var (name, full, failed) = (first.Name, first.Manifest, known.Failed);
+        var start =
+            _intact.TryGetValue(name, out var intact)
+            && !(failed <= intact.Number)
+            && intact.Digest == DigestUpTo(intact.Number)
+                ? intact
+                : new(full, [full.Encryption?.Key], 0);
+        var links = await ExamineAllAsync(present.Where(one => one.Number > start.Number), one =>
+            ExamineAsync(files, one.Text, full.Parts, cancellationToken)
+        );
+
+        // An increment is begun only when the one before it is complete.
+        var completed = links
+            .Select(static link => link.Name.Number - (link.State.WasCompleted ? 0 : 1))
+            .Append(Math.Max(known.Increments, start.Number))
+            .Max();
+        var numbered = links.ToLookup(static link => link.Name.Number);
+        var (last, fault) = first.Problem is null
+            ? Follow(full, start, numbered, completed)
+            : (full, new(name, 0, first.Problem));
+        last = failed <= last.Increment?.Number ? Follow(full, start, numbered, failed.Value - 1).Last : last;
+        var number = last.Increment?.Number ?? 0;
+        var passed = links.FindAll(link => link.Name.Number <= number);
+        if (
+            numbered[number].Count() == 1
+            && passed.TrueForAll(link => link.State.Manifest is not { } manifest || files.ShowsWhole(manifest))
+        )
+        {
+            _intact[name] = new(last, KeysWith(passed), DigestUpTo(number));
+            passed.ForEach(link => _read.TryRemove(link.Name.Text, out _));
+        }
+
+        var needed = KeysWith(links);
+        return KeptBackup.Of(full) with
+        {
+            Increments = completed,
+            Intact = ChainListing.WithChain(full, last).Chain,
+            Keys = needed.Length == 0 ? null : string.Join(',', needed),
+            Fault = fault,
+        };
+
+        long DigestUpTo(int end) =>
+            files.DigestOf(present.Where(one => one.Number <= end).Select(static one => one.Text).Append(name));
+
+        string[] KeysWith(List<(IncrementName Name, LinkState State)> more) =>
+            [.. start.Keys.Union(more.Select(static link => link.State.Manifest?.Encryption?.Key)).OfType<string>()];
     }
 
     // A number may have several complete increments, if the catalog has missed one. Only one of them has successors.
     private static (RaftBackup Last, BackupFault? Fault) Follow(
         RaftBackup full,
+        IntactLinks start,
         ILookup<int, (IncrementName Name, LinkState State)> links,
         int completed
     )
     {
-        RaftBackup[] reached = [full];
-        for (var number = 1; number <= completed; number++)
+        RaftBackup[] reached = [start.Last];
+        for (var number = start.Number + 1; number <= completed; number++)
         {
             RaftBackup[] whole =
             [
@@ -192,5 +231,10 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
         {
             return state with { Problem = exception.Message };
         }
+    }
+
+    private sealed record IntactLinks(RaftBackup Last, IEnumerable<string?> Keys, long Digest)
+    {
+        public int Number => Last.Increment?.Number ?? 0;
     }
 }
