@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
@@ -70,6 +71,35 @@ public sealed class OperatingTests : IAsyncLifetime
                 throw;
             }
         }
+    }
+
+    [Fact]
+    [Trait("Suite", "Slow")]
+    public async Task The_wait_for_a_vanished_client_continues_with_the_next_agent()
+    {
+        var silo = await StartAsync(Queues(1) + (static builder => builder.AddOutgoingGrainCallFilter(HideAsync)));
+        using var client = await silo.ConnectAsync(static builder => builder.AddRaftStreams(Events));
+        await StreamOf(client.Services, "a").SubscribeAsync(new Inbox());
+        await silo.PublishAsync("a", ["0"]);
+        await Until.TrueAsync(() => Stored() > TimeSpan.FromSeconds(2));
+        var before = Stored();
+
+        await silo.RestartAgentsAsync(Events);
+        await Until.TrueAsync(() => Stored() is { } now && now != before);
+        Assert.False(Stored() < before);
+        await client.StopAsync();
+
+        // A client that stops in order unsubscribes. The exception has no public constructor.
+        static Task HideAsync(IOutgoingGrainCallContext call) =>
+            call.MethodName == "DeliverBatch"
+                ? throw (Exception)RuntimeHelpers.GetUninitializedObject(typeof(ClientNotAvailableException))
+                : call.Invoke();
+
+        TimeSpan? Stored() =>
+            silo.Queues(Events).Found is [{ IsLedHere: true } queue]
+            && FailureList.Decode(queue.Local.ReadFailures()).Oldest is [{ Absence.Ticks: > 0 } failure]
+                ? failure.Absence
+                : null;
     }
 
     [Fact]

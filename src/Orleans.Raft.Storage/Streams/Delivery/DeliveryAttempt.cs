@@ -59,6 +59,13 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
             return Pass(count);
         }
 
+        // The wait for a client continues across agents. The time between them does not count.
+        if (Notes is { EarlierAbsence.Ticks: > 0 } notes)
+        {
+            var waited = (long)(notes.EarlierAbsence.TotalSeconds * Time.TimestampFrequency);
+            (agent.Cache.Unreachable[Id.Subscription], notes.EarlierAbsence) = (_began - waited, default);
+        }
+
         var sent = _batch.Take(Math.Min(count, Notes?.Search?.Events ?? count));
         try
         {
@@ -229,6 +236,9 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
             Rejections = before.Rejections + (isRejected ? 1 : 0),
             Error = Describe(error),
             UnreadableType = Shorten(type ?? ""),
+            Absence = agent.Cache.Unreachable.TryGetValue(Id.Subscription, out var since)
+                ? Time.GetElapsedTime(since)
+                : default,
         };
         if (HasLeft)
         {

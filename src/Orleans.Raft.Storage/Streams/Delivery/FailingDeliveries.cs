@@ -11,6 +11,9 @@ internal sealed class DeliveryNotes
     /// <summary>The time, in UTC ticks, at which the failure counts as over unless an attempt confirms it.</summary>
     public long ValidUntil { get; set; }
 
+    /// <summary>The <see cref="DeliveryFailure.Absence"/> from the previous agent, until the first attempt.</summary>
+    public TimeSpan EarlierAbsence { get; set; }
+
     /// <summary>Set while a retry waits for its turn.</summary>
     public RetryTurns.Ticket? Ticket { get; set; }
 
@@ -171,6 +174,7 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
                 _notes[(failure.Stream, failure.Id.Subscription)] = new()
                 {
                     Failure = failure,
+                    EarlierAbsence = failure.Absence,
                     ValidUntil = (Now + Validity).UtcTicks,
                 };
             }

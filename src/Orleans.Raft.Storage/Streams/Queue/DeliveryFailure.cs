@@ -31,6 +31,9 @@ internal sealed record DeliveryFailure(DeliveryId Id, StreamId Stream, GrainId S
     /// <summary>The type that can't be read; empty if that is not the cause.</summary>
     public string UnreadableType { get; init; } = "";
 
+    /// <summary>For how long agents have found the subscriber's client absent. It is stored only if they have.</summary>
+    public TimeSpan Absence { get; init; }
+
     /// <summary>False if the subscriber fails while it is only asked for its token.</summary>
     public bool HasEvent => Id.Place >= 0;
 
@@ -53,6 +56,7 @@ internal sealed record DeliveryFailure(DeliveryId Id, StreamId Stream, GrainId S
             Parked = (long)reader.UInt64(),
             Error = Encoding.UTF8.GetString(reader.Bytes().Span),
             UnreadableType = Encoding.UTF8.GetString(reader.Bytes().Span),
+            Absence = new(reader.IsAtEnd ? 0 : (long)reader.UInt64()),
         };
     }
 
@@ -63,8 +67,9 @@ internal sealed record DeliveryFailure(DeliveryId Id, StreamId Stream, GrainId S
     {
         var (error, type) = (Encoding.UTF8.GetBytes(Error), Encoding.UTF8.GetBytes(UnreadableType));
         var names = Stream.FullKey.Length + Subscriber.Type.AsSpan().Length + Subscriber.Key.AsSpan().Length;
+        var longs = Absence > TimeSpan.Zero ? 3 : 2;
         var bytes = new byte[
-            DeliveryId.Size + (2 * sizeof(long)) + (9 * sizeof(int)) + names + error.Length + type.Length
+            DeliveryId.Size + (longs * sizeof(long)) + (9 * sizeof(int)) + names + error.Length + type.Length
         ];
         var writer = new ByteWriter(bytes);
         writer.Rest(Id.Encode());
@@ -79,6 +84,11 @@ internal sealed record DeliveryFailure(DeliveryId Id, StreamId Stream, GrainId S
         writer.UInt64((ulong)Parked);
         writer.Bytes(error);
         writer.Bytes(type);
+        if (Absence > TimeSpan.Zero)
+        {
+            writer.UInt64((ulong)Absence.Ticks);
+        }
+
         return bytes;
     }
 
