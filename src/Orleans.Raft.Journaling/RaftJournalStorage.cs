@@ -43,6 +43,7 @@ internal sealed class RaftJournalStorage(
     )
     {
         var (prefix, first, last) = (options?.Prefix.Value, options?.MinId.Value, options?.MaxId.Value);
+        (first, last) = (JobShards.OnlyListed.Value ?? first, JobShards.OnlyListed.Value ?? last);
         var withMetadata = options is { IncludeMetadata: true };
         cancellationToken.ThrowIfCancellationRequested();
         await rows.RequireOpenAsync(cancellationToken);

@@ -82,7 +82,7 @@ public static class RaftJournalingHostingExtensions
     /// missing. Six of Orleans' defaults change, so that no job is lost in an outage, and restarts are quick:
     /// <see cref="DurableJobsOptions.ShardDuration"/> is one day,
     /// <see cref="DurableJobsOptions.ShardCheckInterval"/> is 30 s,
-    /// <see cref="DurableJobsOptions.ShardLoadLookaheadPeriod"/> is 100 years,
+    /// <see cref="DurableJobsOptions.ShardLoadLookaheadPeriod"/> is one hour,
     /// <see cref="DurableJobsOptions.ShardClaimRampUpDuration"/> is zero,
     /// <see cref="DurableJobsOptions.MaxAdoptedCount"/> is 100, and <see cref="DurableJobsOptions.ShouldRetry"/> never
     /// gives up on a job that failed because a Raft group was unavailable.

@@ -117,7 +117,24 @@ public sealed class JobTests
             // The restored journals name an owner that the new cluster does not have.
             await source.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
             await target.Services.GetRequiredService<IRaftBackups>().RestoreAsync("b", sink);
-            Assert.All(await Task.WhenAll(jobs.Select(job => JobsOf(target).CancelAsync(job, None))), Assert.True);
+            var far = target.Services.GetRequiredService<AdoptingJobManager>().Far;
+            Assert.Empty(far.Cache!);
+
+            // One job of each day, so that most journals are released and must be opened again.
+            far.Limit = 3;
+            foreach (var day in jobs.Chunk(24))
+            {
+                Assert.True(await JobsOf(target).CancelAsync(day[0], None));
+                Assert.InRange(far.Cache!.Count, 1, far.Limit);
+            }
+
+            far.Limit = 100;
+            Assert.All(
+                await Task.WhenAll(
+                    jobs.Where(static (_, hour) => hour % 24 > 0).Select(job => JobsOf(target).CancelAsync(job, None))
+                ),
+                Assert.True
+            );
             Assert.False(await JobsOf(target).CancelAsync(jobs[0], None));
         }
         finally

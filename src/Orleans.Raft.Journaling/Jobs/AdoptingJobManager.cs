@@ -12,6 +12,7 @@ namespace Orleans.Raft.Journaling;
 /// The job manager that applications get. Orleans can cancel a job only on the silo that owns its shard, and answers
 /// "false" while the shard has no owner, just as for a job that has run. After a restart, shards are adopted one after the
 /// other. So a cancellation that finds its shard without an owner asks this silo to adopt shards now, and waits for that.
+/// One that is not due soon is opened by <see cref="FarShards"/>.
 /// </summary>
 internal sealed class AdoptingJobManager : ILocalDurableJobManager
 {
@@ -48,6 +49,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         _storage = services.GetKeyedService<RaftJournalStorage>(storage);
         _membership = services.GetRequiredService<IClusterMembershipService>();
         _time = SiloTime.Of(services);
+        Far = new FarShards(services, _inner);
         _observer = services.GetService<IJobObserver>();
     }
 
@@ -65,7 +67,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         var create = inner.ImplementationFactory
             ?? throw OrleansCheck.Unsupported((Feature, "the job manager is not registered with a factory"));
         services.RelyOnOrleans(Feature, static one =>
-            FindDifferences(one).Concat(JobManagerAddress.FindDifferences(one))
+            FindDifferences(one).Concat(JobManagerAddress.FindDifferences(one)).Concat(FarShards.FindDifferences(one))
         );
         services.Remove(inner);
         services.AddKeyedSingleton(InnerKey, (provider, _) => (ILocalDurableJobManager)create(provider));
@@ -83,6 +85,8 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
 
     /// <summary>Orleans' own manager.</summary>
     public ILocalDurableJobManager Inner => _inner;
+
+    public FarShards Far { get; }
 
     // Another cancellation has asked for adoption, so a shard that has an owner may still be opening.
     private bool IsAdopting => _time.GetElapsedTime(Volatile.Read(ref _checkedAt)) < CheckInterval + OpeningTime;
@@ -108,6 +112,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
 
         // However long a round takes, a refusal counts only if the owner was known before it was asked.
         var mayGiveUp = !isAhead;
+        string? claim = null;
         while (!await _inner.CancelAsync(job!, cancellationToken))
         {
             var metadata = _storage is null
@@ -118,13 +123,26 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
                 return false;
             }
 
+            var start = JobShards.StartOf(metadata);
             if (
                 JobShards.OwnerOf(metadata) is not { } owner
                 || _membership.CurrentSnapshot.GetSiloStatus(owner) != SiloStatus.Active
             )
             {
                 (retries, mayGiveUp) = (Deadline.After(OpeningTime, _time), false);
-                CheckShardsSoon();
+                if (!Far.IsFar(start))
+                {
+                    CheckShardsSoon();
+                }
+                else if (await Far.TryOpenAsync(_storage!.Jobs, job!.ShardId, start).WaitAsync(cancellationToken))
+                {
+                    continue;
+                }
+            }
+            else if (Far.IsFar(start) && JobShards.IsClosed(metadata) && claim != $"{owner}")
+            {
+                // That silo may just be opening or releasing the shard.
+                (claim, retries, mayGiveUp) = ($"{owner}", Deadline.After(OpeningTime, _time), false);
             }
             else if (mayGiveUp && retries.HasPassed && !(isAhead && IsAdopting))
             {

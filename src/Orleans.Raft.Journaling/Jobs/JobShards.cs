@@ -41,6 +41,9 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
     // The shards that this silo is creating, each with the time at which that began.
     private readonly ConcurrentDictionary<string, long> _unopened = new(StringComparer.Ordinal);
 
+    /// <summary>If set, the listings of this flow of calls show only this journal (<see cref="FarShards"/>).</summary>
+    public static AsyncLocal<string?> OnlyListed { get; } = new();
+
     /// <summary>Whether a journal is a shard.</summary>
     public static bool Contains(string id) => id.StartsWith(Prefix, StringComparison.Ordinal);
 
@@ -52,6 +55,14 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
         journal.Properties.GetValueOrDefault(OwnerProperty) is { Length: > 0 } owner
             ? SiloAddress.FromParsableString(owner)
             : null;
+
+    /// <summary>The earliest due time that a shard takes.</summary>
+    public static DateTimeOffset StartOf(IJournalMetadata journal) =>
+        DateTimeOffset.Parse(journal.Properties["DurableJobsMinDueTime"], CultureInfo.InvariantCulture);
+
+    /// <summary>Whether a shard takes no more jobs, as is so once its creator has lost it.</summary>
+    public static bool IsClosed(IJournalMetadata journal) =>
+        journal.Properties.GetValueOrDefault("DurableJobsClosed") == bool.TrueString;
 
     /// <summary>Whether Orleans has given up on a shard.</summary>
     public static bool IsPoisoned(IJournalMetadata journal) => journal.Properties.ContainsKey(PoisonedProperty);
@@ -68,11 +79,13 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
         // Orleans releases and adopts shards one after the other, so their number determines how long a restart takes.
         jobs.ShardDuration = TimeSpan.FromDays(1);
 
-        // A job can be cancelled only while its shard has an owner. A shard far ahead then outlives many owners.
-        jobs.ShardLoadLookaheadPeriod = TimeSpan.FromDays(36_500);
+        // Time to adopt the shards that all earlier starts have left for the next day.
+        jobs.ShardLoadLookaheadPeriod = TimeSpan.FromHours(1);
+
+        // A shard can outlive many owners.
         jobs.MaxAdoptedCount = 100;
 
-        // Shards far ahead would use up a new silo's budget of claims, and make due ones wait.
+        // A day can have more shards than a new silo's budget of claims, and due jobs would wait.
         jobs.ShardClaimRampUpDuration = TimeSpan.Zero;
 
         var otherwise = jobs.ShouldRetry;
