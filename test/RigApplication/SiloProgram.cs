@@ -3,6 +3,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Orleans.Configuration;
 using Orleans.Raft;
 using Orleans.Storage;
 
@@ -33,6 +34,13 @@ internal static class SiloProgram
             }
         });
         builder.Services.AddHealthChecks().AddRaft().AddRaftMaintenance();
+        if (builder.Configuration[TicketGrain.Setting] is not null)
+        {
+            builder.Services.Configure<RaftGrainStorageOptions>(WorkStore.Raft, static options =>
+                options.Indexes.Add(TicketGrain.Open)
+            );
+        }
+
         builder.Services.AddSingleton<WorkStore>();
         builder.Services.AddKeyedSingleton<IGrainStorage, LimitedStorage>(LimitedStorage.Name);
         builder.Services.AddPlacementDirector<LastSiloPlacement, LastSiloDirector>();
@@ -65,6 +73,8 @@ internal static class SiloProgram
         var members = services.GetRequiredService<IClusterMembershipService>().CurrentSnapshot.Members.Values;
         return question switch
         {
+            ["resident-kib"] => (int)(Environment.WorkingSet >> 10),
+            ["heap-kib"] => (int)(GC.GetTotalMemory(forceFullCollection: true) >> 10),
             ["processors"] => Environment.ProcessorCount,
             ["members"] => members.Count(static member => member.Status != SiloStatus.Dead),
             ["leads"] => LocalVoter.Leads(services) ? 1 : 0,
