@@ -12,12 +12,16 @@ internal sealed class GatewayHistory(TimeProvider time)
     // Longer than a stop and the avoidance that follows it.
     private static readonly TimeSpan Memory = TimeSpan.FromMinutes(3);
 
+    // A table that stays older for longer was restored.
+    private static readonly TimeSpan LongestLag = TimeSpan.FromSeconds(5);
+
     private readonly Lock _lock = new();
 
     // The silo that last had each gateway, and when the gateway was last listed.
     private readonly Dictionary<SiloAddress, (string Silo, long ListedAt)> _gateways = [];
     private long _refreshedAt;
     private long? _outdatedBefore;
+    private (TableView? Table, long At) _newest;
 
     /// <summary>
     /// For how long Orleans avoids a listed gateway that has announced its stop or could not be reached. That must
@@ -57,6 +61,26 @@ internal sealed class GatewayHistory(TimeProvider time)
     {
         var silo = SiloAddress.FromParsableString(row.Silo);
         return SiloAddress.New(silo.Endpoint.Address, row.ProxyPort, silo.Generation);
+    }
+
+    /// <summary>Skips the table of a lagging voter, for which Orleans would close the connection to a new gateway.</summary>
+    public TableView Newest(TableView table)
+    {
+        lock (_lock)
+        {
+            if (
+                _newest is ({ } known, var at)
+                && known.Group == table.Group
+                && known.VersionETag > table.VersionETag
+                && time.GetElapsedTime(at) < LongestLag
+            )
+            {
+                return known;
+            }
+
+            _newest = (table, time.GetTimestamp());
+            return table;
+        }
     }
 
     /// <summary>

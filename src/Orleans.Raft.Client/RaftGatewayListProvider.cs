@@ -47,6 +47,7 @@ internal sealed class RaftGatewayListProvider(ClusteringNode node, OrleansConnec
                 cancellationToken
             )
             .ConfigureAwait(false);
+        view = _history.Newest(view);
         node.Learn(view);
         var known = connections is { AreKnown: true } ? connections : null;
 

@@ -146,6 +146,7 @@ public static class RaftClusteringHostingExtensions
                 static (directory, settings, membership) => settings.Configure(directory, membership.Value)
             );
         services.AddSingleton<EvictionGate>();
+        services.AddSingleton<DirectoryCaches>();
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SiloWatch>();
     }
 

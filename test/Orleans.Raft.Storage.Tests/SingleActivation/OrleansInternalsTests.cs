@@ -45,6 +45,7 @@ public sealed class OrleansInternalsTests
         );
         Assert.Empty(all.SelectMany(one => one.FindDifferences(host.Services)));
         Assert.Empty(OrleansInternals.FindDifferences(host.Services));
+        Assert.Empty(Storage.Clustering.DirectoryCaches.FindDifferences());
     }
 
     [Fact]

@@ -14,6 +14,7 @@ internal sealed partial class SiloWatch(
     EvictionGate gate,
     ProbeSettings settings,
     OrleansConnections connections,
+    DirectoryCaches caches,
     ILogger<SiloWatch> logger
 ) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
@@ -64,6 +65,14 @@ internal sealed partial class SiloWatch(
         var others = members.Values.Where(silo => !silo.SiloAddress.Equals(self.SiloAddress)).ToList();
         gate.Look(others.FindAll(static silo => silo.Status is not SiloStatus.Dead));
         others.FindAll(static silo => silo.Status is SiloStatus.Dead).ForEach(Disconnect);
+
+        // With each look, since a grain that has yet to deactivate is cached again by its next call.
+        caches.Forget(
+            others
+                .Where(static silo => silo.Status is SiloStatus.ShuttingDown or SiloStatus.Stopping)
+                .Select(static silo => silo.SiloAddress)
+                .ToHashSet()
+        );
 
         // A joining silo must reach every active one, but probes only those whose rows are 90 s old. After a power cut,
         // no silo is left that would evict the missing ones sooner.
