@@ -40,7 +40,7 @@ internal sealed partial class EvictionGate(
     /// <summary>Whether a row may be written.</summary>
     public bool Admits(MembershipEntry entry, TableVersion version)
     {
-        if (entry.SiloAddress.Equals(self.SiloAddress) || !EvictionRules.IsVote(TableMapping.ToRow(entry)))
+        if (entry.SiloAddress.Equals(self.SiloAddress) || !IsJudged(entry))
         {
             return true;
         }
@@ -76,6 +76,15 @@ internal sealed partial class EvictionGate(
             }
 
             return reprieve is null;
+        }
+    }
+
+    /// <summary>Judges this silo's kill of a missing one like a vote, since Orleans may write it much later.</summary>
+    public void OnMissing(SiloAddress silo)
+    {
+        lock (_lock)
+        {
+            _silos.GetValueOrDefault(silo)?.IsMissed = true;
         }
     }
 
@@ -116,6 +125,16 @@ internal sealed partial class EvictionGate(
             Reprieve.GroupNeedsIt => "a Raft group has no majority without it, so it gets a minute",
             Reprieve.TooManyEvicted => "a third of the silos were just evicted and are not back, so it gets a minute",
         };
+
+    private bool IsJudged(MembershipEntry entry)
+    {
+        var row = TableMapping.ToRow(entry);
+        lock (_lock)
+        {
+            return EvictionRules.IsVote(row)
+                || (!row.IsMarked && _silos.GetValueOrDefault(entry.SiloAddress) is { IsMissed: true });
+        }
+    }
 
     private Watched Look_NeedsLock(SiloAddress silo, string name, bool hearsVoters)
     {
@@ -182,6 +201,8 @@ internal sealed partial class EvictionGate(
     private sealed class Watched
     {
         public Contact Contact { get; set; }
+
+        public bool IsMissed { get; set; }
 
         public long LookedAt { get; set; }
 

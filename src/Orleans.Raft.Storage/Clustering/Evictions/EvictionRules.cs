@@ -23,7 +23,14 @@ internal static class EvictionRules
             return Reprieve.TableNeedsIt;
         }
 
-        var hasCrashed = contact.WasClosed && !answers;
+        // A firewall can reset connections too, and only a voter has a second port that would show it.
+        var hasCrashed =
+            contact.WasClosed
+            && !answers
+            && (
+                facts.Table.Voters.Values.Any(voter => IsOn(voter, facts.Target))
+                || JudgeLoss(facts) is not Reprieve.GroupNeedsIt
+            );
         return facts.EvictAfter is null || hasCrashed ? null
             : contact.Silence < facts.EvictAfter ? Reprieve.RecentlyHeard
             : contact.IsOpen && facts.MayBeDebugged ? Reprieve.Breakpoint

@@ -86,6 +86,7 @@ internal sealed partial class SiloWatch(
             foreach (var silo in others.Where(silo => IsMissing(silo) && gate.MayEvict(silo.SiloAddress, table)))
             {
                 LogMissing(silo.Name, silo.SiloAddress);
+                gate.OnMissing(silo.SiloAddress);
                 await membership.TryKill(silo.SiloAddress).WaitAsync(stopping).ConfigureAwait(false);
             }
         }

@@ -76,7 +76,8 @@ public sealed class EvictionRulesTests
         };
         Assert.Equal(Reprieve.GroupNeedsIt, Judge(needed));
         Assert.Null(Judge(needed with { Contact = Silent(60) }));
-        Assert.Null(Judge(needed with { Contact = Closed }));
+        Assert.Equal(Reprieve.RecentlyHeard, Judge(needed with { Contact = Closed }));
+        Assert.Null(Judge(needed with { Contact = Closed with { Silence = 15 * Second } }));
         Assert.Null(
             Judge(
                 needed with
