@@ -82,7 +82,7 @@ spec:
         - -c
         - |
           {{- if .isRollback }}
-          refuse() { echo "The rollback is refused: $1. To roll back anyway, run helm rollback with --no-hooks."; exit 1; }
+          refuse() { echo "The rollback is refused: $1. Helm takes no upgrade until a rollback has passed: repeat it, roll back to the revision that runs, or add --no-hooks."; exit 1; }
           {{- else }}
           refuse() { echo "The upgrade is refused: $1.${2:+ To upgrade anyway, set $2=false.}"; exit 1; }
           {{- end }}

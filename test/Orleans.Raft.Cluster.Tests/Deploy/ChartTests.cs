@@ -145,12 +145,14 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
             output.WriteLine(status);
             const string RemoveFirst = "run 'orleans-raft silo remove shop-3' first";
             await AssertGuardedAsync("helm rollback shop 1", RemoveFirst, Map);
+            await AssertGuardedAsync("helm rollback shop 2", refusal: null, Map);
             await AssertGuardedAsync($"helm upgrade {Values},silos=3", RemoveFirst, Map);
             Assert.Matches(RemoveFirst, (await SyncAsync($"{Values},silos=3", Map)).Text);
             await ExecAsync("silo remove shop-3 --yes", "");
             await ExecAsync("silo can-remove shop-3", "");
             await ExecAsync("status --wait 60", "^HEALTHY");
             await AssertGuardedAsync($"helm upgrade {Values},silos=3", refusal: null, Map);
+            Assert.Equal(3, (await _server.GetAsync("statefulset shop"))["spec"].Number("replicas"));
 
             await local.Processes[1].KillAsync();
             await AssertGuardedAsync($"helm upgrade {Values},image=shop:2", "shop-0 can't be stopped now", Map);
@@ -253,7 +255,7 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
         output.WriteLine((await upgrade).Text);
         Assert.Contains(refusal ?? "", text, StringComparison.Ordinal);
         Assert.Equal(refusal is null, (await upgrade).Code == 0);
-        Assert.Equal(refusal is null, before != await ReadSpecAsync());
+        Assert.True(refusal is null || before == await ReadSpecAsync());
     }
 
     // Runs the guard as Argo CD does, which renders without a view of the cluster.
