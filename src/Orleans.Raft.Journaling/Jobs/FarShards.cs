@@ -22,7 +22,7 @@ internal sealed class FarShards(IServiceProvider services, ILocalDurableJobManag
     private readonly DurableJobsOptions _options = services.GetRequiredService<IOptions<DurableJobsOptions>>().Value;
     private readonly TimeProvider _time = services.GetKeyedService<TimeProvider>(
         DurableJobTimeProviderNames.DurableJobs
-    ) ?? TimeProvider.System;
+    ) ?? Platform.Current.Time;
     private readonly ConcurrentQueue<IJobShard> _opened = new();
 
     // A shard is never opened and released at the same time.

@@ -146,6 +146,11 @@ public static class RaftClusteringHostingExtensions
                 static (directory, settings, membership) => settings.Configure(directory, membership.Value)
             );
         services.AddSingleton<EvictionGate>();
+        services.RelyOnOrleans(
+            "A graceful stop",
+            static _ => DirectoryCaches.FindDifferences(),
+            "A few calls may fail when a silo stops."
+        );
         services.AddSingleton<DirectoryCaches>();
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SiloWatch>();
     }
