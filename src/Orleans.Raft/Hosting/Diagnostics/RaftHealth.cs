@@ -97,7 +97,7 @@ internal sealed record RaftHealth
 
     private string Subject => $"Raft on {Silo}";
 
-    /// <summary>One line with what is wrong, here and in the cluster, and what to do. It names no keys from other silos.</summary>
+    /// <summary>One line with what is wrong, here and in the cluster, and what to do. It names no state's key, and no keys from other silos.</summary>
     public string Advise()
     {
         Remedy?[] remedies = [OwnRemedy, Closure?.Remedy, .. (FewCopies?.Silos ?? []).Select(Remedies.FewCopies)];
@@ -108,7 +108,13 @@ internal sealed record RaftHealth
             .. Findings
                 .Where(one => !IsDescribed(one))
                 .SelectMany(one =>
-                    (string[])[one.Source == Silo ? one.Message : one.WithoutKeys ?? one.Message, one.Remedy]
+                    (string[])
+                        [
+                            one.Source == Silo && one.Kind != Remedies.StateUnreadable(Silo).Kind
+                                ? one.Message
+                                : one.WithoutKeys ?? one.Message,
+                            one.Remedy,
+                        ]
                 ),
         ];
         return string.Join(' ', texts.Distinct());

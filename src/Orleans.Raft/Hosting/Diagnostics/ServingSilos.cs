@@ -24,15 +24,7 @@ internal sealed class ServingSilos(LocalRaft raft)
     public async Task<string?> FindBetterAsync(CancellationToken cancellationToken)
     {
         var silo = raft.Opened;
-        if (
-            silo.Findings.Serves
-            || silo.Catalog.Current is not { } catalog
-            || !(
-                silo.Findings.FailsAllWrites
-                || silo.Survey.Judge() is { IsCatalogStopped: true } found
-                    && !CatalogGroups.All(catalog).Except(found.WithoutMajority).Except(found.Unregistered).Any()
-            )
-        )
+        if (silo.Findings.Serves || silo.Catalog.Current is not { } catalog || !ServesNothing(catalog))
         {
             _serving.Clear();
             return null;
@@ -43,6 +35,15 @@ internal sealed class ServingSilos(LocalRaft raft)
             .Where(one => raft.Time.GetElapsedTime(one.Value) < Memory)
             .Select(static one => one.Key)
             .Min(StringComparer.Ordinal);
+    }
+
+    // Writes to a group without a majority fail on every silo, and an idle silo would still say that it serves.
+    private bool ServesNothing(Catalog catalog)
+    {
+        var (found, failsWrites) = (raft.Opened.Survey.Judge(), raft.Opened.Findings.FailsAllWrites);
+        return found.IsCatalogStopped
+            ? failsWrites || !CatalogGroups.All(catalog).Except(found.WithoutMajority).Except(found.Unregistered).Any()
+            : failsWrites && !found.WithoutMajority.Any();
     }
 
     private Task JoinRoundAsync(Catalog catalog)
