@@ -138,14 +138,16 @@ internal sealed class RowOwners(RaftMoveContext context)
         }
     }
 
-    // With a rule, the move itself chooses.
+    private bool HasRule(RaftStateId id) => _classes.IsForeign(id) || context.Move.Declared.OwnerRuleOf(id) is not null;
+
+    private bool IsClaimed(RaftStateId id) =>
+        _classes.IsForeign(id) || context.Move.Declared.OwnerRuleOf(id)!(context.Move.RestoreKey(id).GrainId);
+
+    // With rules, the move itself chooses. A row that they all disown would be lost without a word.
     private RaftStateId[] Choose(IEnumerable<RaftStateId> fitting)
     {
         RaftStateId[] all = [.. fitting.Distinct()];
-        if (
-            all is not [var first, _, ..]
-            || all.All(id => _classes.IsForeign(id) || context.Move.Declared.OwnerRuleOf(id) is not null)
-        )
+        if (all is not [var first, _, ..] || (all.All(HasRule) && all.Any(IsClaimed)))
         {
             return all;
         }

@@ -21,7 +21,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
     {
         if (note.Phase is RaftMovePhase.Moving)
         {
-            await Shared.FindAliasesAsync(note, cancellationToken);
+            await Shared.FindAliasesAsync(note, goesBack: false, cancellationToken);
             await VisitAsync(MoveRows.Records, CompareOneAsync, cancellationToken);
         }
 
@@ -33,7 +33,9 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
     {
         await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
         var sharesRow = await Shared.FindAsync(note, cancellationToken);
-        await (sharesRow is null ? Task.CompletedTask : Shared.FindAliasesAsync(note, cancellationToken));
+        await (
+            sharesRow is null ? Task.CompletedTask : Shared.FindAliasesAsync(note, goesBack: false, cancellationToken)
+        );
         await VisitAsync(
             MoveRows.Records,
             async (id, type, token) =>
@@ -133,7 +135,9 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
 
         // A listing that has not got through once may never end, and must not block the way back.
         var remark = end.GoesBack && note.Copied is not null ? await ListAgainAsync(cancellationToken) : null;
-        await (_isListed && !isDown ? Shared.FindAliasesAsync(note, cancellationToken) : Task.CompletedTask);
+        await (
+            _isListed && !isDown ? Shared.FindAliasesAsync(note, end.GoesBack, cancellationToken) : Task.CompletedTask
+        );
         await VisitAsync(
             MoveRows.Records,
             (id, type, token) => isDown ? throw Down() : CompareOneAsync(id, type, token),

@@ -235,11 +235,15 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         }
 
         await AwaitSettledAsync(goal, cancellationToken);
-        await (
-            goal is RaftMovePhase.InRaft
-                ? check.Shared.DeletePhantomsAsync(cancellationToken)
-                : peers.AwaitETagsAsync().WaitAsync(cancellationToken)
-        );
+        if (goal is RaftMovePhase.InRaft)
+        {
+            check.Shared.LogPhantoms();
+        }
+        else
+        {
+            await peers.AwaitETagsAsync().WaitAsync(cancellationToken);
+        }
+
         return report;
     }
 

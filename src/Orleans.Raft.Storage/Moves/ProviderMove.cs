@@ -37,6 +37,7 @@ internal sealed class ProviderMove
     private readonly IServiceProvider _services;
     private Task _refresh = Task.CompletedTask;
     private volatile bool _isKnownEmpty;
+    private StorageProbe? _probe;
     private int _openCalls;
     private long _lastCall;
 
@@ -190,7 +191,7 @@ internal sealed class ProviderMove
             .List(new RaftMoveContext(_services, serviceId, this), cancellationToken)
             .Where(static id => id.StateName != OtherStorage.MarkerName)
             .Select(Resolve)
-            .Select(RestoreKey)
+            .Select(RestoreCheckedAsync)
             .Where(id => Declared.OwnerRuleOf(id)?.Invoke(id.GrainId) is not false);
         return Declared.IsOutward
             ? new SharedRows(this, new(this, "listing")).ExceptOwnAsync(listing, cancellationToken)
@@ -234,20 +235,30 @@ internal sealed class ProviderMove
         }
     }
 
+    /// <summary>Applies the rule of <see cref="RaftMove.WithKeys"/>, if there is one.</summary>
+    public RaftStateId RestoreKey(RaftStateId listed) =>
+        Declared.KeyRules.TryGetValue(listed.GrainId.Type, out var restore)
+            ? listed with
+            {
+                GrainId = GrainId.Create(listed.GrainId.Type, restore($"{listed.GrainId.Key}")),
+            }
+            : listed;
+
     // A key that leads to another row would count as a state that does not exist.
-    private RaftStateId RestoreKey(RaftStateId listed)
+    private async ValueTask<RaftStateId> RestoreCheckedAsync(RaftStateId listed, CancellationToken cancellationToken)
     {
-        if (!Declared.KeyRules.TryGetValue(listed.GrainId.Type, out var restore))
+        if (RestoreKey(listed) is var id && id == listed)
         {
             return listed;
         }
 
-        var id = listed with { GrainId = GrainId.Create(listed.GrainId.Type, restore($"{listed.GrainId.Key}")) };
-        return KeyFolding.All.RowOf(id) == KeyFolding.All.RowOf(listed)
+        var probe = LazyInitializer.EnsureInitialized(ref _probe, () => new(this, $"rules-{Local.Silo}"));
+        var folding = await probe.FindFoldingAsync(cancellationToken);
+        return folding.RowOf(id) == folding.RowOf(listed)
             ? id
             : throw new RaftException(
                 $"The rule of {nameof(RaftMove.WithKeys)} for '{id.GrainId.Type}' has returned the key of another row. It may "
-                    + "change only underscores, slashes, and the case and leading zeros of keys that are hexadecimal numbers."
+                    + $"change only what '{Other.Name}' does not store exactly, such as the leading zeros of a number in ADO.NET."
             );
     }
 

@@ -47,8 +47,8 @@ internal sealed partial class SharedRows(ProviderMove move, StorageProbe probe)
         }
     }
 
-    /// <summary>Finds the aliases of a move in.</summary>
-    public async Task FindAliasesAsync(MoveNote note, CancellationToken cancellationToken)
+    /// <summary>Finds the aliases of a move in. On the way back only phantoms count: a grain would lose any other.</summary>
+    public async Task FindAliasesAsync(MoveNote note, bool goesBack, CancellationToken cancellationToken)
     {
         if (note.IsOutward || await FindAsync(note, cancellationToken) is not { } shares)
         {
@@ -67,9 +67,11 @@ internal sealed partial class SharedRows(ProviderMove move, StorageProbe probe)
             );
 
             // One record of each row is always compared. A listing need not name a row that its grain has cleared.
-            var isChanged = all.Any(one =>
-                !IsCopy(one.Found) && (listed.Contains(one.Id) || one.Found.Record is { Exists: false })
-            );
+            var isChanged =
+                !goesBack
+                && all.Any(one =>
+                    !IsCopy(one.Found) && (listed.Contains(one.Id) || one.Found.Record is { Exists: false })
+                );
             foreach (var (id, found) in all)
             {
                 var isReplaced = !listed.Contains(id) && row.Any(listed.Contains);
@@ -86,30 +88,12 @@ internal sealed partial class SharedRows(ProviderMove move, StorageProbe probe)
         _aliases.TryGetValue(id, out var alias)
         && (await move.Groups.ReadAsync(id, cancellationToken)).Record?.Version == alias.Version;
 
-    /// <summary>
-    /// Deletes the phantoms that are still unchanged. The move must be finished, or their rows would be cleared.
-    /// </summary>
-    public async Task DeletePhantomsAsync(CancellationToken cancellationToken)
+    /// <summary>Names the phantoms. They stay, because the earlier listing may have been the right one.</summary>
+    public void LogPhantoms()
     {
-        var pass = new MovePass(move);
-        var phantoms = from one in _aliases where one.Value.IsPhantom select one.Key;
-        await pass.VisitAsync(phantoms.ToAsyncEnumerable(), DeleteAsync, cancellationToken);
-        foreach (var problem in pass.Report.Problems)
+        foreach (var (id, _) in _aliases.Where(static one => one.Value.IsPhantom))
         {
-            LogPhantomStays(move.Logger, move.Provider, problem.State, problem.Reason);
-        }
-
-        async Task<StateVisit> DeleteAsync(RaftStateId id, StateClass type, CancellationToken token)
-        {
-            var location = await move.Router.LocateAsync(id.GrainId, id.StateName, token);
-            var operation = OperationIds.Next((await move.Serializers.ChooseAsync(token)).Mark);
-            var expected = Expectation.Exactly(_aliases[id].Version);
-            await move.Router.ProposeAsync(
-                location,
-                new GrainCommand(GrainCommandKind.Delete, location, operation, expected),
-                token
-            );
-            return StateVisit.Uncounted;
+            LogPhantom(move.Logger, move.Provider, id);
         }
     }
 
@@ -122,9 +106,13 @@ internal sealed partial class SharedRows(ProviderMove move, StorageProbe probe)
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
+        // No row is ours in a storage that has never been part of a move.
+        var mayBeOwn =
+            move.Note.Phase is not RaftMovePhase.InRaft
+            || await move.Other.ReadMarkerAsync(cancellationToken) is { Turn: > 0 };
         await foreach (var chunk in listing.Chunk(StatesPerPass).WithCancellation(cancellationToken))
         {
-            var inexact = chunk.Where(move.Classes.MayBeInexact).ToLookup(KeyFolding.All.HashOf);
+            var inexact = chunk.Where(id => mayBeOwn && move.Classes.MayBeInexact(id)).ToLookup(KeyFolding.All.HashOf);
             var own = new HashSet<RaftStateId>();
             await foreach (var record in RecordsAsync(cancellationToken).TakeWhile(_ => inexact.Count > 0))
             {
@@ -150,7 +138,8 @@ internal sealed partial class SharedRows(ProviderMove move, StorageProbe probe)
     [LoggerMessage(
         10,
         LogLevel.Warning,
-        "The move of '{Name}' could not delete {State}, a copy under a wrong id: {Reason}"
+        "The move of '{Name}' has also copied a row as {State}, which the listing no longer names. If no grain has "
+            + "that id, remove it with 'orleans-raft state clear'."
     )]
-    private static partial void LogPhantomStays(ILogger logger, string name, string? state, string reason);
+    private static partial void LogPhantom(ILogger logger, string name, RaftStateId state);
 }

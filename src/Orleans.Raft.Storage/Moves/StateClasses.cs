@@ -76,7 +76,8 @@ internal sealed class StateClasses(string provider, RaftMove move, IServiceProvi
         return new(
             type.Contains(Alternative, StringComparison.Ordinal)
                 ? $"The row does not tell whether its grain type is {type}. For each type of this provider, say which "
-                    + $"grains have the state, as in {rule}(\"{type.Split(Alternative)[0]}\", \"{name}\", grain => …)."
+                    + $"grains have the state, as in {rule}(\"{type.Split(Alternative)[0]}\", \"{name}\", grain => …). "
+                    + $"One must accept the row, unless {rule}(\"{type}\", \"{name}\", _ => false) leaves it behind."
             : type.Contains('`', StringComparison.Ordinal) && !type.EndsWith(']')
                 ? "The row does not tell the type arguments of its generic grain. Declare each grain type as "
                     + $"GetGrainId().Type prints it, for example with {declare}<TState>(\"{type}[[int]]\", \"{name}\")."

@@ -91,7 +91,12 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
         {
             throw new RaftException(
                 $"It would share its row in '{move.Other.Name}' with a state of the same name, whose grain has another type "
-                    + "or a similar key. Wrap that storage in one that adds the grain's id to each state's name."
+                    + "or a similar key. "
+                    + (
+                        move.Declared.IsOutward
+                            ? "Wrap that storage in one that adds the grain's id to each state's name."
+                            : $"Give the row one owner with {nameof(RaftMove.WithOwners)}."
+                    )
             );
         }
     }

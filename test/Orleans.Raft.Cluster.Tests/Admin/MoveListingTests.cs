@@ -43,7 +43,9 @@ public sealed class MoveListingTests
             host.Move.Declared.WithKeys("post/tag", key => Array.Find(Keys, own => RowOf(own) == RowOf(key)) ?? key)
                 .WithKeys("slot", static key => key.Replace('_', '/'))
                 .WithOwners("post/tag", "shared", static _ => false)
-                .WithOwners("twin", "shared", static _ => true);
+                .WithOwners("twin", "shared", static _ => false);
+            await (kind is "postgresql" ? RehearseAsync(move, 1) : Task.CompletedTask);
+            host.Move.Declared.WithOwners("twin", "shared", static _ => true);
             Assert.Equal(
                 ids.Order(),
                 (await host.Move.ListAsync(default).Select(static id => $"{id}").ToHashSetAsync()).Order()
@@ -104,6 +106,14 @@ public sealed class MoveListingTests
                 "Tag.Text.",
                 Assert.Single((await move.CompareAsync()).Problems).Reason,
                 StringComparison.Ordinal
+            );
+
+            // Redis keeps these two keys apart, so the rule would hide the state.
+            await PutAsync("a_b", "{}");
+            MoveHost.Find(silo, Listed)!.Move.Declared.WithKeys("post/tag", static key => key.Replace('_', '/'));
+            Assert.Matches(
+                "key of another row",
+                (await Assert.ThrowsAsync<RaftException>(() => move.CompareAsync())).Message
             );
 
             Task PutAsync(string key, string json) =>

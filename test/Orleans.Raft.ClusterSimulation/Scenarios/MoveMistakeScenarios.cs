@@ -155,7 +155,7 @@ internal static class MoveMistakeScenarios
         await moving.DeployAsync(isOutward: false, staysHealthy: false);
         await moving.CatchUpAsync();
         await (await moving.AnyAsync()).FinishAsync();
-        await ReadAsync([.. padded[..2], real, new(moving.Cluster, "7"), new(moving.Cluster, "8")]);
+        await ReadAsync([.. padded[..2], real, new OnlyWriter(moving.Cluster, "8").Expecting(padded[1].Text)]);
     }
 
     [Scenario(Seeds = 1)]
