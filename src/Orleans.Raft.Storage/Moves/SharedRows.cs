@@ -139,7 +139,7 @@ internal sealed partial class SharedRows(ProviderMove move, StorageProbe probe)
         10,
         LogLevel.Warning,
         "The move of '{Name}' has also copied a row as {State}, which the listing no longer names. If no grain has "
-            + "that id, remove it with 'orleans-raft state clear'."
+            + "that id, the copy can be cleared."
     )]
     private static partial void LogPhantom(ILogger logger, string name, RaftStateId state);
 }

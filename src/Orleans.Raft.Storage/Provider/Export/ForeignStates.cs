@@ -157,7 +157,7 @@ internal sealed partial class ForeignStates(
         new(
             $"State '{name}' of grain {grain} is in the target, and provider '{provider}' has no trace of it, so it was "
                 + "not cleared there. If its import never completed, leave it out of the imported grains. If all of them "
-                + "were imported, it has expired or DeleteStateOnClear has removed it: pass clearUntraced. Then export again."
+                + "were imported, it has expired, or was cleared and then purged: pass clearUntraced. Then export again."
         );
 
     /// <inheritdoc/>

@@ -97,7 +97,10 @@ internal sealed record RaftHealth
 
     private string Subject => $"Raft on {Silo}";
 
-    /// <summary>One line with what is wrong, here and in the cluster, and what to do. It names no state's key, and no keys from other silos.</summary>
+    /// <summary>
+    /// One line with what is wrong, here and in the cluster, and what to do. It names no state's key, and no keys from
+    /// other silos.
+    /// </summary>
     public string Advise()
     {
         Remedy?[] remedies = [OwnRemedy, Closure?.Remedy, .. (FewCopies?.Silos ?? []).Select(Remedies.FewCopies)];

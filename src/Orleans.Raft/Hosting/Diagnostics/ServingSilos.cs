@@ -42,7 +42,7 @@ internal sealed class ServingSilos(LocalRaft raft)
     {
         var (found, failsWrites) = (raft.Opened.Survey.Judge(), raft.Opened.Findings.FailsAllWrites);
         return found.IsCatalogStopped
-            ? failsWrites || !CatalogGroups.All(catalog).Except(found.WithoutMajority).Except(found.Unregistered).Any()
+            ? !CatalogGroups.All(catalog).Except(found.WithoutMajority).Except(found.Unregistered).Any()
             : failsWrites && !found.WithoutMajority.Any();
     }
 
