@@ -121,6 +121,8 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
     /// <exception cref="RaftException">It cannot.</exception>
     public async Task<RaftMoveReport> RequireNoLossAsync(RaftMoveEnd end, CancellationToken cancellationToken)
     {
+        var accepted = new List<RaftMoveProblem>();
+        _pass.OnFailed = problem => accepted.AddRange(accepted.Count < end.AcceptedLosses ? [problem] : []);
         var keepsRaft = !note.IsOutward && !end.GoesBack;
         var isDown = keepsRaft && !await _probe.AnswersAsync(cancellationToken);
         await (
@@ -154,7 +156,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
             );
         }
 
-        foreach (var problem in report.Problems)
+        foreach (var problem in accepted)
         {
             LogAccepted(move.Logger, move.Provider, report.Failed, problem.State ?? "the listing", problem.Reason);
         }

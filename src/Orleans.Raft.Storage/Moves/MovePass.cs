@@ -40,6 +40,9 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
 
     public int Parallelism { get; init; } = DefaultParallelism;
 
+    /// <summary>Gets every failure, one at a time, also those for which the report has no room.</summary>
+    public Action<RaftMoveProblem>? OnFailed { get; set; }
+
     /// <summary>How many states of one cause the report names, so that a frequent cause does not hide the others.</summary>
     public int ExamplesPerCause { get; init; } = MaxProblems;
 
@@ -67,6 +70,7 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
     public void Fail(RaftMoveProblem problem) =>
         Update(all =>
         {
+            OnFailed?.Invoke(problem);
             var cause = problem.State is { } state
                 ? problem.Reason.Replace(state, "…", StringComparison.Ordinal)
                 : problem.Reason;
