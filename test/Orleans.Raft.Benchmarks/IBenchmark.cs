@@ -8,6 +8,9 @@ namespace Orleans.Raft.Benchmarks;
 /// </summary>
 internal interface IBenchmark
 {
+    /// <summary>Behind a benchmark's name, makes the process call <see cref="RunChildAsync"/>.</summary>
+    const string ChildFlag = "--child";
+
     /// <summary>What comes after <c>--</c> on the command line.</summary>
     string Name { get; }
 
@@ -19,6 +22,9 @@ internal interface IBenchmark
 
     /// <summary>Runs and returns the section for docs/benchmarks.md, as markdown without its heading.</summary>
     Task<string> RunAsync(BenchmarkArguments arguments);
+
+    /// <summary>Runs a process that the benchmark has started.</summary>
+    Task RunChildAsync() => throw new NotSupportedException($"The benchmark '{Name}' starts no such process.");
 }
 
 /// <summary>

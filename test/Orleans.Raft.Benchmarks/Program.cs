@@ -31,6 +31,12 @@ if (benchmark is null)
     benchmarks.ForEach(candidate => Console.Error.WriteLine($"  {candidate.Name, -12} {candidate.Description}"));
     return 2;
 }
+
+if (args is [_, IBenchmark.ChildFlag])
+{
+    await benchmark.RunChildAsync();
+    return 0;
+}
 #if DEBUG
 Console.Error.WriteLine("This is a debug build: its figures mean nothing. Use -c Release.");
 #endif
@@ -82,11 +88,12 @@ Directory.CreateDirectory(data);
 try
 {
     using var links = roundTrips.Length > 0 ? await Links.StartAsync(data, roundTrips) : null;
-    var section = await benchmark.RunAsync(new BenchmarkArguments(rounds, seconds, data, rest));
+    var arguments = new BenchmarkArguments(rounds, seconds, data, rest);
+    var section = await benchmark.RunAsync(arguments);
     Console.WriteLine(section);
     if (write)
     {
-        Report.Write(benchmark.Name, section);
+        Report.Write(arguments.Option("--section") ?? benchmark.Name, section);
     }
     return 0;
 }

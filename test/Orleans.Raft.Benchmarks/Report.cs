@@ -21,11 +21,21 @@ internal static class Report
 
     public static string Page => Path.Combine(RepositoryRoot, "docs", "benchmarks.md");
 
+    /// <summary>The product's version, and the commit that it was built from.</summary>
+    public static string Release =>
+        typeof(RaftGroupId)
+            .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
+            .InformationalVersion.Split('+') switch
+        {
+            [var version, var commit] => $"{version} (`{commit[..8]}`)",
+            var parts => $"{parts[0]} (commit unknown)",
+        };
+
     /// <summary>The line under a section that says where its figures come from.</summary>
     public static string Machine() =>
         string.Create(
             CultureInfo.InvariantCulture,
-            $"Measured on {Environment.ProcessorCount} cores and .NET {Environment.Version} with "
+            $"Measured at {Release} on {Environment.ProcessorCount} cores and .NET {Environment.Version} with "
                 + $"`-- {string.Join(' ', Environment.GetCommandLineArgs().Skip(1).Where(word => word != "--write"))}`."
         ) + Links.Describe();
 

@@ -88,7 +88,8 @@ internal sealed class OutageBenchmark : IBenchmark
 
         var rows = lines.DistinctBy(PlaceOf).OrderBy(PlaceOf);
         return $"{Head}\n| --- | --- | --- | ---: | ---: |\n{string.Join('\n', rows)}\n\n"
-            + $"Measured on {Environment.ProcessorCount} cores and .NET {Environment.Version} with `-- outages`, one run for each cell.";
+            + $"Measured at {Report.Release} on {Environment.ProcessorCount} cores and .NET {Environment.Version} "
+            + "with `-- outages`, one run for each cell.";
     }
 
     private static (int Row, string Victim) PlaceOf(string line)

@@ -11,8 +11,6 @@ internal interface IStateGrain : IGrainWithIntegerKey
     Task WriteAsync();
 
     Task ReadAsync();
-
-    Task ResizeAsync(int bytes);
 }
 
 /// <summary>256 random bytes, which no store can shrink, and a counter, so that each write differs.</summary>
@@ -35,12 +33,6 @@ internal abstract class StateGrain(IPersistentState<BenchmarkState> state) : Gra
     }
 
     public Task ReadAsync() => state.ReadStateAsync();
-
-    public Task ResizeAsync(int bytes)
-    {
-        state.State.Payload = RandomNumberGenerator.GetBytes(bytes);
-        return Task.CompletedTask;
-    }
 }
 
 /// <summary>State in Orleans' memory provider: in grains of the cluster, gone with their silo.</summary>
@@ -60,6 +52,4 @@ internal sealed class StatelessGrain : Grain, IStateGrain
     public Task WriteAsync() => Task.CompletedTask;
 
     public Task ReadAsync() => Task.CompletedTask;
-
-    public Task ResizeAsync(int bytes) => Task.CompletedTask;
 }

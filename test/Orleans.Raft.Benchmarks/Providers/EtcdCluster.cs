@@ -3,7 +3,7 @@ using Orleans.Raft.Benchmarks.Network;
 
 namespace Orleans.Raft.Benchmarks.Providers;
 
-/// <summary>Three members of etcd on loopback, with their default settings.</summary>
+/// <summary>Three members of etcd on loopback, with their default settings and room for large states.</summary>
 internal sealed class EtcdCluster : IAsyncDisposable
 {
     private const int Members = 3;
@@ -30,6 +30,7 @@ internal sealed class EtcdCluster : IAsyncDisposable
                 [
                     $"--name=e{member}",
                     $"--data-dir={Path.GetFullPath(Path.Combine(data, $"e{member}"))}",
+                    "--quota-backend-bytes=8589934592",
                     "--logger=zap",
                     "--log-level=error",
                     $"--listen-client-urls=http://127.0.0.1:{ports[member]}",

@@ -31,9 +31,6 @@ internal sealed class GrainStore(
 
     public int Keys => _grains.Length;
 
-    /// <summary>Gives all states so many random bytes, from their next write on.</summary>
-    public Task ResizeAsync(int bytes) => Task.WhenAll(_grains.Select(grain => grain.ResizeAsync(bytes)));
-
     public Task WriteAsync(int key) => _grains[key].WriteAsync();
 
     public Task ReadAsync(int key) => _grains[key].ReadAsync();

@@ -1,0 +1,83 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Orleans.Raft.Benchmarks.Providers;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Benchmarks.Callers;
+
+/// <summary>
+/// Three processes of this program on a <see cref="SiloRig"/>, with .NET's default settings. They have all stores that
+/// are compared, and give each Orleans' binary serializer.
+/// </summary>
+internal static class CallerSilos
+{
+    /// <summary>The Raft providers that differ from <c>raft</c> in one option.</summary>
+    public static readonly Dictionary<string, (string Option, string Value)> Variants = new()
+    {
+        ["raft-6"] = ("Groups", "6"),
+        ["raft-64"] = ("Groups", "64"),
+        ["raft-plain"] = ("Packing", "None"),
+        ["raft-compressed"] = ("Packing", "Compress"),
+    };
+
+    public static SiloRig Prepare(BenchmarkArguments arguments, string[] stores, IEnumerable<StorageSettings> others)
+    {
+        var log = arguments.Option("--log");
+        var rig = new SiloRig(text => File.AppendAllText(log ?? "/dev/null", text), arguments.DataDirectory)
+        {
+            Program = typeof(CallerSilos).Assembly.Location,
+            Arguments = $"callers {IBenchmark.ChildFlag}",
+            Variables = { ["DOTNET_TC_QuickJit"] = "1", ["DOTNET_TieredPGO"] = "1" },
+        };
+        foreach (var (name, (option, value)) in Variants.IntersectBy(stores, static one => one.Key))
+        {
+            rig.Settings[$"Orleans:GrainStorage:{name}:ProviderType"] = "Raft";
+            rig.Settings[$"Orleans:GrainStorage:{name}:{option}"] = value;
+        }
+
+        foreach (var other in others)
+        {
+            rig.Settings[$"Stores:{other.Name}:{other.Kind}"] = other.Setting;
+        }
+
+        SetVariables(rig, arguments.Option("--runtime") ?? "");
+        return rig;
+    }
+
+    /// <summary>Sets variables of the runtime, from a list such as <c>TieredPGO=0,TC_QuickJit=0</c>.</summary>
+    public static void SetVariables(SiloRig rig, string list)
+    {
+        foreach (var pair in list.Split(',', StringSplitOptions.RemoveEmptyEntries))
+        {
+            rig.Variables[$"DOTNET_{pair.Split('=')[0]}"] = pair.Split('=')[1];
+        }
+    }
+
+    public static async Task StartAsync(SiloRig rig)
+    {
+        await rig.StartAsync(rig.Voters);
+        await rig.ConnectAsync();
+    }
+
+    /// <summary>Runs one silo until its input ends.</summary>
+    public static async Task ServeAsync()
+    {
+        var builder = Host.CreateApplicationBuilder();
+        builder.UseOrleans(silo =>
+        {
+            silo.Services.AddSingleton<IGrainStorageSerializer, OrleansGrainStorageSerializer>();
+            foreach (var store in builder.Configuration.GetSection("Stores").GetChildren())
+            {
+                var kind = store.GetChildren().Single();
+                new StorageSettings(Enum.Parse<StorageKind>(kind.Key), store.Key, kind.Value!).AddTo(silo);
+            }
+        });
+        var input = Task.Factory.StartNew(
+            Console.In.ReadToEnd,
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
+        await await Task.WhenAny(builder.Build().RunAsync(), input);
+    }
+}
