@@ -69,9 +69,15 @@ internal sealed class OutageScenes(SiloRig rig, Func<Task<int>> chooseVictim)
     public Task<Outage> OverloadAsync() =>
         EndureAsync(async _ =>
         {
-            var clock = Stopwatch.StartNew();
-            await WriteAsync(10 * Grains);
-            var capacity = 10 * Grains / clock.Elapsed.TotalSeconds;
+            // New silos reach a fraction of their rate, so three times that would be no overload.
+            var (capacity, warmUp) = (0.0, Stopwatch.StartNew());
+            while (warmUp.Elapsed < TimeSpan.FromMinutes(1))
+            {
+                var clock = Stopwatch.StartNew();
+                await WriteAsync(10 * Grains);
+                capacity = Math.Max(capacity, 10 * Grains / clock.Elapsed.TotalSeconds);
+            }
+
             var calls = await Arrivals.AtRateAsync(3 * capacity, WorkAsync, _ =>
                 Pause.ForAsync(TimeSpan.FromSeconds(20))
             );
