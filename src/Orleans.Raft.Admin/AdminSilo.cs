@@ -166,6 +166,7 @@ internal sealed partial class AdminSilo
             SiloTopic.CancelJob => Jobs.Find(argument)?.Cancel(),
             SiloTopic.TakeJobState => Jobs.Find(argument)?.TakeState(),
             SiloTopic.Diagnostics => SiloDiagnostics.Read(this),
+            SiloTopic.Setup => SiloSetup.Read(this),
             SiloTopic.Transfer => null,
         };
         return answer is null ? null : JsonSerializer.Serialize(answer, AdminJson.Options);
@@ -226,4 +227,5 @@ internal enum SiloTopic
     TakeJobState,
     Diagnostics,
     Usage,
+    Setup,
 }

@@ -47,6 +47,8 @@ public sealed partial class RemedyTests
         "StateTransfer.cs",
         // A remark of a healthy status.
         "HeldUpgrade.cs",
+        // Advice that is no part of the verdict.
+        "Checklist.cs",
         // Exceptions for grains.
         "EventOperation.cs",
         "IRaftIndexManagement.cs",

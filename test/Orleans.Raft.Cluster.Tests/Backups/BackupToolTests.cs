@@ -90,7 +90,17 @@ public sealed class BackupToolTests
             () => scene.RunAsync(["backup", "list"]),
             run => run.Errors.Contains("The last good backup, 'nightly' by s2", StringComparison.Ordinal)
         );
-        await scene.ExpectAsync("backup verify nightly", 0, "intact");
+        await Until.AsyncTrue(
+            async () =>
+            {
+                await scene.ExpectAsync("backup verify nightly", 0, "intact");
+                return await scene.RunAsync(["checklist", "--token", AdminScene.ViewToken]);
+            },
+            static run =>
+                run.Output.Contains("ok       Keep an intact backup", StringComparison.Ordinal)
+                && run.Output.Contains("ok       Store the data under an absolute path", StringComparison.Ordinal)
+                && run.Output.Contains("advice   Secure the ports", StringComparison.Ordinal)
+        );
         await scene.ExpectAsync($"backup download nightly --to {laptop}", 0, "intact");
         await scene.ExpectAsync("backup create --name nightly", 1, "already a backup 'nightly' on s2");
 

@@ -12,6 +12,7 @@ internal static class OpenFiles
     private const int Least = 512;
     private const int Most = 16_384;
     private const int Part = 8;
+    private const long TableBytes = 64 << 20;
     private const string Limits = "/proc/self/limits";
     private const string Line = "Max open files";
 
@@ -26,10 +27,13 @@ internal static class OpenFiles
     /// <summary>How many table files a state store keeps open.</summary>
     public static int PerStore => For(_limits);
 
+    /// <summary>The limit when a store last opened; null if it is not known.</summary>
+    public static long? Limit => LimitIn(_limits);
+
     /// <summary>Describes a lack of descriptors, and names the limit.</summary>
     public static string Exhausted =>
         $"{Shortages.OfFiles} (it has reached the system's limit or its own, 'ulimit -n'"
-        + (LimitIn(_limits) is { } limit ? $", which was {limit} when the store opened)" : ")");
+        + (Limit is { } limit ? $", which was {limit} when the store opened)" : ")");
 
     /// <summary>Whether a state store of this process has lacked a descriptor in the last seconds.</summary>
     public static bool AreExhausted => Environment.TickCount64 < Volatile.Read(ref _exhaustedUntil);
@@ -68,6 +72,9 @@ internal static class OpenFiles
 
     /// <summary>The table files for a process with these lines in <c>/proc/self/limits</c>.</summary>
     public static int For(string[] limits) => (int)Math.Clamp(LimitIn(limits) / Part ?? Least, Least, Most);
+
+    /// <summary>The limit at which a state store of this size keeps as many table files open as it can use.</summary>
+    public static long AdvisedLimit(long bytes) => Math.Clamp(bytes / TableBytes, Least, Most) * Part;
 
     private static long? LimitIn(string[] limits) =>
         limits

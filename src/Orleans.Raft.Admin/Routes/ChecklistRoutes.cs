@@ -1,0 +1,39 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>The <see cref="Checklist"/>, and the silos that could not be asked for it.</summary>
+internal sealed class ChecklistRoutes : IAdminRoutes
+{
+    public IEnumerable<AdminRoute> Routes => [AdminRoute.Get("checklist", ReadAsync)];
+
+    private static async Task<object?> ReadAsync(AdminCall call)
+    {
+        var status = await call.Silo.Status.ReadStatusAsync(call.Aborted);
+        if (status.IsStarting || status.Families is [])
+        {
+            throw new AdminException(503, $"Nothing was checked. {status.Summary}");
+        }
+
+        var (setups, silent) = await call.Silo.PollAsync<SiloSetup>(SiloTopic.Setup);
+        var notes = call.Silo.Services.GetService<BackupService>()?.Silo.Ledger.Known ?? BackupNotes.None;
+        var hasVerifiedBackup = notes.CheckOrNone.Kept.Any(kept =>
+            kept is { Verified: not null, Refusal: null, Retired: not Retirement.All } && !notes.IsUnusable(kept.Name)
+        );
+        return new
+        {
+            Items = new Checklist(status, setups, hasVerifiedBackup).Judge(),
+            Unchecked = status
+                .Silos.Where(silo => !setups.ContainsKey(silo.Name))
+                .Select(silo => new
+                {
+                    Silo = silo.Name,
+                    Reason = silo.State is not SiloState.Live || silent.Contains(silo.Name) ? "It does not answer."
+                    : silo.Version is { } version ? $"Its release, {version}, has no checklist."
+                    : "It calls neither AddRaftAdmin nor MapRaftAdmin.",
+                }),
+        };
+    }
+}
