@@ -13,7 +13,7 @@ done
 # The pages keep their paths, and the files that they link to come with them.
 rm -rf "$source" artifacts/site
 mkdir -p "$source"
-git ls-files -z '*.md' LICENSE docs deploy samples/WebSilo src/Orleans.Raft | xargs -0 cp --parents -t "$source"
+git ls-files -z '*.md' LICENSE docs deploy samples/{Demo,Shared,WebSilo} src/Orleans.Raft | xargs -0 cp --parents -t "$source"
 cp -r eng/site/{docfx.json,filter.yml,toc.yml,template} "$source"
 cd "$source"
 

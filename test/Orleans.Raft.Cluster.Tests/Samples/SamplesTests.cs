@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Samples;
@@ -7,6 +8,34 @@ public sealed class SamplesTests : IDisposable
     private readonly TemporaryDirectory _data = new();
 
     public void Dispose() => _data.Dispose();
+
+    [Fact]
+    public async Task The_demo_counts_on_without_a_silo_and_the_checklist_names_that_silo()
+    {
+        var url = $"http://127.0.0.1:{LoopbackPorts.TakeAt([0])}";
+        await using var demo = SampleRun.Start("Demo", $"--urls {url} --silo-port {SampleRun.FreePorts()}", _data.Path);
+        await demo.WaitForLineAsync($"Open {url}");
+        using var http = new HttpClient { BaseAddress = new Uri(url) };
+        await ExpectAsync(HttpMethod.Get, "/", "Stop a silo");
+        await ExpectAsync(HttpMethod.Post, "/counters/a", "^[1-9]");
+        await ExpectAsync(HttpMethod.Put, "/stopped/s1", "^$");
+        await ExpectAsync(HttpMethod.Get, "/counters/a", "^[1-9]");
+        await ExpectAsync(HttpMethod.Post, "/counters/a", "^[1-9]");
+        await ExpectAsync(HttpMethod.Get, "/admin/api/v1/checklist", @"s1\W+reason\W+It does not answer");
+
+        // Orleans may reject a call just after a silo has left.
+        Task ExpectAsync(HttpMethod method, string path, string pattern) =>
+            Until.TrueAsync(
+                async () =>
+                {
+                    using var request = new HttpRequestMessage(method, path);
+                    using var answer = await http.SendAsync(request);
+                    var text = await answer.Content.ReadAsStringAsync();
+                    return answer.IsSuccessStatusCode && Regex.IsMatch(text, pattern);
+                },
+                () => $"{method} {path}\n{demo}"
+            );
+    }
 
     [Fact]
     public async Task The_replicated_counter_goes_on_where_it_ended()
