@@ -56,7 +56,14 @@ public sealed partial class PackageTests
         );
         Assert.Equal(["Microsoft.Orleans.Streaming", "Orleans.Raft"], clientNeeds.Keys);
         Assert.Equal(
-            ["Microsoft.Orleans.Reminders", "Orleans.Raft", "Orleans.Raft.Client", "RocksDB", "System.IO.Hashing"],
+            [
+                "Microsoft.Orleans.Reminders",
+                "Orleans.Raft",
+                "Orleans.Raft.Client",
+                "RocksDB",
+                "System.IO.Hashing",
+                "ZstdSharp.Port",
+            ],
             storageNeeds.Keys
         );
         var (admin, adminNeeds) = Read(workshop, "Orleans.Raft.Admin.0.5.0.nupkg");

@@ -50,7 +50,7 @@ internal sealed class GroupUsage(string family, bool hasStates)
         if (part is "states" && RecordRow.Decode(row.Value) is { Exists: true } record && TryEnterKind(row.Key))
         {
             _open = (_open.States + 1, _open.Bytes + bytes);
-            _largest.Enqueue(row.Key, record.Payload.Length);
+            _largest.Enqueue(row.Key, record.StateBytes);
             if (_largest.Count > Listed)
             {
                 _largest.Dequeue();

@@ -74,9 +74,10 @@ internal sealed class StateRoutes : IAdminRoutes
             }
 
             // The catalog finds the serializer of a state from an old release, and reports damage.
-            var record = stored is { Damage: null, Operation.Serializer: { IsNone: false } mark }
-                ? store.ToRecord(key.ToArray(), mark, stored.Payload)
-                : await store.ReadAsync(key.ToArray(), call.Aborted);
+            var record =
+                stored.Open(out var plain) is null && !plain.Serializer.IsNone
+                    ? store.ToRecord(key.ToArray(), plain.Serializer, plain.Bytes)
+                    : await store.ReadAsync(key.ToArray(), call.Aborted);
             states.AddRange(record is null ? [] : [ShownState.Of(view, record, keys, isBrief: true)]);
             bytes += record?.Payload.Length ?? 0;
         }
@@ -111,7 +112,7 @@ internal sealed class StateRoutes : IAdminRoutes
                     {
                         Group = $"{group}",
                         Etag = item.Record.Version.ToString(),
-                        Bytes = item.Record.Payload.Length,
+                        Bytes = item.Record.StateBytes,
                     };
                     if (written is not null && !GrainKeys.Extends(keyKind, view.Key, start))
                     {

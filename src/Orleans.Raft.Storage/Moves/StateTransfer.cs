@@ -45,10 +45,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         }
 
         await CountAsListedAsync(found, cancellationToken);
-        return (record.Exists ? StateVisit.Present(record.Payload.Length) : StateVisit.Absent) with
-        {
-            HadRecord = true,
-        };
+        return (record.Exists ? StateVisit.Present(record.StateBytes) : StateVisit.Absent) with { HadRecord = true };
     }
 
     /// <summary>Reads a state of the other storage, and checks that Raft could store all of it.</summary>
@@ -67,9 +64,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
     )
     {
         var found = await move.Groups.ReadAsync(id, cancellationToken);
-        var visit = found.Record is { Exists: true } record
-            ? StateVisit.Present(record.Payload.Length)
-            : StateVisit.Absent;
+        var visit = found.Record is { Exists: true } record ? StateVisit.Present(record.StateBytes) : StateVisit.Absent;
         return (await DeserializeAsync(type, found, cancellationToken), visit);
     }
 
@@ -152,7 +147,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         byte[] marks = found.Gate.IsWatched ? [.. claimed.Mark.Encode(), .. PendingMark.Of(written).Encode()] : [];
         var kind = found.Gate.IsWatched ? MoveMessageKind.MirroredClaim : MoveMessageKind.Mirrored;
         await SendAsync(kind, found, [.. marks, .. version.Encode(), .. found.Location.Key], cancellationToken);
-        return StateVisit.Present(record.Payload.Length);
+        return StateVisit.Present(record.StateBytes);
     }
 
     /// <summary>Compares a state that Raft has a record of.</summary>
@@ -162,7 +157,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         {
             (_, { } difference) => throw Disagreement(difference),
             ({ IsPending: false, Record: { } record }, _) => record.Exists
-                ? StateVisit.Present(record.Payload.Length)
+                ? StateVisit.Present(record.StateBytes)
                 : StateVisit.Absent,
             _ => StateVisit.Pending,
         };
@@ -185,7 +180,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
                 ? move.Groups.OverwriteAsync(found, cancellationToken)
                 : throw new RaftException(objection)
         );
-        return StateVisit.Present(record.Payload.Length);
+        return StateVisit.Present(record.StateBytes);
     }
 
     /// <summary>Stores the other storage's version of a state, as a grain's write would. Counts it if it was stored.</summary>
@@ -221,8 +216,8 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             ? GrainCommand.Write(found.Location, operation, expected, Serialize(id, type, writer, source))
             : new GrainCommand(GrainCommandKind.Clear, found.Location, operation, expected);
         var answer = overwrites
-            ? await move.Router.ProposeAsync(found.Location, command, cancellationToken)
-            : await move.Router.ProposeAsync(found.Location, command.Encode(), cancellationToken);
+            ? await move.Router.ProposeAsync(found.Location, move.Router.Pack(command), cancellationToken)
+            : await move.Router.ProposeAsync(found.Location, move.Router.Pack(command).Encode(), cancellationToken);
         if (answer.Verdict is GrainVerdict.Fenced)
         {
             throw new RaftException(
@@ -334,7 +329,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         var command = source.Exists
             ? GrainCommand.Write(found.Location, operation, Expectation.Absent, Serialize(id, type, writer, source))
             : new GrainCommand(GrainCommandKind.Clear, found.Location, operation, Expectation.Absent);
-        var answer = await SendAsync(kind, found, command.Encode(), cancellationToken);
+        var answer = await SendAsync(kind, found, move.Router.Pack(command).Encode(), cancellationToken);
         return answer.Verdict is GrainVerdict.Moved ? StateVisit.Pending
             : source.Exists ? StateVisit.Present(command.Payload.Length)
             : StateVisit.Absent;

@@ -24,6 +24,10 @@ internal sealed class GrainRowLayout(string serviceId, GroupOrigin origin) : IRo
         RecordRow.IsRecord(key) || key[0] == OutboxKeys.Events.From.Span[0];
 
     /// <inheritdoc/>
+    public int GrowthOf(StateRow row) =>
+        RecordRow.IsRecord(row.Key) ? Math.Max(0, RecordRow.Decode(row.Value).PageBytes - row.Value.Length) : 0;
+
+    /// <inheritdoc/>
     public string? WhyIncomplete(StateRow row) =>
         RecordRow.IsRecord(row.Key) && RecordRow.LacksPayload(row.Value)
             ? $"its payload is in the storage that {nameof(RaftGrainStorageOptions.BackingStorageName)} once named"

@@ -295,6 +295,7 @@ internal sealed partial class RaftGrainStorage(
         }
 
         await (events?.PrepareAsync(command, cancellationToken) ?? default);
+        command = events is { HasChange: true } ? command : router.Pack(command);
         var answer = await DecideAsync(command, location, id, grainState, events, cancellationToken);
         RequireVerdict(answer is { Verdict: GrainVerdict.Written, Record: not null }, answer, location, id);
         grainState.ETag = answer.Record?.Version.ToString();
@@ -588,7 +589,7 @@ internal sealed partial class RaftGrainStorage(
         CancellationToken cancellationToken
     )
     {
-        if (record.Damage is { } damage)
+        if (record.Open(out var plain) is { } damage)
         {
             throw new RaftException(
                 $"State {id} in group {location.Group.Id}, version {record.Version}, "
@@ -596,11 +597,11 @@ internal sealed partial class RaftGrainStorage(
             );
         }
 
-        var mark = record.Operation.Serializer;
+        var mark = plain.Serializer;
         var serializer = mark.IsNone
-            ? await serializers.OfUnmarkedAsync(location, record.Payload, options.ReadMode, cancellationToken)
+            ? await serializers.OfUnmarkedAsync(location, plain.Bytes, options.ReadMode, cancellationToken)
             : serializers.Of(mark);
-        var state = serializer.Serializer.Deserialize<T>(new BinaryData(record.Payload)) ?? CreateState<T>();
+        var state = serializer.Serializer.Deserialize<T>(new BinaryData(plain.Bytes)) ?? CreateState<T>();
         if (mark.IsNone)
         {
             serializers.Confirm(serializer, location);

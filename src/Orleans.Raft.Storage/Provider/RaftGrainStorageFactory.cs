@@ -128,6 +128,7 @@ internal static class RaftGrainStorageFactory
         var router = new GroupRouter(serviceId, name, services.GetRequiredService<IRaftGroupFactory>())
         {
             Busy = services.GetService<BusyStates>(),
+            Packing = options.BackingStorageName is null ? options.Packing : RaftStatePacking.None,
         };
         var logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
         var own = options.GrainStorageSerializer;

@@ -55,6 +55,13 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions,
     public int MaxStateSize { get; set; } = DefaultMaxStateSize;
 
     /// <summary>
+    /// How large states are written. It may be changed at any time, and may differ between silos. States in the change
+    /// feed, and those of a provider with a backing storage, are written as they are serialized.
+    /// </summary>
+    /// <value><see cref="RaftStatePacking.Compress"/> by default.</value>
+    public RaftStatePacking Packing { get; set; } = RaftStatePacking.Compress;
+
+    /// <summary>
     /// True: a grain whose write or clear has failed is deactivated when its running calls have ended, so its next call
     /// sees the stored state. Unless the outcome is unknown, further writes of that state are refused until it is read.
     /// Transactional and event-sourced states, and writes through an outbox, recover by themselves instead.

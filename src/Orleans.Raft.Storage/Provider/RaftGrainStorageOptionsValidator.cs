@@ -36,7 +36,7 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
 
         Check(nameof(options.Groups), options.Groups, 1, SlotMap.Count);
         Check(nameof(options.ReplicationFactor), options.ReplicationFactor, 1, 9);
-        Check(nameof(options.MaxStateSize), options.MaxStateSize, 1, 64 * 1024 * 1024);
+        Check(nameof(options.MaxStateSize), options.MaxStateSize, 1, States.PackedBlock.MaxBytes);
         Check(nameof(options.MaxBackedStateSize), options.MaxBackedStateSize ?? 0, 0, int.MaxValue);
         Fits(_raft.LaneWindowBytes, $"{nameof(RaftOptions)}.{nameof(RaftOptions.LaneWindowBytes)}");
         Fits(
@@ -47,6 +47,12 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         if (!Enum.IsDefined(options.ReadMode))
         {
             Refuse($"{nameof(options.ReadMode)} is {options.ReadMode}, which is not a valid read mode");
+        }
+
+        if (!Enum.IsDefined(options.Packing))
+        {
+            var known = string.Join(", ", Enum.GetNames<RaftStatePacking>());
+            Refuse($"{nameof(options.Packing)} is {options.Packing}, which is none of {known}");
         }
 
         if (options.GrainStorageSerializer is null)

@@ -39,7 +39,7 @@ internal sealed class FamilyNotes(GroupRouter router)
         }
 
         var marks = (await FindStatesAsync(router, cancellationToken))
-            .Select(state => state.Operation.Serializer is { IsNone: false } mark ? mark : markOf(state.Payload))
+            .Select(state => state.Serializer is { IsNone: false } mark ? mark : markOf(state.Payload))
             .ToArray();
         var choice = marks.Length == 0 || marks.Contains(preferred) ? preferred : marks[0];
         return await DecideAsync(location, choice, cancellationToken);

@@ -38,6 +38,17 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     /// <summary>Whether all silos know the terms of long values.</summary>
     public bool TakesLongTerms => _catalog.FeatureLevel >= FeatureLevels.LongValues;
 
+    /// <summary>How writes are packed now: as configured, once all silos can read that.</summary>
+    public RaftStatePacking Packing
+    {
+        get => _catalog.FeatureLevel >= FeatureLevels.Packing ? field : RaftStatePacking.None;
+        init;
+    }
+
+    /// <summary>Compresses a plain write, if that is allowed and worth it. Its operation then has another mark.</summary>
+    public GrainCommand Pack(in GrainCommand plain) =>
+        Packing is RaftStatePacking.None ? plain : Envelope.Compress(plain);
+
     /// <summary>Tells the verdict of a state that can't be deserialized.</summary>
     public void OnUnreadable(GrainId grain, string stateName) =>
         _catalog.OnUnreadable(providerName, $"state '{stateName}' of the grain type {grain.Type}", $"{grain.Key}");

@@ -28,20 +28,20 @@ internal sealed class StateRecords(GroupRouter router, StateSerializers serializ
             return null;
         }
 
-        if (record.Damage is { } damage)
+        if (record.Open(out var plain) is { } damage)
         {
             throw new RaftException(
                 $"Group {group}: state '{stateName}' of grain {grainId}, version {record.Version}: {damage}."
             );
         }
 
-        var mark = record.Operation.Serializer;
+        var mark = plain.Serializer;
         if (mark.IsNone)
         {
             var location = await router.LocateAsync(grainId, stateName, cancellationToken);
-            mark = (await serializers.OfUnmarkedAsync(location, record.Payload, options, cancellationToken)).Mark;
+            mark = (await serializers.OfUnmarkedAsync(location, plain.Bytes, options, cancellationToken)).Mark;
         }
 
-        return new RaftStateRecord(grainId, stateName, mark, record.Payload, record.Version.ToString(), serializers);
+        return new RaftStateRecord(grainId, stateName, mark, plain.Bytes, record.Version.ToString(), serializers);
     }
 }

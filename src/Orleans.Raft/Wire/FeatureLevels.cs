@@ -92,8 +92,11 @@ internal static class FeatureLevels
     /// <summary>Groups of grain states purge the records of cleared states, and commands name a fence.</summary>
     public const int Purges = 15;
 
+    /// <summary>Large grain states are compressed.</summary>
+    public const int Packing = 16;
+
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = Purges;
+    public const int Known = Packing;
 
     /// <summary>The lowest level at which an upgrade can be held.</summary>
     public const int OldestHeld = OversizedLanes;
@@ -107,7 +110,8 @@ internal static class FeatureLevels
     public static string NewerThan(int level) =>
         level < Moves
             ? "moving states from or to another provider, long values in indexes, and dropping groups"
-            : "purging cleared states, noticing other writers during a move, and keeping Raft's copies after it";
+            : "packing large states, purging cleared states, noticing other writers during a move, "
+                + "and keeping Raft's copies after it";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

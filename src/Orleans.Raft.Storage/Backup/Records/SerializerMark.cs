@@ -8,8 +8,8 @@ namespace Orleans.Raft.Storage.Backup;
 /// <summary>
 /// Identifies the serializer that wrote a payload. The 20-bit number is stored in the write's
 /// operation id, so it takes no extra space and older releases preserve it. 0 comes from releases without
-/// marks; 1 to 15 are for Orleans' serializers; higher values are hashes of the serializer's name. Marks are on disk
-/// and must never change.
+/// marks; 1 to 15 are for Orleans' serializers and packed states; higher values are hashes of the serializer's name.
+/// Marks are on disk and must never change.
 /// </summary>
 internal readonly record struct SerializerMark(uint Value)
 {
@@ -20,6 +20,11 @@ internal readonly record struct SerializerMark(uint Value)
 
     /// <summary>Orleans' binary serializer, the provider's default.</summary>
     public static SerializerMark Binary { get; } = new(1);
+
+    /// <summary>Stands in for the serializer of a packed payload, which names the real one itself.</summary>
+    public static SerializerMark Packed { get; } = new(15);
+
+    public bool IsPacked => this == Packed;
 
     /// <summary>True for what was written before serializers were noted.</summary>
     public bool IsNone => Value == 0;

@@ -80,7 +80,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                     hits.Add(hit);
                 }
 
-                (bytes, last) = (bytes + record.Payload.Length, position);
+                (bytes, last) = (bytes + record.PageBytes, position);
             }
 
             return new IndexHits(hits, scan.HasMore ? PageToken.Encode(groups.Provider, whole, last.Span) : null);

@@ -155,7 +155,7 @@ internal sealed class IndexReads
                 }
 
                 records[at].Add(new IndexedRecord(position, record));
-                (count, bytes) = (count + 1, bytes + position.Length + record.Payload.Length);
+                (count, bytes) = (count + 1, bytes + position.Length + record.PageBytes);
                 Advance(at);
             }
         }
@@ -280,7 +280,7 @@ internal sealed class IndexReads
                 records.Add(new IndexedRecord(grainKey, Wanted(record, read), lacksEntry));
             }
 
-            bytes += row.Value.Length;
+            bytes += Math.Max(row.Value.Length, record.PageBytes);
         }
 
         return Verdict(IndexVerdict.Done) with

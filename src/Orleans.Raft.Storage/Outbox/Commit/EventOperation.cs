@@ -18,6 +18,9 @@ internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, 
     /// <summary>Whether it takes events of the grain.</summary>
     public bool HasAdded => _added.Length > 0;
 
+    /// <summary>Whether the group copies its payload into the change feed, whose readers do not unpack it.</summary>
+    public bool HasChange => change is not null;
+
     /// <summary>Whether an earlier write with such events has an unknown outcome.</summary>
     public bool FollowsLostEvents => _lost.Length > 0;
 

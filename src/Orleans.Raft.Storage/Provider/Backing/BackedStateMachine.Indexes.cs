@@ -70,7 +70,7 @@ internal sealed partial class BackedStateMachine
                             }
                             : new IndexedRecord(listed.Position, record, IsUnconfirmed: !areStates)
                     );
-                    bytes += record.Payload.Length;
+                    bytes += record.PageBytes;
                 }
             }
         }

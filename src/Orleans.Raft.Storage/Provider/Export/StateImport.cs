@@ -31,6 +31,7 @@ internal sealed class StateImport(
 
         var location = await router.LocateAsync(state.GrainId, state.StateName, cancellationToken);
         var command = GrainCommand.Write(location, OperationIds.Next(state.Mark), Expectation.Absent, state.Payload);
+        command = router.Pack(command);
         var wasCleared = false;
         for (var attempt = 1; ; attempt++)
         {

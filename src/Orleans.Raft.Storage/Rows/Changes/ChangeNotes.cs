@@ -81,7 +81,7 @@ internal sealed class ChangeNotes(ISlotMachine machine)
         if (query.PageBytes > 0 && answer.Rounds.Cover(query.Since))
         {
             var facts = machine.Facts.Of(view);
-            answer.Page = ChangePages.Read(view, query, answer.Rounds.Round, key => Owns(facts, key));
+            answer.Page = ChangePages.Read(view, query, answer.Rounds.Round, machine.Layout, key => Owns(facts, key));
         }
 
         return answer;

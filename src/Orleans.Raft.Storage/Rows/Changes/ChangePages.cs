@@ -48,8 +48,15 @@ internal static class ChangePages
     /// <param name="view">The view at the mark.</param>
     /// <param name="query">What is asked for.</param>
     /// <param name="lastRound">The view's round.</param>
+    /// <param name="layout">The family's layout.</param>
     /// <param name="owns">Whether the group owns a row. It may still have notes of slots that it has given up.</param>
-    public static ChangePage Read(QueryView view, ChangeQuery query, uint lastRound, Func<byte[], bool> owns)
+    public static ChangePage Read(
+        QueryView view,
+        ChangeQuery query,
+        uint lastRound,
+        IRowLayout layout,
+        Func<byte[], bool> owns
+    )
     {
         var (keys, isAll) = NextKeys(view, query, lastRound);
         var (page, bytes) = (new ChangePage { Index = view.Index, IsLast = isAll }, 0L);
@@ -61,6 +68,7 @@ internal static class ChangePages
                 if (view.Get(key) is { } value)
                 {
                     row.Value = UnsafeByteOperations.UnsafeWrap(value);
+                    bytes += layout.GrowthOf(new(key, value));
                 }
 
                 if (!TryAdd(page, row, query.PageBytes, ref bytes))

@@ -39,6 +39,9 @@ internal interface IRowLayout
     /// <summary>Why a copy of a row would be incomplete; null if it can be copied.</summary>
     string? WhyIncomplete(StateRow row) => null;
 
+    /// <summary>By how many bytes a row grows when its reader unpacks it.</summary>
+    int GrowthOf(StateRow row) => 0;
+
     /// <summary>Whether backups have a row.</summary>
     bool IsBackedUp(ReadOnlySpan<byte> key) => key[0] is not (0 or byte.MaxValue);
 }

@@ -1,3 +1,4 @@
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.States;
@@ -7,7 +8,7 @@ namespace Orleans.Raft.Storage.States;
 /// <param name="Operation">The storage operation that made that write.</param>
 /// <param name="Exists">False for a cleared state, whose ETag is kept.</param>
 /// <param name="Checksum">Of the payload, made where the state was serialized and checked where it is read.</param>
-/// <param name="Payload">The serialized state; empty when cleared.</param>
+/// <param name="Payload">The serialized state or its <see cref="Envelope"/>; empty when cleared.</param>
 internal readonly record struct GrainRecord(
     RecordVersion Version,
     OperationId Operation,
@@ -18,6 +19,15 @@ internal readonly record struct GrainRecord(
 {
     /// <summary>The state's <see cref="StateTerms"/>; empty if no index covers it.</summary>
     public ReadOnlyMemory<byte> Terms { get; init; }
+
+    /// <summary>Which serializer wrote the state.</summary>
+    public SerializerMark Serializer => Trailer?.Serializer ?? Operation.Serializer;
+
+    /// <summary>The length of the state as it was serialized.</summary>
+    public int StateBytes => Trailer?.Length ?? Payload.Length;
+
+    /// <summary>What it counts for in a page, which must be bounded both on its way and once it is unpacked.</summary>
+    public int PageBytes => Math.Max(StateBytes, Payload.Length);
 
     /// <summary>True if the state exists and this record holds its payload, with a matching checksum.</summary>
     public bool IsComplete => Exists && GrainCommand.ChecksumOf(Payload.Span) == Checksum;
@@ -30,6 +40,21 @@ internal readonly record struct GrainRecord(
                 + " Set it again; nothing is lost"
         : $"checksum {Checksum:x16} expected, {found:x16} found. The answering replica's copy, or what carried it here, "
             + $"is damaged";
+
+    private (SerializerMark Serializer, int Length, ulong Checksum)? Trailer =>
+        Operation.Serializer.IsPacked ? Envelope.TrailerOf(Payload) : null;
+
+    /// <summary>Checks the payload and unpacks it. Returns what is wrong with it, or else null.</summary>
+    public string? Open(out PlainState state)
+    {
+        var damage = Damage;
+        var opened =
+            damage is not null ? null
+            : Operation.Serializer.IsPacked ? Envelope.TryOpen(Payload)
+            : new PlainState(Operation.Serializer, Payload);
+        state = opened ?? default;
+        return opened is null ? damage ?? "it can't be unpacked. Restore the state from a backup" : null;
+    }
 
     /// <inheritdoc/>
     public override string ToString() => $"{Version} {(Exists ? "exists" : "cleared")} by {Operation}";

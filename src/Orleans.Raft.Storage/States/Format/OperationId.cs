@@ -26,6 +26,9 @@ internal readonly record struct OperationId(ulong Process, ulong Number)
     /// <summary>Which serializer wrote the operation's payload.</summary>
     public SerializerMark Serializer => new((uint)(Number >> CounterBits));
 
+    /// <summary>The same operation with another mark.</summary>
+    public OperationId With(SerializerMark mark) => new(Process, Number & ((1UL << CounterBits) - 1), mark);
+
     /// <inheritdoc/>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Process:x16}:{Number}");
 

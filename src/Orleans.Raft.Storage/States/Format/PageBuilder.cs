@@ -12,13 +12,13 @@ internal sealed class PageBuilder(int pageBytes)
     /// <summary>Adds a record; false where the page is full without it.</summary>
     public bool TryAdd(in KeyedRecord item)
     {
-        if (Records.Count > 0 && _bytes + item.Record.Payload.Length > pageBytes)
+        if (Records.Count > 0 && _bytes + item.Record.PageBytes > pageBytes)
         {
             return false;
         }
 
         Records.Add(item);
-        _bytes += item.Key.Length + item.Record.Payload.Length;
+        _bytes += item.Key.Length + item.Record.PageBytes;
         return true;
     }
 
