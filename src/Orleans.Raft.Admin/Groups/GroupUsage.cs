@@ -36,7 +36,14 @@ internal sealed class GroupUsage(string family, bool hasStates)
 
     public void Add(StateRow row)
     {
+        // A base counts as a part of its record.
+        if (hasStates && BaseRow.IsBase(row.Key))
+        {
+            return;
+        }
+
         var bytes = row.Key.Length + row.Value.Length;
+        bytes += hasStates && RecordRow.HasBase(row) ? RecordRow.Decode(row.Value).BaseBytes : 0;
         var part = row.Key[0] switch
         {
             _ when !hasStates => "rows",

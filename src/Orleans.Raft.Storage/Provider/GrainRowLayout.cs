@@ -14,7 +14,7 @@ internal sealed class GrainRowLayout(string serviceId, GroupOrigin origin) : IRo
     /// <inheritdoc/>
     public int SlotOf(ReadOnlySpan<byte> key) =>
         key is [StoredTags.StateRows.MoveGate] or [StoredTags.StateRows.PurgeFence, ..] ? IRowLayout.Shared
-        : !MoveRows.IsOfStates(key[0]) ? IndexKeys.SlotOf(key) ?? OutboxKeys.SlotOf(key)
+        : !MoveRows.IsOfStates(key[0]) && !IsPiece(key) ? IndexKeys.SlotOf(key) ?? OutboxKeys.SlotOf(key)
         : !RecordKey.TryParse(key[1..], out var grain, out var state) ? IRowLayout.Stays
         : key[1..].SequenceEqual(FamilyNotes.UnmarkedKey) ? IRowLayout.Shared
         : GrainSlot.Of(origin.SlotRule, serviceId, origin.Id.Name, grain, state);
@@ -22,6 +22,20 @@ internal sealed class GrainRowLayout(string serviceId, GroupOrigin origin) : IRo
     /// <inheritdoc/>
     public bool IsBackedUp(ReadOnlySpan<byte> key) =>
         RecordRow.IsRecord(key) || key[0] == OutboxKeys.Events.From.Span[0];
+
+    /// <inheritdoc/>
+    public bool IsPiece(ReadOnlySpan<byte> key) => BaseRow.IsBase(key);
+
+    /// <inheritdoc/>
+    public byte[] WholeOf(StateRow row, RowLookup pieces) =>
+        RecordRow.HasBase(row)
+            ? RecordRow.Encode(
+                BaseRow.Join(RecordRow.Decode(row.Value), row.Key.AsSpan(1), pieces) with
+                {
+                    BaseBytes = 0,
+                }
+            )
+            : row.Value;
 
     /// <inheritdoc/>
     public int GrowthOf(StateRow row) =>

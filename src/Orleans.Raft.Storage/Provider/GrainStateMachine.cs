@@ -113,10 +113,13 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         command.Span is [GrainCommand.Format or GrainCommand.FormatWithParts or OutboxMessage.Format, ..];
 
     /// <inheritdoc/>
+    /// <remarks>A command that gives up a base must read the record to know that.</remarks>
     public bool Accepts(ReadOnlyMemory<byte> command, byte[]? row) =>
         (row is null ? null : RecordRow.TryDecode(row)) is var stored
         && (row is null || stored is not null)
-        && GrainCommand.ConditionOf(OutboxWrite.Unwrap(command)).Expectation.Holds(stored);
+        && GrainCommand.ConditionOf(OutboxWrite.Unwrap(command)) is var (_, expectation, part)
+        && expectation.Holds(stored)
+        && (part?.Fits(stored) ?? stored is not { BaseBytes: > 0 });
 
     /// <inheritdoc/>
     /// <remarks>The terms say which entries of indexes the command must delete.</remarks>
@@ -143,8 +146,28 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         : IndexRead.TryDecode(query, out var read) ? IndexKeys.DefinitionOf(read.Index)
         : [];
 
+    /// <inheritdoc/>
+    public bool HasPieces(StateRow row) => RecordRow.HasBase(row);
+
     /// <summary>The record that a query reads, as the rows have it.</summary>
-    public GrainAnswer Get(IStateReader rows, in GrainQuery query)
+    public GrainAnswer Get(GenerationRows rows, in GrainQuery query)
+    {
+        var answer = Find(rows, query);
+        return answer.Record is { BaseBytes: > 0 } ? WithBase(rows, query, answer) : answer;
+    }
+
+    // A view is needed only if a write has replaced the base since the record was read.
+    private GrainAnswer WithBase(GenerationRows rows, GrainQuery query, GrainAnswer answer) =>
+        BaseRow.Join(answer.Record!.Value, query.Key.Span, rows.Get) is var joined
+        && joined.BaseBytes > 0
+        && rows.IsLive
+            ? rows.AtOneMoment(now => Get(now, query))
+            : answer with
+            {
+                Record = joined,
+            };
+
+    private GrainAnswer Find(GenerationRows rows, in GrainQuery query)
     {
         var facts = _facts.Of(rows);
         if (!facts.Owns(query.Slot))
@@ -223,6 +246,11 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             return new GrainAnswer(GrainVerdict.Conflict, facts.Groups, stored);
         }
 
+        if (hint.IsNone && command.Base?.Fits(stored) is false)
+        {
+            return new GrainAnswer(GrainVerdict.NoBase, facts.Groups, null);
+        }
+
         var fence = row is null && !hint.HasRow ? _tombstones.FenceOf(rows, command.Key.Span) : command.Fence;
         if (fence != command.Fence)
         {
@@ -234,6 +262,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             return new GrainAnswer(GrainVerdict.OutboxFull, facts.Groups, null);
         }
 
+        BaseRow.Apply(rows, command, stored);
         var terms = _indexes.Apply(rows, facts, command, stored?.Terms ?? hint.Excerpt);
         if (isMoving)
         {
@@ -261,11 +290,13 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             new RecordVersion(facts.Incarnation, position.Index, position.Offset),
             command.Operation,
             Exists: command.Kind is GrainCommandKind.Write,
-            command.Checksum,
-            command.Payload
+            command.Base?.Checksum ?? command.Checksum,
+            command.Payload[(command.Base?.SentBytes ?? 0)..]
         )
         {
             Terms = command.Terms,
+            BaseId = command.Base?.Id ?? 0,
+            BaseBytes = command.Base?.Bytes ?? 0,
         };
         rows.Put(key, RecordRow.Encode(written));
         if (!written.Exists)
@@ -290,9 +321,15 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         return owned.Label(scope.Complete(ExportPage.Read(view, query, owned.Scan)).Encode());
     }
 
-    private byte[] List(GenerationRows rows, in GrainQuery query)
+    private byte[] List(GenerationRows rows, GrainQuery query) => rows.AtOneMoment(now => ListPage(now, query));
+
+    private byte[] ListPage(GenerationRows rows, in GrainQuery query)
     {
-        var (owned, builder, after) = (new OwnedRows(this, rows), new PageBuilder(query.PageBytes), query.Key);
+        var (owned, builder, after) = (
+            new OwnedRows(this, rows),
+            new PageBuilder(query.PageBytes, rows.Get),
+            query.Key
+        );
         GrainPage? full = null;
         owned.Scan(RecordRow.KeyOf(after.Span), default, row =>
             RecordRow.IsRecord(row.Key)

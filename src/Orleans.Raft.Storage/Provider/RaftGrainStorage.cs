@@ -25,6 +25,7 @@ internal sealed partial class RaftGrainStorage(
     StateSerializers serializers,
     IActivatorProvider activators,
     ProviderOutbox outbox,
+    StatePacker packer,
     ILogger logger
 ) : IGrainStorage, IOutboxStorage
 {
@@ -295,11 +296,34 @@ internal sealed partial class RaftGrainStorage(
         }
 
         await (events?.PrepareAsync(command, cancellationToken) ?? default);
-        command = events is { HasChange: true } ? command : router.Pack(command);
-        var answer = await DecideAsync(command, location, id, grainState, events, cancellationToken);
+        var answer = Envelope.Suits(command)
+            ? await DecideLargeAsync(command, location, id, grainState, events, cancellationToken)
+            : await DecideAsync(command, location, id, grainState, events, cancellationToken);
         RequireVerdict(answer is { Verdict: GrainVerdict.Written, Record: not null }, answer, location, id);
         grainState.ETag = answer.Record?.Version.ToString();
         grainState.RecordExists = true;
+    }
+
+    private async Task<GrainAnswer> DecideLargeAsync<T>(
+        GrainCommand plain,
+        StateLocation location,
+        StateId id,
+        IGrainState<T> grainState,
+        EventOperation? events,
+        CancellationToken cancellationToken
+    )
+    {
+        var answer = await SendAsync(
+            events is { HasChange: true } ? new(plain) : packer.Pack(id.Grain, id.Name, plain)
+        );
+        return answer.Verdict is GrainVerdict.NoBase ? await SendAsync(PatchPolicy.Pack(plain, history: null)) : answer;
+
+        async Task<GrainAnswer> SendAsync(PackedWrite write)
+        {
+            var decided = await DecideAsync(write.Command, location, id, grainState, events, cancellationToken);
+            packer.OnAnswered(id.Grain, id.Name, plain.Payload.Length, write, decided);
+            return decided;
+        }
     }
 
     private static DeclaredIndex? FindNewValues(LocalIndex[] indexes, object? state) =>
@@ -495,9 +519,9 @@ internal sealed partial class RaftGrainStorage(
             return await DecideAsync(command, location, id, grainState, events, cancellationToken, wait);
         }
 
-        if (answer.Verdict is GrainVerdict.OutboxFull)
+        if (answer.Verdict is GrainVerdict.OutboxFull or GrainVerdict.NoBase)
         {
-            throw events!.Full(location.Group.Id);
+            return answer.Verdict is GrainVerdict.NoBase ? answer : throw events!.Full(location.Group.Id);
         }
 
         _doubtful.Remove(grainState);
@@ -597,6 +621,7 @@ internal sealed partial class RaftGrainStorage(
             );
         }
 
+        packer.OnRead(id.Grain, id.Name, record, plain);
         var mark = plain.Serializer;
         var serializer = mark.IsNone
             ? await serializers.OfUnmarkedAsync(location, plain.Bytes, options.ReadMode, cancellationToken)

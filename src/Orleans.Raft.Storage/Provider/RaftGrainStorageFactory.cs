@@ -1,8 +1,10 @@
+using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Indexes;
@@ -43,8 +45,10 @@ internal static class RaftGrainStorageFactory
         var activators = services.GetRequiredService<IActivatorProvider>();
         var logger = services.GetSummarizedLog<RaftGrainStorage>();
         var outbox = new ProviderOutbox(name, options, services);
+        var meter = services.GetService<IMeterFactory>()?.Create(RaftMetrics.Name);
+        var packer = new StatePacker(name, router, services.GetRequiredService<BaseCache>(), meter);
         services.GetKeyedService<ProviderCheck>(name)?.IsCreated = true;
-        return new RaftGrainStorage(name, options, router, serializers, activators, outbox, logger)
+        return new RaftGrainStorage(name, options, router, serializers, activators, outbox, packer, logger)
         {
             Interceptor = services.GetService<IWriteInterceptor>(),
             Ledger = ClusterLedger.Of(services),

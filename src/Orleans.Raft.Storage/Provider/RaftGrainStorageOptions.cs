@@ -58,8 +58,8 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions,
     /// How large states are written. It may be changed at any time, and may differ between silos. States in the change
     /// feed, and those of a provider with a backing storage, are written as they are serialized.
     /// </summary>
-    /// <value><see cref="RaftStatePacking.Compress"/> by default.</value>
-    public RaftStatePacking Packing { get; set; } = RaftStatePacking.Compress;
+    /// <value><see cref="RaftStatePacking.Patch"/> by default.</value>
+    public RaftStatePacking Packing { get; set; } = RaftStatePacking.Patch;
 
     /// <summary>
     /// True: a grain whose write or clear has failed is deactivated when its running calls have ended, so its next call

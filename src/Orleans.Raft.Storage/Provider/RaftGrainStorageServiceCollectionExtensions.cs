@@ -75,6 +75,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         );
         services.ConfigureNamedOptionForLogging<RaftGrainStorageOptions>(name);
         services.TryAddSingleton<BusyStates>();
+        services.TryAddSingleton(static _ => BaseCache.ForMemory(Platform.Current.MemoryBytes));
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateCatalog(provider, name));
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateSerializers(provider, name));
         services.AddKeyedSingleton<IStateList>(name, (provider, _) =>

@@ -116,6 +116,7 @@ internal static class StoredTags
     public abstract class StateRows : GroupRows
     {
         public const byte Record = 1;
+        public const byte Base = 2;
         public const byte OutboxHead = 80;
         public const byte OutboxEvent = 81;
         public const byte IndexEntry = 91;

@@ -92,7 +92,7 @@ internal static class FeatureLevels
     /// <summary>Groups of grain states purge the records of cleared states, and commands name a fence.</summary>
     public const int Purges = 15;
 
-    /// <summary>Large grain states are compressed.</summary>
+    /// <summary>Large grain states are compressed, or stored as a base and a patch.</summary>
     public const int Packing = 16;
 
     /// <summary>The highest that these binaries know.</summary>

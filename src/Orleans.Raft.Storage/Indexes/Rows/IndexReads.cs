@@ -253,7 +253,7 @@ internal sealed class IndexReads
         return
             RecordRow.Find(_rows, _index.RowOf(IndexKeys.GrainKeyOf(position).Span)) is { } record
             && StateTerms.Find(record.Terms, _index.Id)?.Contains(IndexKeys.TermOf(position).Span) is true
-            ? Wanted(record, read) with
+            ? Wanted(record, IndexKeys.GrainKeyOf(position), read) with
             {
                 Terms = default,
             }
@@ -277,7 +277,7 @@ internal sealed class IndexReads
             if (record.Exists && _owned.Contains(slot))
             {
                 var lacksEntry = read.Wants(IndexReadFlags.CheckEntries) && !HasEntries(record, grainKey, (ushort)slot);
-                records.Add(new IndexedRecord(grainKey, Wanted(record, read), lacksEntry));
+                records.Add(new IndexedRecord(grainKey, Wanted(record, grainKey, read), lacksEntry));
             }
 
             bytes += Math.Max(row.Value.Length, record.PageBytes);
@@ -290,8 +290,10 @@ internal sealed class IndexReads
         };
     }
 
-    private static GrainRecord Wanted(GrainRecord record, IndexRead read) =>
-        read.Wants(IndexReadFlags.Payloads) ? record : record with { Payload = default };
+    private GrainRecord Wanted(GrainRecord record, ReadOnlyMemory<byte> grainKey, IndexRead read) =>
+        !read.Wants(IndexReadFlags.Payloads) ? record with { Payload = default, BaseBytes = 0 }
+        : record.BaseBytes > 0 ? BaseRow.Join(record, _index.RowOf(grainKey.Span).AsSpan(1), _rows.Get)
+        : record;
 
     private bool HasEntries(GrainRecord record, ReadOnlyMemory<byte> grainKey, ushort slot)
     {

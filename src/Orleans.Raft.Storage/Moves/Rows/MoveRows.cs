@@ -116,7 +116,8 @@ internal sealed class MoveRows(IRowLayout layout)
         {
             foreach (var table in (ReadOnlySpan<byte>)[Records, Pending, Mirrored, Unlisted])
             {
-                parts.Add(rows.Get([table, .. body.Span]));
+                byte[] key = [table, .. body.Span];
+                parts.Add(rows.Get(key) is { } value ? layout.WholeOf(new(key, value), rows.Get) : null);
             }
         }
         else
@@ -320,6 +321,7 @@ internal sealed class MoveRows(IRowLayout layout)
                 var slot = (ushort)layout.SlotOf(row.Key);
                 var delete = new GrainCommand(GrainCommandKind.Delete, slot, 0, default, default, key, 0, default);
                 indexes.Apply(rows, facts, delete, RecordRow.Decode(row.Value).Terms);
+                BaseRow.Apply(rows, delete, RecordRow.Decode(row.Value));
                 rows.Delete(row);
                 break;
 

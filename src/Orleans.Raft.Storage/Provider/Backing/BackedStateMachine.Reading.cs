@@ -96,9 +96,19 @@ internal sealed partial class BackedStateMachine
         var key = KeyOf(place, rowKey);
         while (true)
         {
-            if (_decided.TryGet(place, rowKey, out var decided))
+            if (_decided.TryGet(place, rowKey, out var decided) && decided is not { BaseId: not 0 })
             {
                 return decided;
+            }
+
+            if (record.BaseBytes > 0 || (decided is not null && record.BaseId == 0))
+            {
+                var joined = BaseRow.FindJoined(place.Rows, rowKey);
+                return joined is { BaseId: not 0 }
+                    ? joined
+                    : throw new StateElsewhereException(
+                        $"{_group}: row {key} is moving to or from the backing storage"
+                    );
             }
 
             if (IsKeptHere(record))

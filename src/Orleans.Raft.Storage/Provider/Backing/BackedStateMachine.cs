@@ -25,7 +25,8 @@ namespace Orleans.Raft.Storage.Provider;
 /// <see cref="ProjectAsync(ReplicaPlace, IReadOnlyList{DecidedRow})"/> writes the resulting payloads to the storage, and
 /// retries until it has taken all. Only then does the engine store its rows, from which <see cref="Reduce"/> has removed
 /// the payloads, and the applied index. After a crash the Raft log therefore still has every payload that the storage may
-/// lack. Payloads that are too large for the storage stay in the engine.
+/// lack. Payloads that are too large for the storage stay in the engine. So do those with a base, which only silos
+/// without a backing storage write.
 /// </para>
 /// <para>
 /// A read takes the payload from the storage, and uses it only if its version and checksum match the engine's row.
@@ -109,7 +110,7 @@ internal sealed partial class BackedStateMachine(
     public byte[] Reduce(byte[] key, byte[] value) =>
         RecordRow.IsRecord(key)
         && !_keepsPayloads
-        && RecordRow.Decode(value) is var record
+        && RecordRow.Decode(value) is { BaseId: 0 } record
         && record.Payload.Length <= _largest
         && !_decided.NotStored.ContainsKey(record.Version)
             ? RecordRow.Encode(record, withPayload: false)
@@ -226,7 +227,7 @@ internal sealed partial class BackedStateMachine(
     {
         Task Keep(BackedPayload overwritten) => KeepAsync(place, overwritten);
         var key = KeyOf(place, rowKey);
-        if (record is not { Exists: true } written || written.Payload.Length > _largest)
+        if (record is not { Exists: true, BaseId: 0 } written || written.Payload.Length > _largest)
         {
             await backing.ClearAsync(key, record?.Version, Keep, _stopping.Token).ConfigureAwait(false);
         }
@@ -243,7 +244,8 @@ internal sealed partial class BackedStateMachine(
     // A complete payload in the engine's row is used whatever the limit is now. Only if the engine keeps all payloads
     // does the limit decide whether the storage should have a copy.
     private bool IsKeptHere(in GrainRecord record) =>
-        (!_keepsPayloads || record.Payload.Length > _largest) && !record.Payload.IsEmpty && record.IsComplete;
+        record.BaseId != 0
+        || ((!_keepsPayloads || record.Payload.Length > _largest) && !record.Payload.IsEmpty && record.IsComplete);
 
     private GrainId KeyOf(ReplicaPlace place, byte[] rowKey) =>
         BackingRows.KeyOf(place, _group, RecordRow.RecordKeyOf(rowKey).Span);

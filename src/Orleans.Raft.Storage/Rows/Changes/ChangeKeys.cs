@@ -42,5 +42,9 @@ internal static class ChangeKeys
         public byte[]? Seek(ReadOnlySpan<byte> key, SlotRange slots) => key[0] == 0 ? null : family.Seek(key, slots);
 
         public string? WhyIncomplete(StateRow row) => family.WhyIncomplete(row);
+
+        public bool IsPiece(ReadOnlySpan<byte> key) => family.IsPiece(key);
+
+        public byte[] WholeOf(StateRow row, RowLookup pieces) => family.WholeOf(row, pieces);
     }
 }

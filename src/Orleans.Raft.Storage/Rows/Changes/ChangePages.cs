@@ -67,7 +67,7 @@ internal static class ChangePages
                 var row = new ChangedRow { Key = UnsafeByteOperations.UnsafeWrap(key) };
                 if (view.Get(key) is { } value)
                 {
-                    row.Value = UnsafeByteOperations.UnsafeWrap(value);
+                    row.Value = UnsafeByteOperations.UnsafeWrap(layout.WholeOf(new(key, value), view.Get));
                     bytes += layout.GrowthOf(new(key, value));
                 }
 

@@ -21,6 +21,9 @@ internal interface ISlotMachine : IScanningStateMachine, IViewingStateMachine, I
     bool AffectsBackups(ReadOnlyMemory<byte> command) => true;
 }
 
+/// <summary>The value of a row; null if there is none.</summary>
+internal delegate byte[]? RowLookup(ReadOnlySpan<byte> key);
+
 /// <summary>Tells the slot of a row from its key. The keys 0 and 255 and all that begin with them are the layer's own.</summary>
 internal interface IRowLayout
 {
@@ -38,6 +41,12 @@ internal interface IRowLayout
 
     /// <summary>Why a copy of a row would be incomplete; null if it can be copied.</summary>
     string? WhyIncomplete(StateRow row) => null;
+
+    /// <summary>Whether a row is a piece of another one, and leaves its group only as a part of that.</summary>
+    bool IsPiece(ReadOnlySpan<byte> key) => false;
+
+    /// <summary>The value of a row together with its pieces, which must be of the same moment.</summary>
+    byte[] WholeOf(StateRow row, RowLookup pieces) => row.Value;
 
     /// <summary>By how many bytes a row grows when its reader unpacks it.</summary>
     int GrowthOf(StateRow row) => 0;

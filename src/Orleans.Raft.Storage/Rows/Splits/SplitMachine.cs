@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
 /// Lets a group take part in splits, whatever its family stores. It applies the commands of a <see cref="SplitDriver"/>,
-/// which explains the steps, and passes all others on, through the group's <see cref="ChangeNotes"/>. Rows are copied byte for byte, so ETags stay valid.
+/// which explains the steps, and passes all others on, through the group's <see cref="ChangeNotes"/>. Rows keep their content, so ETags stay valid.
 /// </summary>
 /// <param name="origin">The group.</param>
 /// <param name="machine">The family's own state machine.</param>
@@ -130,6 +130,9 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
 
     /// <inheritdoc/>
     public byte[] RowOfQuery(ReadOnlyMemory<byte> query) => machine.RowOfQuery(query);
+
+    /// <inheritdoc/>
+    public bool HasPieces(StateRow row) => machine.HasPieces(row);
 
     private static ulong TokenOf(SplitProgress progress) => XxHash64.HashToUInt64(progress.ToByteArray());
 

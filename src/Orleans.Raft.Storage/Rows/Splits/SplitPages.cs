@@ -104,14 +104,20 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
             wantsMore
         );
 
-    private SplitRow CopyOf(byte[] key, byte[]? value)
+    // A recovery may cut the copy short after any page, so no row of it may depend on another one.
+    private SplitRow? CopyOf(byte[] key, byte[]? value)
     {
+        if (layout.IsPiece(key))
+        {
+            return null;
+        }
+
         var copy = new SplitRow { Key = UnsafeByteOperations.UnsafeWrap(key) };
         if (value is not null)
         {
             copy.Value = layout.WhyIncomplete(new StateRow(key, value)) is { } reason
                 ? throw new InvalidOperationException($"A row can't be copied: {reason}.")
-                : UnsafeByteOperations.UnsafeWrap(value);
+                : UnsafeByteOperations.UnsafeWrap(layout.WholeOf(new StateRow(key, value), rows.Get));
         }
 
         return copy;

@@ -23,6 +23,22 @@ internal static class CommandParts
     /// <summary>The part for <see cref="GrainCommand.Fence"/>.</summary>
     public const byte Fence = 130;
 
+    /// <summary>The part for <see cref="GrainCommand.Base"/>.</summary>
+    public const byte Base = 131;
+
+    /// <summary>Finds that part, without any check of the others.</summary>
+    public static BasePart? FindBase(ReadOnlyMemory<byte> parts)
+    {
+        BasePart? found = null;
+        for (var reader = new ByteReader(parts); !reader.IsAtEnd && !reader.IsBroken; )
+        {
+            var (number, content) = (reader.Byte(), reader.Bytes(reader.UInt16()));
+            found = number == Base ? BasePart.TryDecode(content) : found;
+        }
+
+        return found;
+    }
+
     /// <summary>Adds parts to their command; false if the bytes are not a well-formed sequence of parts.</summary>
     /// <exception cref="NotSupportedException">A required part is unknown to this release.</exception>
     public static bool TryRead(ReadOnlyMemory<byte> parts, ref GrainCommand command)
@@ -44,6 +60,14 @@ internal static class CommandParts
             else if (number == Fence && content.Length == sizeof(ulong))
             {
                 command = command with { Fence = new ByteReader(content).UInt64() };
+            }
+            else if (number == Base && content.Length == BasePart.Size)
+            {
+                command = command with { Base = BasePart.TryDecode(content) };
+                if (command.Base is null || command.Base.SentBytes >= command.Payload.Length)
+                {
+                    return false;
+                }
             }
             else if (number >= FirstNeeded)
             {

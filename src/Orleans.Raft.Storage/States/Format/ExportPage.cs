@@ -22,7 +22,7 @@ internal sealed record ExportPage(Guid View, long Index, ReadOnlyMemory<byte> Ne
     /// <param name="scan">Gives the rows of the view that are exported; null for all.</param>
     public static ExportPage Read(QueryView view, in GrainQuery query, RowPage.RowScan? scan = null)
     {
-        var page = new PageBuilder(query.PageBytes);
+        var page = new PageBuilder(query.PageBytes, view.Get);
         var after = query.Key;
         var next = after;
         var isLast = true;

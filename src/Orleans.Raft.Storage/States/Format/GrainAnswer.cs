@@ -23,6 +23,9 @@ internal enum GrainVerdict : byte
     /// <summary>The group does not own the slot: another one does. Nothing changed.</summary>
     NotOwned = 6,
 
+    /// <summary>The command is a patch to a base that the record does not have. Nothing changed.</summary>
+    NoBase = 7,
+
     /// <summary>The command has events for a lane of the outbox that is full. Nothing changed.</summary>
     OutboxFull = 80,
 
@@ -37,7 +40,8 @@ internal enum GrainVerdict : byte
 /// The answer to a command or to a query for one record. Format 1, little-endian: format byte, verdict byte, flags byte
 /// (bit 0 a record follows, bit 1 it exists, bit 2 it has terms), number of groups (2, 0 while it is not fixed), then of
 /// the record version (20), operation (16), and for a read checksum (8), terms (4 + n, if any) and payload.
-/// The verdict <see cref="GrainVerdict.Fenced"/> has the fence (8) in place of a record.
+/// The verdict <see cref="GrainVerdict.Fenced"/> has the fence (8) in place of a record. With bit 3 of the flags,
+/// the id of the record's base (8) follows the checksum.
 /// </summary>
 /// <param name="Verdict">What was decided.</param>
 /// <param name="Groups">Number of groups of the provider, as the answering group knows it.</param>
@@ -47,6 +51,7 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
     private const byte RecordFlag = 1;
     private const byte ExistsFlag = 2;
     private const byte TermsFlag = 4;
+    private const byte BaseFlag = 8;
     private const int HeaderSize = 3 + sizeof(ushort);
 
     /// <summary>The <see cref="GrainCommand.Fence"/> that a fenced command must name.</summary>
@@ -58,6 +63,8 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
         var withPayload = Verdict is GrainVerdict.Read;
         var payloadSize = withPayload && Record is { } read ? sizeof(ulong) + read.Payload.Length : 0;
         var terms = withPayload ? Record?.Terms ?? default : default;
+        var hasBase = withPayload && Record is { BaseId: not 0 };
+        payloadSize += hasBase ? sizeof(ulong) : 0;
         payloadSize += terms.IsEmpty ? 0 : sizeof(int) + terms.Length;
         payloadSize += Verdict is GrainVerdict.Fenced ? sizeof(ulong) : 0;
         var bytes = new byte[HeaderSize + (Record is null ? 0 : RecordVersion.Size + OperationId.Size) + payloadSize];
@@ -65,6 +72,7 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
         writer.Byte(GrainCommand.Format);
         writer.Byte((byte)Verdict);
         var flags = Record is null ? 0 : RecordFlag | (Record.Value.Exists ? ExistsFlag : 0);
+        flags |= hasBase ? BaseFlag : 0;
         writer.Byte((byte)(terms.IsEmpty ? flags : flags | TermsFlag));
         writer.UInt16(Groups);
         if (Verdict is GrainVerdict.Fenced)
@@ -79,6 +87,11 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
             if (withPayload)
             {
                 writer.UInt64(record.Checksum);
+                if (hasBase)
+                {
+                    writer.UInt64(record.BaseId);
+                }
+
                 if (!terms.IsEmpty)
                 {
                     writer.Bytes(terms.Span);
@@ -106,11 +119,13 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
         {
             var (version, operation) = (reader.Version(), reader.Operation());
             var checksum = verdict is GrainVerdict.Read ? reader.UInt64() : 0;
+            var baseId = (flags & BaseFlag) != 0 ? reader.UInt64() : 0;
             var terms = (flags & TermsFlag) != 0 ? reader.Bytes() : default;
             var payload = verdict is GrainVerdict.Read ? reader.Rest() : default;
             record = new GrainRecord(version, operation, (flags & ExistsFlag) != 0, checksum, payload)
             {
                 Terms = terms,
+                BaseId = baseId,
             };
         }
 
@@ -120,7 +135,7 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
             || verdict
                 is < GrainVerdict.Written
                     or (
-                        > GrainVerdict.NotOwned
+                        > GrainVerdict.NoBase
                         and not (GrainVerdict.OutboxFull or GrainVerdict.Moved or GrainVerdict.Fenced)
                     )
         )

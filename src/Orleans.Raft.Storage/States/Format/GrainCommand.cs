@@ -88,6 +88,9 @@ internal readonly record struct GrainCommand(
     /// </summary>
     public ulong Fence { get; init; }
 
+    /// <summary>The base that a write sets or keeps, from <see cref="Wire.FeatureLevels.Packing"/> on.</summary>
+    public BasePart? Base { get; init; }
+
     /// <summary>XXH64 of a payload.</summary>
     public static ulong ChecksumOf(ReadOnlySpan<byte> payload) => XxHash64.HashToUInt64(payload);
 
@@ -105,6 +108,7 @@ internal readonly record struct GrainCommand(
         var operations = Expectation.Operations;
         var terms = KeepsTerms || !Terms.IsEmpty ? CommandParts.HeaderSize + Terms.Length : 0;
         var parts = terms + (Fence == 0 ? 0 : CommandParts.HeaderSize + sizeof(ulong));
+        parts += Base is null ? 0 : CommandParts.HeaderSize + BasePart.Size;
         var hasParts = Groups == 0 || parts > 0;
         var size =
             FixedSize
@@ -138,6 +142,7 @@ internal readonly record struct GrainCommand(
         }
 
         writer.Bytes(Key.Span);
+        Base?.Write(ref writer);
         if (Fence != 0)
         {
             writer.Byte(CommandParts.Fence);
@@ -196,13 +201,25 @@ internal readonly record struct GrainCommand(
     /// <summary>The key of a command, without any check of the rest; empty if the bytes have none.</summary>
     public static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> bytes) => ConditionOf(bytes).Key;
 
-    /// <summary>The key and the expectation of a command, without any check of the rest.</summary>
-    public static (ReadOnlyMemory<byte> Key, Expectation Expectation) ConditionOf(ReadOnlyMemory<byte> bytes)
+    /// <summary>The key, the expectation and the base of a command, without any check of the rest.</summary>
+    public static (ReadOnlyMemory<byte> Key, Expectation Expectation, BasePart? Base) ConditionOf(
+        ReadOnlyMemory<byte> bytes
+    )
     {
         var reader = new ByteReader(bytes);
-        reader.Bytes(FixedSize - 1 - sizeof(int));
+        var (format, _, _, parts, _) = (
+            reader.Byte(),
+            reader.Byte(),
+            reader.UInt16(),
+            reader.UInt16(),
+            reader.Operation()
+        );
         var expectation = ReadExpectation(ref reader);
-        return (reader.Bytes(), expectation);
+        return (
+            reader.Bytes(),
+            expectation,
+            format == FormatWithParts ? CommandParts.FindBase(reader.Bytes(parts)) : null
+        );
     }
 
     private static Expectation ReadExpectation(ref ByteReader reader)

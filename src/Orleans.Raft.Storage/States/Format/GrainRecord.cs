@@ -20,6 +20,12 @@ internal readonly record struct GrainRecord(
     /// <summary>The state's <see cref="StateTerms"/>; empty if no index covers it.</summary>
     public ReadOnlyMemory<byte> Terms { get; init; }
 
+    /// <summary>The id of its <see cref="BaseRow"/>; 0 if it has none.</summary>
+    public ulong BaseId { get; init; }
+
+    /// <summary>The bytes that the payload lacks until it is joined with that row.</summary>
+    public int BaseBytes { get; init; }
+
     /// <summary>Which serializer wrote the state.</summary>
     public SerializerMark Serializer => Trailer?.Serializer ?? Operation.Serializer;
 
@@ -27,7 +33,7 @@ internal readonly record struct GrainRecord(
     public int StateBytes => Trailer?.Length ?? Payload.Length;
 
     /// <summary>What it counts for in a page, which must be bounded both on its way and once it is unpacked.</summary>
-    public int PageBytes => Math.Max(StateBytes, Payload.Length);
+    public int PageBytes => Math.Max(StateBytes, BaseBytes + Payload.Length);
 
     /// <summary>True if the state exists and this record holds its payload, with a matching checksum.</summary>
     public bool IsComplete => Exists && GrainCommand.ChecksumOf(Payload.Span) == Checksum;

@@ -1,7 +1,11 @@
+using Orleans.Raft.Storage.Rows;
+
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>Gathers the records of a <see cref="GrainPage"/>: as many as fit, and one at least.</summary>
-internal sealed class PageBuilder(int pageBytes)
+/// <param name="pageBytes">The size of the page.</param>
+/// <param name="bases">Finds the bases of the records; null if those are joined already.</param>
+internal sealed class PageBuilder(int pageBytes, RowLookup? bases = null)
 {
     private long _bytes;
     private int _passed;
@@ -17,7 +21,7 @@ internal sealed class PageBuilder(int pageBytes)
             return false;
         }
 
-        Records.Add(item);
+        Records.Add(bases is null ? item : item with { Record = BaseRow.Join(item.Record, item.Key.Span, bases) });
         _bytes += item.Key.Length + item.Record.PageBytes;
         return true;
     }

@@ -7,12 +7,14 @@ namespace Orleans.Raft.Storage.States;
 /// Rows of a group in the silo's state store. Key: a byte for the kind of row, then for a record its
 /// <see cref="RecordKey"/>. A record's row, format 1, little-endian: format byte, flags byte (bit 0 exists, bit 1 the
 /// payload is here), version (20), operation (16), checksum (8), payload. Format 2 is for a state that is indexed, and has
-/// its <see cref="StateTerms"/> (4 + n) before the payload.
+/// its <see cref="StateTerms"/> (4 + n) before the payload. Format 3 has the terms, and then the id (8) and length (4) of
+/// the <see cref="BaseRow"/> with which the payload begins.
 /// </summary>
 internal static class RecordRow
 {
     private const byte RecordPrefix = StoredTags.StateRows.Record;
     private const byte FormatWithTerms = 2;
+    private const byte FormatWithBase = 3;
     private const byte ExistsFlag = 1;
     private const byte PayloadFlag = 2;
     private const int HeaderSize = 2 + RecordVersion.Size + OperationId.Size + sizeof(ulong);
@@ -45,13 +47,21 @@ internal static class RecordRow
     /// <summary>Whether a row is of a state that exists, and whose payload is kept elsewhere.</summary>
     public static bool LacksPayload(ReadOnlySpan<byte> row) => (row[1] & (ExistsFlag | PayloadFlag)) == ExistsFlag;
 
+    /// <summary>Whether a row is a record's, and has only the end of its payload.</summary>
+    public static bool HasBase(StateRow row) => row is { Key: [RecordPrefix, ..], Value: [FormatWithBase, ..] };
+
     /// <summary>Encodes a record, with its payload or without.</summary>
     public static byte[] Encode(in GrainRecord record, bool withPayload = true)
     {
-        var terms = record.Terms.IsEmpty ? 0 : sizeof(int) + record.Terms.Length;
-        var bytes = new byte[HeaderSize + terms + (withPayload ? record.Payload.Length : 0)];
+        var link = record.BaseBytes > 0 ? sizeof(ulong) + sizeof(int) : 0;
+        var terms = record.Terms.IsEmpty && link == 0 ? 0 : sizeof(int) + record.Terms.Length;
+        var bytes = new byte[HeaderSize + terms + link + (withPayload ? record.Payload.Length : 0)];
         var writer = new ByteWriter(bytes);
-        writer.Byte(terms == 0 ? GrainCommand.Format : FormatWithTerms);
+        writer.Byte(
+            link > 0 ? FormatWithBase
+            : terms == 0 ? GrainCommand.Format
+            : FormatWithTerms
+        );
         writer.Byte((byte)((record.Exists ? ExistsFlag : 0) | (withPayload ? PayloadFlag : 0)));
         writer.Version(record.Version);
         writer.Operation(record.Operation);
@@ -59,6 +69,12 @@ internal static class RecordRow
         if (terms > 0)
         {
             writer.Bytes(record.Terms.Span);
+        }
+
+        if (link > 0)
+        {
+            writer.UInt64(record.BaseId);
+            writer.Int32(record.BaseBytes);
         }
 
         if (withPayload)
@@ -75,7 +91,7 @@ internal static class RecordRow
         TryDecode(bytes)
         ?? throw new NotSupportedException(
             $"A record's row has {bytes.Length} bytes and format {bytes.FirstOrDefault()}; this release reads formats "
-                + $"up to {FormatWithTerms}. Upgrade this silo."
+                + $"up to {FormatWithBase}. Upgrade this silo."
         );
 
     /// <summary>Decodes a row; null if this release can't.</summary>
@@ -84,11 +100,14 @@ internal static class RecordRow
         var reader = new ByteReader(bytes);
         var (format, flags) = (reader.Byte(), reader.Byte());
         var (version, operation, checksum) = (reader.Version(), reader.Operation(), reader.UInt64());
-        var terms = format == FormatWithTerms ? reader.Bytes() : default;
+        var terms = format >= FormatWithTerms ? reader.Bytes() : default;
+        var (baseId, baseBytes) = format == FormatWithBase ? (reader.UInt64(), reader.Int32()) : default;
         var record = new GrainRecord(version, operation, (flags & ExistsFlag) != 0, checksum, reader.Rest())
         {
             Terms = terms,
+            BaseId = baseId,
+            BaseBytes = baseBytes,
         };
-        return format is GrainCommand.Format or FormatWithTerms && reader.IsAtEnd ? record : null;
+        return format is GrainCommand.Format or FormatWithTerms or FormatWithBase && reader.IsAtEnd ? record : null;
     }
 }

@@ -41,6 +41,10 @@ internal static class PackedBlock
         return block;
     }
 
+    /// <summary>The block with which a valid payload begins.</summary>
+    public static ReadOnlySpan<byte> FirstOf(ReadOnlyMemory<byte> payload) =>
+        payload.Span[..(HeaderSize + new ByteReader(payload[sizeof(int)..]).Int32())];
+
     /// <summary>Reads a block into a new array; null if it is not one.</summary>
     public static byte[]? TryRead(ref ByteReader reader)
     {

@@ -8,4 +8,7 @@ public enum RaftStatePacking
 
     /// <summary>States from 4 KiB on are compressed, if that saves a fifth.</summary>
     Compress,
+
+    /// <summary>As <see cref="Compress"/>. Of states from 16 KiB on, most writes send and store only changes.</summary>
+    Patch,
 }

@@ -92,6 +92,7 @@ internal sealed class ColdRows(IKeyedStateMachine machine, IStateStore store, IC
         {
             var key = machine.RowOfQuery(query);
             found = disk.TryGetCached(generation, StateKeys.OfUser(key), out var row) ? new KnownRow(key, row) : null;
+            found = row is not null && machine.HasPieces(new(key, row)) ? null : found;
         }
 
         return reach is QueryReach.Page || (reach is not QueryReach.Nothing && found is null && disk.IsSlow)

@@ -44,6 +44,9 @@ internal interface IKeyedStateMachine : IStoredStateMachine
 
     /// <summary>The key of the row that a query of <see cref="QueryReach.Row"/> reads.</summary>
     byte[] RowOfQuery(ReadOnlyMemory<byte> query) => [];
+
+    /// <summary>Whether such a query must read further rows if it finds this one.</summary>
+    bool HasPieces(StateRow row) => false;
 }
 
 /// <summary>How much a query reads.</summary>
