@@ -16,9 +16,11 @@ public readonly record struct ProviderAnswer(string Outcome, string? ETag, strin
 /// <summary>Calls a grain storage as Orleans does for a grain.</summary>
 public static class StorageCaller
 {
+    private static readonly string Filling = new Random(1).GetHexString(20_000);
+
     /// <summary>
     /// Reads, writes or clears a state whose grain holds this ETag. A key is a grain's, with the state's name after a slash
-    /// where it is another than "s".
+    /// where it is another than "s". A state named "large" is filled to 20 KB, and each write edits it.
     /// </summary>
     public static async Task<ProviderAnswer> DoAsync(
         IGrainStorage storage,
@@ -33,7 +35,7 @@ public static class StorageCaller
         var state = new GrainState<Note>
         {
             ETag = etag,
-            State = new Note { Text = text ?? "" },
+            State = new Note { Text = Fill(name, text ?? "") },
         };
         try
         {
@@ -46,14 +48,15 @@ public static class StorageCaller
                     _ => throw new ArgumentException($"There is no {verb}.", nameof(verb)),
                 }
             );
-            return new ProviderAnswer("done", state.ETag, state.RecordExists ? state.State!.Text : null);
+            return new ProviderAnswer("done", state.ETag, state.RecordExists ? Strip(name, state.State!.Text) : null);
         }
         catch (InconsistentStateException)
         {
             return new ProviderAnswer("conflict", state.ETag, null);
         }
-        catch (RaftException)
+        catch (RaftException exception) when (!exception.Message.Contains(" bytes: ", StringComparison.Ordinal))
         {
+            // The error for a damaged state is not among these.
             return new ProviderAnswer("failed", state.ETag, null);
         }
         catch (OutcomeUnknownException)
@@ -71,4 +74,12 @@ public static class StorageCaller
             );
         }
     }
+
+    private static string Fill(string name, string text) =>
+        name == "large" ? Filling.Insert(text.Sum(static letter => 997 * letter) % Filling.Length, $"|{text}|") : text;
+
+    private static string Strip(string name, string stored) =>
+        name != "large" ? stored
+        : stored.Split('|') is [_, var text, _] && stored == Fill(name, text) ? text
+        : throw new InvalidDataException("A large state has other bytes than were written.");
 }

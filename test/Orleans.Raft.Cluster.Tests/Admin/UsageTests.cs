@@ -14,7 +14,9 @@ public sealed class UsageTests
     {
         await using var scene = new AdminScene(1, 1);
         await scene.StartAsync(0);
-        await scene.Grains.GetGrain<IBasketGrain>("heavy").AddAsync(new string('x', 100_000));
+        var text = new Random(1).GetHexString(200_000);
+        await scene.Grains.GetGrain<IBasketGrain>("heavy").AddAsync(text);
+        await scene.Grains.GetGrain<IBasketGrain>("heavy").AddAsync("patched");
         await Task.WhenAll(
             Enumerable.Range(0, 20).Select(key => scene.Grains.GetGrain<IBasketGrain>($"{key}").AddAsync("pen"))
         );
@@ -45,6 +47,13 @@ public sealed class UsageTests
         Assert.InRange(usage["parts"]![0].Number("rows") ?? 0, 22, 30);
         Assert.InRange(usage["disks"]![0].Number("log") ?? 0, 1, long.MaxValue);
         await scene.ExpectAsync("usage", text: "heavy");
+        Assert.InRange(usage["largest"]![0].Number("bytes") ?? 0, 200_000, 201_000);
+        foreach (var command in (string[])["state get basket heavy", "state export basket"])
+        {
+            var shown = await scene.ExpectAsync(command, text: "patched");
+            Assert.Contains(text, shown.Output, StringComparison.Ordinal);
+        }
+
         foreach (var form in (string[])["usage", "usage --json"])
         {
             var viewed = await scene.ExpectAsync($"{form} --token {AdminScene.ViewToken}", text: "basket");

@@ -8,7 +8,7 @@ internal sealed class ProviderClient(string name, int seed, IReadOnlyList<IStora
     : IHistoryClient
 {
     // Two states of one grain, which share a group, and one of another.
-    private static readonly string[] States = ["0/a", "0/b", "1/a"];
+    private static readonly string[] States = ["0/a", "0/large", "1/a"];
     private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(10);
 
     private readonly Random _random = new(seed);

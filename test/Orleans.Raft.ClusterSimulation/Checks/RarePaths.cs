@@ -31,6 +31,7 @@ internal static class RarePaths
     public const string HealthyJudged = "a verdict of healthy is judged";
     public const string FindingJudged = "a verdict with problems is judged";
     public const string StopJudged = "a permission to stop is judged";
+    public const string StatePatched = "a state is patched";
     public const string StateExpired = "a state expires";
     public const string ExpiryResumed = "expiry is resumed after a restore";
 
@@ -59,6 +60,7 @@ internal static class RarePaths
             SplitOutrun,
             LateUndo,
             EventsDiscarded,
+            StatePatched,
             StateExpired,
             ExpiryResumed,
             FeedCompared,

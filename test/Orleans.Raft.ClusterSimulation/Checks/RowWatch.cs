@@ -1,12 +1,17 @@
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Streams;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>Checks each batch of rows that a replica applies: that no slot has two owners, and that queues are bounded.</summary>
+/// <summary>
+/// Checks each batch of rows that a replica applies: that no slot has two owners, that records and bases match, and
+/// that queues are bounded.
+/// </summary>
 internal sealed class RowWatch
 {
     private const int MostInInbox = 10_000;
@@ -89,13 +94,16 @@ internal sealed class RowWatch
         {
             if (
                 key is [StateKeys.User, ..]
-                && value is not null
                 && batch.Applied is { } applied
                 && (found ??= machine.Silo!.Replicas.FirstOrDefault(one => one.Generation == batch.Generation))
                     is { } replica
             )
             {
-                Check(machine.Silo!, replica, applied.Position.Index, key.AsSpan(1), value);
+                CheckBase(replica, batch, key.AsSpan(1));
+                if (value is not null)
+                {
+                    Check(machine.Silo!, replica, applied.Position.Index, key.AsSpan(1), value);
+                }
             }
         }
 
@@ -142,6 +150,41 @@ internal sealed class RowWatch
                 "the queue",
                 replica
             );
+        }
+    }
+
+    private void CheckBase(Replica replica, StateBatch batch, ReadOnlySpan<byte> key)
+    {
+        if (
+            replica.Group.Name != SiloServices.Storage
+            || !(RecordRow.IsRecord(key) || BaseRow.IsBase(key))
+            || replica.Rows is not { } rows
+        )
+        {
+            return;
+        }
+
+        byte[] baseKey = [StoredTags.StateRows.Base, .. key[1..]];
+        var (named, stored) = (
+            RecordRow.Find(rows, RecordRow.KeyOf(key[1..]))?.BaseId ?? 0,
+            new ByteReader(rows.Get(baseKey)).UInt64()
+        );
+        if (named != 0 && !batch.Rows.ContainsKey(StateKeys.OfUser(baseKey)))
+        {
+            _cluster.World.Count(RarePaths.StatePatched);
+        }
+
+        // The source of a split deletes the rows that it has given up one by one.
+        if (named != stored && GroupFacts.Decode(rows.Get(GroupFacts.Key)!) is var facts)
+        {
+            var layout = new GrainRowLayout(
+                _cluster.Mix.ServiceId,
+                new(replica.Group, 0, default, 0) { SlotRule = facts.Rule }
+            );
+            if (facts.Owns((ushort)layout.SlotOf(key)))
+            {
+                _cluster.World.Fail($"a record of {replica.Group} names the base {named:x}, and has {stored:x}");
+            }
         }
     }
 

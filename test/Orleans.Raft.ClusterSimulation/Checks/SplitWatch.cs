@@ -40,7 +40,12 @@ internal sealed class SplitWatch(SimCluster cluster)
 
     private static GroupFacts FactsOf(IStateReader rows) => GroupFacts.Decode(rows.Get(GroupFacts.Key)!);
 
-    private Dictionary<string, byte[]> RowsOf(RaftGroupId group, IStateReader rows, SplitProgress moved)
+    private Dictionary<string, byte[]> RowsOf(
+        RaftGroupId group,
+        IStateReader rows,
+        SplitProgress moved,
+        bool withPieces = false
+    )
     {
         IRowLayout layout =
             group.Name == SiloServices.Storage
@@ -48,7 +53,8 @@ internal sealed class SplitWatch(SimCluster cluster)
                 : RowKeyLayout.Instance;
         return rows.Scan((byte[])[1], (byte[])[byte.MaxValue])
             .Where(row => layout.SlotOf(row.Key) is var slot && slot >= moved.First && slot <= moved.Last)
-            .ToDictionary(static row => Convert.ToHexString(row.Key), static row => row.Value);
+            .Where(row => withPieces || !layout.IsPiece(row.Key))
+            .ToDictionary(static row => Convert.ToHexString(row.Key), row => layout.WholeOf(row, rows.Get));
     }
 
     private void OnApplied(SimMachine machine, StateBatch batch)
@@ -108,8 +114,8 @@ internal sealed class SplitWatch(SimCluster cluster)
             (SplitStage.Sealed, SplitStage.Reclaiming) when FindLacking(target) is { } silo =>
                 $"deletes the moved rows before the replica of {target} on {silo} has them",
             (SplitStage.Reclaiming, SplitStage.Resting)
-                when RowsOf(group, rows, before).Count > 0 || rows.Scan((byte[])[byte.MaxValue]).Any() =>
-                "has kept moved rows, or notes of changes",
+                when RowsOf(group, rows, before, withPieces: true).Count > 0
+                    || rows.Scan((byte[])[byte.MaxValue]).Any() => "has kept moved rows, or notes of changes",
             _ => null,
         };
     }

@@ -171,6 +171,9 @@ internal sealed record Mix
         {
             (storage.Groups, storage.ReplicationFactor, storage.DeleteStateOnClear) = (Groups, Factor, DeletesOnClear);
             storage.ClearedStateRetention = ClearedRetention;
+
+            // Large values are blanks, which stay large only where they are not packed.
+            storage.Packing = Has(Work.LargeValues) && machine.Number % 3 > 0 ? RaftStatePacking.None : storage.Packing;
             storage.MaxOutboxBytes = HasTinyQueues ? 4 << 10 : storage.MaxOutboxBytes;
             storage.MaxStateSize = HasTinyReserves ? 6 << 10 : storage.MaxStateSize;
             storage.ChangeFeedProvider = HasChangeFeed ? SiloServices.Streams : null;

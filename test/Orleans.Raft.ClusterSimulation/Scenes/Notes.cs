@@ -9,9 +9,10 @@ internal static class Notes
 {
     private const string Name = "note";
 
+    /// <summary>Adds their provider. It does not pack, so a long text makes a large row.</summary>
     public static ISiloBuilder AddNotes(this ISiloBuilder orleans, int groups, int factor = 3) =>
         orleans.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions options) =>
-            (options.Groups, options.ReplicationFactor) = (groups, factor)
+            (options.Groups, options.ReplicationFactor, options.Packing) = (groups, factor, RaftStatePacking.None)
         );
 
     public static async Task<GrainState<Note>> ReadAsync(this Scene silos, int silo, int key)

@@ -61,6 +61,7 @@ internal sealed class IndexWorkload(SimCluster cluster, Load load, string round,
             Random.Percent(2) ? Item.Poison : Random.Next(-2, 3),
             [.. Enumerable.Range(0, Random.Next(4)).Select(_ => NextText())],
             new string(' ', cluster.Mix.Has(Work.LargeValues) && Random.Percent(15) ? 100_000 : 0)
+                + System.Text.Encoding.UTF8.GetString(Filling.Of(cluster.World, $"v{_values}") ?? [])
         );
         var (silo, state) = (await cluster.AnyAsync(), new GrainState<Item>(Item.None));
         if (

@@ -53,7 +53,7 @@ internal sealed class MovingWorkload(SimCluster cluster, Load load, string[] key
         foreach (var copy in _keys.Select(key => new Copy(silo, key)))
         {
             await StorageOf(silo).ReadStateAsync(Name, copy.Id, copy.State);
-            found.AddRange(copy.State.RecordExists ? [(copy.Key, copy.State.State!.Text)] : []);
+            found.AddRange(copy.State.RecordExists ? [(copy.Key, Filling.Check(World, copy.State.State!))] : []);
         }
 
         return found;
@@ -69,7 +69,7 @@ internal sealed class MovingWorkload(SimCluster cluster, Load load, string[] key
         );
         copy.Seen =
             outcome is not Outcome.Done ? copy.Seen
-            : copy.State.RecordExists ? copy.State.State!.Text
+            : copy.State.RecordExists ? Filling.Check(World, copy.State.State!)
             : null;
         End(copy.Key, read with { Value = copy.Seen }, outcome);
     }
@@ -85,7 +85,7 @@ internal sealed class MovingWorkload(SimCluster cluster, Load load, string[] key
             Expected = copy.Seen,
             OrElse = copy.Lost.Append(copy.Seen).ToHashSet(),
         };
-        var note = copy.State.State = new Note { Text = value ?? "" };
+        var note = copy.State.State = new Note { Text = value ?? "", Filling = Filling.Of(World, value) };
         var outcome = await Outcomes.OfAsync(
             copy.Silo.Process.CallAsync(() =>
             {

@@ -7,6 +7,9 @@ internal sealed class Note
 {
     [Id(0)]
     public string Text { get; set; } = "";
+
+    [Id(1)]
+    public byte[]? Filling { get; set; }
 }
 
 /// <summary>Reads, writes and clears grain states. Several callers have the same state, like duplicate activations.</summary>
@@ -57,7 +60,7 @@ internal sealed class StateWorkload(SimCluster cluster, Load load, string round,
             : catalog.ExportAsync(null, Load.NextToken());
         return await records
             .Where(static one => one.StateName == Name)
-            .Select(static one => ($"{one.GrainId.Key}", one.GetState<Note>()!.Text.TrimEnd()))
+            .Select(one => ($"{one.GrainId.Key}", Filling.Check(World, one.GetState<Note>()!)))
             .ToListAsync();
     }
 
@@ -69,7 +72,7 @@ internal sealed class StateWorkload(SimCluster cluster, Load load, string round,
         );
         if (outcome is Outcome.Done)
         {
-            Learn(copy, copy.State.RecordExists ? copy.State.State!.Text.TrimEnd() : null);
+            Learn(copy, copy.State.RecordExists ? Filling.Check(World, copy.State.State!) : null);
         }
 
         End(copy.Key, read with { Value = copy.Seen }, outcome);
@@ -85,7 +88,7 @@ internal sealed class StateWorkload(SimCluster cluster, Load load, string round,
         {
             Expected = copy.Seen,
         };
-        copy.State.State = new Note { Text = value + NextPadding(200_000) };
+        copy.State.State = new Note { Text = value + NextPadding(200_000), Filling = Filling.Of(World, value) };
         var outcome = await CallAsync(copy, () =>
             value is null
                 ? copy.Storage.ClearStateAsync(Name, copy.Id, copy.State, Load.NextToken())

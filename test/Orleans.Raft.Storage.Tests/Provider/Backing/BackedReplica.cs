@@ -108,6 +108,11 @@ internal sealed class BackedReplica
             kind is GrainCommandKind.Write ? GrainCommand.ChecksumOf(payload) : 0,
             payload
         );
+        return await SendAsync(command);
+    }
+
+    public async Task<GrainAnswer> SendAsync(GrainCommand command)
+    {
         var answer = GrainAnswer.Decode(Group, _state.Apply(new CommandPosition(1, ++_index, 0), command.Encode()));
         await _state.CommitAsync(new EntryId(1, _index), Alone);
         return answer;
@@ -169,7 +174,8 @@ internal sealed class BackedReplica
             )
         );
 
-    public static string Text(GrainRecord record) => System.Text.Encoding.UTF8.GetString(record.Payload.Span);
+    public static string Text(GrainRecord record) =>
+        System.Text.Encoding.UTF8.GetString((record.Open(out var plain) is null ? plain.Bytes : record.Payload).Span);
 
     public static byte[] Key(int number) => RecordKey.Create(GrainId.Create("cart", $"{number}"), "s");
 
