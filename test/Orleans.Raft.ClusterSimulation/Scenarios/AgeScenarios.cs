@@ -11,6 +11,9 @@ internal static class AgeScenarios
     private const int KeysPerGeneration = 8;
     private const string Name = "ticket";
 
+    // Has a small limit too, and stays empty unless a restart happens to cut a batch off.
+    private const string LateBatches = "OpenBatches._late";
+
     // These grow up to a limit of their own, which a run does not reach.
     private static readonly string[] Limited = ["SessionTable._sessions", "Session.Answers"];
 
@@ -61,7 +64,7 @@ internal static class AgeScenarios
         Assert.All(Limited, name => Assert.Contains(name, samples[^1].Keys));
         var growing = string.Join(
             "; ",
-            from name in samples[^1].Keys.Except(Limited).Order(StringComparer.Ordinal)
+            from name in samples[^1].Keys.Except([.. Limited, LateBatches]).Order(StringComparer.Ordinal)
             let sizes = samples.ConvertAll(sample => sample.GetValueOrDefault(name))
             where sizes.Zip(sizes.Skip(1)).All(pair => pair.Second - pair.First >= perPeriod / 2)
             select $"{name} {string.Join(' ', sizes)}"
