@@ -66,6 +66,7 @@ internal static class CallerSilos
         builder.UseOrleans(silo =>
         {
             silo.Services.AddSingleton<IGrainStorageSerializer, OrleansGrainStorageSerializer>();
+            silo.AddLogStorageBasedLogConsistencyProvider();
             foreach (var store in builder.Configuration.GetSection("Stores").GetChildren())
             {
                 var kind = store.GetChildren().Single();

@@ -108,7 +108,7 @@ internal sealed class CallersBenchmark : IBenchmark
     }
 
     // The milliseconds of processor time and the written bytes are for one call.
-    private sealed record Round(double Rate, double P99, double Processor, double Written)
+    internal sealed record Round(double Rate, double P99, double Processor, double Written)
     {
         public static async Task<Round> MeasureAsync(Load load, double seconds)
         {
@@ -130,7 +130,7 @@ internal sealed class CallersBenchmark : IBenchmark
             return 10 * (times[..3].Sum() + times[5..7].Sum());
         }
 
-        private static long ReadWritten() => NumbersOf("/proc/vmstat", "pgpgout ")[0] << 10;
+        public static long ReadWritten() => NumbersOf("/proc/vmstat", "pgpgout ")[0] << 10;
 
         private static long[] NumbersOf(string file, string name) =>
             [
