@@ -228,7 +228,7 @@ internal sealed class BackupRun(
         try
         {
             _groups = await _owners.ListAsync(cancellationToken);
-            var turns = await CountMoveTurnsAsync(cancellationToken);
+            var epochs = await CountMoveEpochsAsync(cancellationToken);
             if (FindSwitch() is { } switching)
             {
                 return (null, switching);
@@ -241,7 +241,7 @@ internal sealed class BackupRun(
             }
 
             (moment, failure) = await _barrier.TryAsync(_groups, silo.Options.MaxHold);
-            failure ??= await CountMoveTurnsAsync(cancellationToken) == turns ? null : "a move has changed its phase";
+            failure ??= await CountMoveEpochsAsync(cancellationToken) == epochs ? null : "a move has changed its phase";
             failure ??= await _owners.WhyIncompleteAsync(_groups, moment!.Mark, cancellationToken);
             if (step is not null && failure is null)
             {
@@ -269,14 +269,14 @@ internal sealed class BackupRun(
     }
 
     // The sum rises with each change of a phase. Only a cluster with a move needs the catalog's majority for that.
-    private async Task<long> CountMoveTurnsAsync(CancellationToken cancellationToken)
+    private async Task<long> CountMoveEpochsAsync(CancellationToken cancellationToken)
     {
         var known = silo.Ledger.Known;
         var mayMove = silo.Families.Any(family =>
             family.MoveCall is not null || known.MoveOf(family.Name) is { Phase: not RaftMovePhase.InRaft }
         );
         var notes = mayMove ? await silo.Ledger.ReadAsync(cancellationToken) : known;
-        return notes.Moves?.Values.Sum(static move => move.Turn) ?? 0;
+        return notes.Moves?.Values.Sum(static move => move.Epoch) ?? 0;
     }
 
     private async Task<string[]> FindElsewhereAsync(CancellationToken cancellationToken)
@@ -285,7 +285,7 @@ internal sealed class BackupRun(
         foreach (var family in silo.Families.Where(notes.IsElsewhere))
         {
             // Records that the family had before it declared its first move are its own.
-            if (notes.MoveOf(family.Name) is { Turn: > 0 } || await family.IsEmptyAsync(cancellationToken))
+            if (notes.MoveOf(family.Name) is { Epoch: > 0 } || await family.IsEmptyAsync(cancellationToken))
             {
                 names.Add(family.Name);
             }

@@ -12,7 +12,7 @@ internal sealed class HeldETags(ProviderMove move, IGrainContextAccessor? contex
 {
     private readonly ConcurrentDictionary<(ActivationId Holder, RaftStateId Id), MirroredVersion?> _held = new();
     private readonly Lock _gate = new();
-    private (long Turn, Task Task) _loading = (0, Task.CompletedTask);
+    private (long Epoch, Task Task) _loading = (0, Task.CompletedTask);
 
     /// <summary>Remembers a state until the calling grain is deactivated, if it is that grain's own.</summary>
     public void Add(RaftStateId id)
@@ -31,7 +31,7 @@ internal sealed class HeldETags(ProviderMove move, IGrainContextAccessor? contex
     public MirroredVersion? Find(RaftStateId id) =>
         contexts?.GrainContext is { } grain ? _held.GetValueOrDefault((grain.ActivationId, id)) : null;
 
-    /// <summary>Reads the versions once for each turn in which the other storage serves.</summary>
+    /// <summary>Reads the versions once for each epoch in which the other storage serves.</summary>
     public Task LoadAsync()
     {
         lock (_gate)
@@ -39,11 +39,12 @@ internal sealed class HeldETags(ProviderMove move, IGrainContextAccessor? contex
             if (
                 move.Note is { Phase: RaftMovePhase.InOther } note
                 && (
-                    note.Turn != _loading.Turn || _loading.Task is { IsCompleted: true, IsCompletedSuccessfully: false }
+                    note.Epoch != _loading.Epoch
+                    || _loading.Task is { IsCompleted: true, IsCompletedSuccessfully: false }
                 )
             )
             {
-                _loading = (note.Turn, Task.Run(ReadAllAsync));
+                _loading = (note.Epoch, Task.Run(ReadAllAsync));
             }
 
             return _loading.Task;

@@ -31,7 +31,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
 
     public async Task<RaftMoveReport> RepairAsync(bool force, CancellationToken cancellationToken)
     {
-        await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
+        await move.Other.RequireOfMoveAsync((ulong)note.FirstEpoch, cancellationToken);
         var sharesRow = await Shared.FindAsync(note, cancellationToken);
         await (
             sharesRow is null ? Task.CompletedTask : Shared.FindAliasesAsync(note, goesBack: false, cancellationToken)
@@ -188,7 +188,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
         _pass.VisitAsync(move.Groups.ListAsync(table, cancellationToken), visit, cancellationToken);
 
     private async Task<RaftMoveReport> ConcludeAsync(CancellationToken cancellationToken) =>
-        (await move.ReadNoteAsync(cancellationToken)).Turn == note.Turn
+        (await move.ReadNoteAsync(cancellationToken)).Epoch == note.Epoch
             ? _pass.Report
             : throw MoveManagement.Superseded();
 

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
 /// Carries out the phase that a move's note names, on the leader of the control group. Each step can be repeated, and has
-/// no effect once a later turn has begun. So drivers may stop anywhere and overlap, and no switch waits for an operator.
+/// no effect once a later epoch has begun. So drivers may stop anywhere and overlap, and no switch waits for an operator.
 /// </summary>
 internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 {
@@ -130,7 +130,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 
         // The confirmations keep calls from failing. The lease keeps out the silos that have not confirmed.
         await peers.AwaitQuietAsync().WaitAsync(cancellationToken);
-        if (!await move.Other.MarkAsync(note.Turn, isMoved: true, cancellationToken))
+        if (!await move.Other.MarkAsync(note.Epoch, isMoved: true, cancellationToken))
         {
             throw new RaftException($"Another move has marked the grain storage '{move.Other.Name}' meanwhile.");
         }
@@ -213,13 +213,13 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 
         // The silos have also checked their counters. A setback has changed the note, so this step then runs again.
         var isIntact =
-            note.Setback is null && (await move.Other.ReadMarkerAsync(cancellationToken)).Turn == note.FirstTurn;
+            note.Setback is null && (await move.Other.ReadMarkerAsync(cancellationToken)).Turn == note.FirstEpoch;
         return note.Then(isIntact ? RaftMovePhase.InOther : RaftMovePhase.Moving);
     }
 
     private async Task<MoveNote> ReleaseAsync(MoveNote note, CancellationToken cancellationToken)
     {
-        await move.Other.MarkAsync(note.Turn, isMoved: false, cancellationToken);
+        await move.Other.MarkAsync(note.Epoch, isMoved: false, cancellationToken);
         var gate = MoveGroups.GateOf(note, MoveStage.Discarding);
         await move.Groups.SetAsync(gate, cancellationToken);
         await move.Groups.SweepAsync(

@@ -28,7 +28,7 @@ internal sealed class MoveGroups(GroupRouter router)
     private const int ParallelGroups = 128;
 
     public static MoveGate GateOf(MoveNote note, MoveStage stage) =>
-        new(stage, (ulong)note.GateTurn, (ulong)note.FirstTurn) { IsWatched = note.IsWatched };
+        new(stage, (ulong)note.GateEpoch, (ulong)note.FirstEpoch) { IsWatched = note.IsWatched };
 
     public static IEnumerable<RaftStateId> StatesIn(MoveAnswer page) =>
         page

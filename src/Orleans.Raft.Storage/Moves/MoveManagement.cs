@@ -139,7 +139,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         }
 
         var begun = Begin(isOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting, note, marker);
-        if (isOutward && !await move.Other.MarkAsync(begun.Turn, isMoved: true, cancellationToken))
+        if (isOutward && !await move.Other.MarkAsync(begun.Epoch, isMoved: true, cancellationToken))
         {
             throw Superseded();
         }
@@ -176,12 +176,12 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     /// <inheritdoc/>
     public async Task DiscardAsync(CancellationToken cancellationToken = default)
     {
-        if (await AwaitSwitchAsync(cancellationToken) is not { Phase: RaftMovePhase.InOther, Turn: > 0 } note)
+        if (await AwaitSwitchAsync(cancellationToken) is not { Phase: RaftMovePhase.InOther, Epoch: > 0 } note)
         {
             throw Refused($"Raft has not handed the states over to '{move.Other.Name}'.");
         }
 
-        // The driver repeats the turn. A new one would end the leases under which the other storage serves.
+        // The driver repeats the epoch. A new one would end the leases under which the other storage serves.
         await ChangeAsync(note, note with { KeepsCopies = false, IsSettled = false }, cancellationToken);
         if ((await AwaitSettledAsync(RaftMovePhase.InOther, cancellationToken)).HasCopies)
         {
@@ -225,7 +225,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         }
         else if (
             ending.GoesBack
-            && note is { Turn: 0, Phase: RaftMovePhase.InOther }
+            && note is { Epoch: 0, Phase: RaftMovePhase.InOther }
             && await move.Other.ReadMarkerAsync(cancellationToken) is { IsMoved: true } marker
         )
         {
@@ -293,7 +293,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         move.Ledger.BeginMove(
             move.Provider,
             phase,
-            Math.Max(note.GateTurn, marker.Turn) + 1,
+            Math.Max(note.GateEpoch, marker.Turn) + 1,
             move.Declared.IsOutward
         ) with
         {
@@ -321,7 +321,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     {
         if (ending.GoesBack)
         {
-            await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
+            await move.Other.RequireOfMoveAsync((ulong)note.FirstEpoch, cancellationToken);
             if (await CountAsync(MoveRows.Pending, cancellationToken) > 0)
             {
                 await (note.IsWatched ? AwaitRepairsAsync(cancellationToken) : Task.CompletedTask);
@@ -368,7 +368,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     // A storage that has lost the marker was restored, and has lost what was mirrored too. So all is mirrored again.
     private async Task RemarkAsync(MoveNote note, CancellationToken cancellationToken)
     {
-        if ((await move.Other.ReadMarkerAsync(cancellationToken)).Turn < note.FirstTurn)
+        if ((await move.Other.ReadMarkerAsync(cancellationToken)).Turn < note.FirstEpoch)
         {
             var stage = note.IsOutward ? MoveStage.Mirroring : MoveStage.Copying;
             var gate = MoveGroups.GateOf(note, stage);
@@ -376,7 +376,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             await move.Groups.SweepAsync(gate, [MoveRows.Records], cancellationToken);
         }
 
-        await move.Other.MarkAsync(note.FirstTurn, isMoved: true, cancellationToken);
+        await move.Other.MarkAsync(note.FirstEpoch, isMoved: true, cancellationToken);
     }
 
     private async Task<MoveMarker> CheckStartAsync(MoveNote note, CancellationToken cancellationToken)
@@ -395,7 +395,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         move.Ledger.RequireOpen();
         await move.RequireNotMovedOutAsync(cancellationToken);
         var marker = await move.Other.ReadMarkerAsync(cancellationToken);
-        if (note is { Turn: 0, Phase: RaftMovePhase.InOther })
+        if (note is { Epoch: 0, Phase: RaftMovePhase.InOther })
         {
             await move.RequireEmptyAsync(cancellationToken);
             if (marker.IsMoved)
@@ -420,12 +420,12 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             await AwaitInsertsAsync(cancellationToken);
         }
 
-        // The copy may have ended meanwhile, which changes the note within its turn. The check has not covered a later
+        // The copy may have ended meanwhile, which changes the note within its epoch. The check has not covered a later
         // setback, for which the driver gives the switch up.
         var next = goal is RaftMovePhase.InOther ? RaftMovePhase.Returning : goal;
         await move.UpdateAsync(
             now =>
-                now.Turn == note.Turn
+                now.Epoch == note.Epoch
                     ? now.Then(next) with
                     {
                         KeepsCopies = move.Ledger.HasLevel(FeatureLevels.WatchedMoves),
@@ -450,7 +450,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         var (least, deadline, longest) = (int.MaxValue, default(Deadline), Deadline.After(StepLimit, move.Time));
         do
         {
-            await move.Other.RequireOfMoveAsync((ulong)note.FirstTurn, cancellationToken);
+            await move.Other.RequireOfMoveAsync((ulong)note.FirstEpoch, cancellationToken);
             var works = await HurryAsync(cancellationToken);
             var pending = await CountAsync(MoveRows.Pending, cancellationToken);
 
@@ -459,7 +459,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             {
                 (least, deadline) = (pending, Deadline.After(PatienceFor(pending), move.Time));
             }
-        } while (!deadline.HasPassed && move.Note.Turn == note.Turn);
+        } while (!deadline.HasPassed && move.Note.Epoch == note.Epoch);
     }
 
     // Gives the mirrors a moment without rest. Returns false if a silo reports a failure.

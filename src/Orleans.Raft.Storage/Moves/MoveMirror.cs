@@ -66,7 +66,7 @@ internal sealed partial class MoveMirror(ProviderMove move)
         try
         {
             // A round ends with its phase, and when the other storage does not answer at all.
-            var pending = ListAsync((ulong)note.FirstTurn, cancellationToken)
+            var pending = ListAsync((ulong)note.FirstEpoch, cancellationToken)
                 .TakeWhile(_ => move.Note.Phase == note.Phase);
             await pass.VisitAsync(pending, MirrorAsync, cancellationToken);
             Fail(pass.Report.Problems);
@@ -110,7 +110,7 @@ internal sealed partial class MoveMirror(ProviderMove move)
     }
 
     private async IAsyncEnumerable<RaftStateId> ListAsync(
-        ulong firstTurn,
+        ulong firstEpoch,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
@@ -126,7 +126,7 @@ internal sealed partial class MoveMirror(ProviderMove move)
                 );
                 foreach (var id in MoveGroups.StatesIn(page))
                 {
-                    await move.Other.RequireOfMoveAsync(firstTurn, cancellationToken);
+                    await move.Other.RequireOfMoveAsync(firstEpoch, cancellationToken);
                     yield return id;
                 }
 

@@ -37,7 +37,7 @@ internal sealed partial class MoveWatch(ProviderMove move)
                 "'orleans-raft move compare' names the states, and 'orleans-raft move repair' writes them again."
             ),
             var (note, _) when note != _unmarked => null,
-            ({ Turn: 0 }, var other) => (
+            ({ Epoch: 0 }, var other) => (
                 $"another Raft cluster has taken over the states of {other}",
                 true,
                 "If that cluster is lost, and had not finished the move, run 'orleans-raft move back'."
@@ -68,7 +68,7 @@ internal sealed partial class MoveWatch(ProviderMove move)
     {
         var written = _written;
         var row = await move.Other.ReadAsync<MoveMarker>(Row, cancellationToken);
-        if (written?.FirstTurn == note.FirstTurn && CountIn(row) < written.Count)
+        if (written?.FirstEpoch == note.FirstEpoch && CountIn(row) < written.Count)
         {
             await RecordSetbackAsync(note, cancellationToken);
             _written = null;
@@ -82,7 +82,7 @@ internal sealed partial class MoveWatch(ProviderMove move)
     private async Task RunRoundAsync(CancellationToken cancellationToken)
     {
         var (note, leads) = (move.Note, move.Local.IsOpen && move.Local.Opened.Control.IsLeader);
-        if (note is { Turn: 0, Phase: RaftMovePhase.InOther } && !_isRecorded)
+        if (note is { Epoch: 0, Phase: RaftMovePhase.InOther } && !_isRecorded)
         {
             _isRecorded = await move.TryRecordAsync(cancellationToken);
         }
@@ -117,7 +117,7 @@ internal sealed partial class MoveWatch(ProviderMove move)
             return;
         }
 
-        var (next, isWritten) = (new Counter(note.FirstTurn, CountIn(row) + 1), false);
+        var (next, isWritten) = (new Counter(note.FirstEpoch, CountIn(row) + 1), false);
         row.State = new() { Turn = next.Count };
         try
         {
@@ -152,8 +152,8 @@ internal sealed partial class MoveWatch(ProviderMove move)
         var marker = await move.Other.ReadMarkerAsync(cancellationToken);
         var lacks =
             note.Phase is RaftMovePhase.Moving
-                ? marker.Turn < note.FirstTurn
-                : (_isLockedOut = marker.IsMoved) || (note.HasCopies && marker.Turn < note.Turn);
+                ? marker.Turn < note.FirstEpoch
+                : (_isLockedOut = marker.IsMoved) || (note.HasCopies && marker.Turn < note.Epoch);
         return lacks && await move.ReadNoteAsync(cancellationToken) == note;
     }
 
@@ -161,7 +161,7 @@ internal sealed partial class MoveWatch(ProviderMove move)
     {
         var setback = Platform.Current.NewGuid();
         await move.UpdateAsync(
-            now => now.FirstTurn == note.FirstTurn ? now with { Setback = setback } : now,
+            now => now.FirstEpoch == note.FirstEpoch ? now with { Setback = setback } : now,
             cancellationToken
         );
         LogSetback(move.Logger, move.Other.Name, move.Provider);
@@ -178,5 +178,5 @@ internal sealed partial class MoveWatch(ProviderMove move)
     [LoggerMessage(8, LogLevel.Debug, "A check of the move of '{Name}' has failed and will be repeated")]
     private static partial void LogFailed(ILogger logger, Exception exception, string name);
 
-    private sealed record Counter(long FirstTurn, long Count);
+    private sealed record Counter(long FirstEpoch, long Count);
 }

@@ -59,7 +59,7 @@ internal sealed class OtherStorage(string name, IGrainStorage storage, string pr
     /// <summary>Whether <see cref="HoldAsync"/> would grant the lease at once.</summary>
     public bool IsHeld => _known is { Marker.IsMoved: false } known && time.GetElapsedTime(known.Began) < Lease;
 
-    /// <summary>The marker's turn if this storage served the states when this was called; null if it may not have.</summary>
+    /// <summary>The marker's epoch if this storage served the states when this was called; null if it may not have.</summary>
     /// <exception cref="RaftUnavailableException">The marker could not be read.</exception>
     public async ValueTask<long?> HoldAsync(CancellationToken cancellationToken) =>
         await FindAsync(static marker => !marker.IsMoved, cancellationToken) is { IsMoved: false } found
@@ -68,7 +68,7 @@ internal sealed class OtherStorage(string name, IGrainStorage storage, string pr
 
     /// <summary>Requires that this is the storage with which a move began. An empty one would make all states look absent.</summary>
     /// <exception cref="RaftUnavailableException">It is not, or does not answer.</exception>
-    public async Task RequireOfMoveAsync(ulong firstTurn, CancellationToken cancellationToken)
+    public async Task RequireOfMoveAsync(ulong firstEpoch, CancellationToken cancellationToken)
     {
         if (!IsOfMove(await FindAsync(IsOfMove, cancellationToken)))
         {
@@ -79,28 +79,28 @@ internal sealed class OtherStorage(string name, IGrainStorage storage, string pr
             );
         }
 
-        bool IsOfMove(MoveMarker marker) => marker.IsMoved && (ulong)marker.Turn == firstTurn;
+        bool IsOfMove(MoveMarker marker) => marker.IsMoved && (ulong)marker.Turn == firstEpoch;
     }
 
-    /// <summary>The marker; one of turn 0 if there is none.</summary>
+    /// <summary>The marker; one of epoch 0 if there is none.</summary>
     public async Task<MoveMarker> ReadMarkerAsync(CancellationToken cancellationToken) =>
         await ReadAsync(cancellationToken) is { RecordExists: true, State: { } marker } ? marker : new();
 
     /// <summary>Names a further row of the move, which listings skip as they do the marker.</summary>
     public RaftStateId RowOf(string purpose) => new(GrainId.Create(MarkerName, $"{purpose}-of-{provider}"), MarkerName);
 
-    /// <summary>Writes the marker, unless it has this turn or a later one. Returns whether it has this turn.</summary>
-    public async Task<bool> MarkAsync(long turn, bool isMoved, CancellationToken cancellationToken)
+    /// <summary>Writes the marker, unless it has this epoch or a later one. Returns whether it has this epoch.</summary>
+    public async Task<bool> MarkAsync(long epoch, bool isMoved, CancellationToken cancellationToken)
     {
         for (var attempt = 0; attempt < MaxAttempts; attempt++)
         {
             var state = await ReadAsync(cancellationToken);
-            if (state is { RecordExists: true, State: { } found } && found.Turn >= turn)
+            if (state is { RecordExists: true, State: { } found } && found.Turn >= epoch)
             {
-                return found.Turn == turn && found.IsMoved == isMoved;
+                return found.Turn == epoch && found.IsMoved == isMoved;
             }
 
-            state.State = new MoveMarker { Turn = turn, IsMoved = isMoved };
+            state.State = new MoveMarker { Turn = epoch, IsMoved = isMoved };
             await TryChangeAsync(
                 token => storage.WriteStateAsync(MarkerName, _marker, state, token),
                 cancellationToken

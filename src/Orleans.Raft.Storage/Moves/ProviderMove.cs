@@ -118,15 +118,15 @@ internal sealed class ProviderMove
     public async Task<MoveNote> ReadNoteAsync(CancellationToken cancellationToken) =>
         NoteIn(await Ledger.ReadAsync(cancellationToken));
 
-    /// <summary>Replaces the note if it is still the given one. Returns whether it has reached the new turn.</summary>
+    /// <summary>Replaces the note if it is still the given one. Returns whether it has reached the new epoch.</summary>
     public async Task<bool> TryChangeAsync(MoveNote from, MoveNote to, CancellationToken cancellationToken)
     {
         // Recording the declaration changes nothing that a command has checked.
         var now = await UpdateAsync(
-            note => note == from || (note.Turn == 0 && note with { Incarnation = 0 } == from) ? to : note,
+            note => note == from || (note.Epoch == 0 && note with { Incarnation = 0 } == from) ? to : note,
             cancellationToken
         );
-        return now.Turn > to.Turn || (now.Turn == to.Turn && now.Phase == to.Phase);
+        return now.Epoch > to.Epoch || (now.Epoch == to.Epoch && now.Phase == to.Phase);
     }
 
     /// <summary>Changes the note atomically, and returns it. The function must leave its own result as it is.</summary>
@@ -157,10 +157,10 @@ internal sealed class ProviderMove
 
         await RequireEmptyAsync(cancellationToken);
         var note = await UpdateAsync(
-            now => now.Turn == 0 ? now with { Incarnation = family.Incarnation } : now,
+            now => now.Epoch == 0 ? now with { Incarnation = family.Incarnation } : now,
             cancellationToken
         );
-        if (note.Turn == 0)
+        if (note.Epoch == 0)
         {
             await Groups.SetAsync(MoveGroups.GateOf(note, MoveStage.Closed), cancellationToken);
         }
@@ -207,7 +207,7 @@ internal sealed class ProviderMove
         // The note is read afterwards, because a move that this silo does not know of yet has states too.
         if (
             await FamilyNotes.FindStatesAsync(Router, cancellationToken) is not []
-            && (await ReadNoteAsync(cancellationToken)).Turn == 0
+            && (await ReadNoteAsync(cancellationToken)).Epoch == 0
         )
         {
             throw new RaftException(
@@ -223,9 +223,9 @@ internal sealed class ProviderMove
     public async Task RequireNotMovedOutAsync(CancellationToken cancellationToken)
     {
         if (
-            Note is { Turn: 0, Phase: RaftMovePhase.InRaft }
+            Note is { Epoch: 0, Phase: RaftMovePhase.InRaft }
             && await Other.ReadMarkerAsync(cancellationToken) is { Turn: > 0, IsMoved: false }
-            && (await ReadNoteAsync(cancellationToken)).Turn == 0
+            && (await ReadNoteAsync(cancellationToken)).Epoch == 0
         )
         {
             throw new RaftException(
@@ -266,7 +266,10 @@ internal sealed class ProviderMove
         notes.MoveOf(Provider) switch
         {
             null => Declared.IsOutward ? MoveNote.InRaft : MoveNote.InOther,
-            { IsAbandoned: true } former when !Declared.IsOutward => MoveNote.InOther with { FormerTurn = former.Turn },
+            { IsAbandoned: true } former when !Declared.IsOutward => MoveNote.InOther with
+            {
+                FormerEpoch = former.Epoch,
+            },
             var note => note,
         };
 }

@@ -317,7 +317,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         CancellationToken cancellationToken
     )
     {
-        await move.Other.RequireOfMoveAsync(found.Gate.FirstTurn, cancellationToken);
+        await move.Other.RequireOfMoveAsync(found.Gate.FirstEpoch, cancellationToken);
         var source = await type.ReadAsync(move.Other, id, cancellationToken);
         if (source is { Exists: false, HasETag: false } && kind is MoveMessageKind.CopyListed)
         {

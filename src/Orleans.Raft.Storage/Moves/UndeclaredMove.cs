@@ -48,7 +48,7 @@ internal sealed class UndeclaredMove(string provider, IServiceProvider services)
                 throw MoveManagement.Refused(reason);
             }
 
-            var next = note!.Then(RaftMovePhase.InRaft) with { Turn = note.GateTurn + 1, IsAbandoned = true };
+            var next = note!.Then(RaftMovePhase.InRaft) with { Epoch = note.GateEpoch + 1, IsAbandoned = true };
             note = await ChangeAsync(note, next);
         }
 

@@ -6,10 +6,15 @@ namespace Orleans.Raft.Storage.Notes;
 /// The move of one provider's states, or of the reminders, as the <see cref="ClusterNotes"/> have it.
 /// </summary>
 /// <param name="Phase">Which storage serves.</param>
-/// <param name="Turn">Rises with each change of the phase. 0 until a move starts.</param>
-/// <param name="FirstTurn">The turn with which the latest move began.</param>
+/// <param name="Epoch">Rises with each change of the phase. 0 until a move starts.</param>
+/// <param name="FirstEpoch">The epoch with which the latest move began.</param>
 /// <param name="IsOutward">Whether that move began in Raft.</param>
-internal sealed record MoveNote(RaftMovePhase Phase, long Turn, long FirstTurn, bool IsOutward) : StoredNote
+internal sealed record MoveNote(
+    RaftMovePhase Phase,
+    [property: JsonPropertyName("turn")] long Epoch,
+    [property: JsonPropertyName("firstTurn")] long FirstEpoch,
+    bool IsOutward
+) : StoredNote
 {
     /// <summary>The feature level from which the catalog may have such a note.</summary>
     public const int Level = Wire.FeatureLevels.Moves;
@@ -21,7 +26,7 @@ internal sealed record MoveNote(RaftMovePhase Phase, long Turn, long FirstTurn, 
     /// <summary>That of the family's groups. When they are dropped, the note no longer applies.</summary>
     public long Incarnation { get; init; }
 
-    /// <summary>Whether this turn's work is done.</summary>
+    /// <summary>Whether this epoch's work is done.</summary>
     public bool IsSettled { get; init; }
 
     /// <summary>How many listed states Raft has; null until one pass through the listing has had no failure.</summary>
@@ -54,13 +59,14 @@ internal sealed record MoveNote(RaftMovePhase Phase, long Turn, long FirstTurn, 
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsAbandoned { get; init; }
 
-    /// <summary>In a note of turn 0, the last turn of an abandoned move.</summary>
+    /// <summary>In a note of epoch 0, the last epoch of an abandoned move.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
-    public long FormerTurn { get; init; }
+    [JsonPropertyName("formerTurn")]
+    public long FormerEpoch { get; init; }
 
-    /// <summary>The highest turn that a group's gate can have. Recording a declaration takes one.</summary>
+    /// <summary>The highest epoch that a group's gate can have. Recording a declaration takes one.</summary>
     [JsonIgnore]
-    public long GateTurn => Turn == 0 ? FormerTurn + 1 : Turn;
+    public long GateEpoch => Epoch == 0 ? FormerEpoch + 1 : Epoch;
 
     /// <summary>Whether the groups have all states.</summary>
     [JsonIgnore]
@@ -74,6 +80,6 @@ internal sealed record MoveNote(RaftMovePhase Phase, long Turn, long FirstTurn, 
     [JsonIgnore]
     public bool HasCopies => Phase is RaftMovePhase.InOther && KeepsCopies;
 
-    /// <summary>The note of the next turn.</summary>
-    public MoveNote Then(RaftMovePhase phase) => this with { Phase = phase, Turn = Turn + 1, IsSettled = false };
+    /// <summary>The note of the next epoch.</summary>
+    public MoveNote Then(RaftMovePhase phase) => this with { Phase = phase, Epoch = Epoch + 1, IsSettled = false };
 }

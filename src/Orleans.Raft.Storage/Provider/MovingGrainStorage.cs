@@ -28,7 +28,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
     // A provider whose groups do not exist yet has no states.
     private bool MayHideStates =>
         !move.IsKnownEmpty
-        && move.Note.Turn == 0
+        && move.Note.Epoch == 0
         && move.Local.Opened.Catalog.Current?.FamilyOf(move.Provider) is not null;
 
     /// <inheritdoc/>
@@ -100,7 +100,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
                     $"State {call.Id}: neither '{move.Other.Name}' nor '{move.Provider}' has served it within "
                         + $"{PauseLimit}. Nothing was done. "
                         + (
-                            move.Note.Turn == 0
+                            move.Note.Epoch == 0
                                 ? $"A Raft cluster has taken over the states of '{move.Other.Name}', and this silo knows "
                                     + "of no such move. If this cluster was restored from a backup that was taken after "
                                     + "the move had finished, remove MoveFrom. Otherwise run 'orleans-raft move back'."
@@ -338,7 +338,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
 
     private async Task<bool> TryOtherAsync<T>(Call<T> call, CancellationToken cancellationToken)
     {
-        if (await move.Other.HoldAsync(cancellationToken) is not { } turn)
+        if (await move.Other.HoldAsync(cancellationToken) is not { } epoch)
         {
             return false;
         }
@@ -366,7 +366,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         }
         catch (InconsistentStateException)
         {
-            if (await move.Other.HoldAsync(cancellationToken) != turn)
+            if (await move.Other.HoldAsync(cancellationToken) != epoch)
             {
                 throw new RaftUnavailableException(
                     $"State {call.Id} was not changed, because '{move.Other.Name}' no longer served it. Try again."
@@ -379,8 +379,8 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         // Only a call that has ended within the lease is known to precede the copy.
         var isValid =
             call.Operation is Operation.Read
-                ? await move.Other.HoldAsync(cancellationToken) == turn
-                : await ConfirmChangeAsync(call.Id, turn);
+                ? await move.Other.HoldAsync(cancellationToken) == epoch
+                : await ConfirmChangeAsync(call.Id, epoch);
         if (isValid)
         {
             call.Complete(passed);
@@ -389,13 +389,13 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         return isValid;
     }
 
-    private async Task<bool> ConfirmChangeAsync(RaftStateId id, long turn)
+    private async Task<bool> ConfirmChangeAsync(RaftStateId id, long epoch)
     {
         var doubt =
             $"State {id} was changed in '{move.Other.Name}', which may no longer have served it. Read it again.";
         try
         {
-            return await move.Other.HoldAsync(CancellationToken.None) == turn
+            return await move.Other.HoldAsync(CancellationToken.None) == epoch
                 ? true
                 : throw new OutcomeUnknownException(doubt);
         }

@@ -152,11 +152,11 @@ internal sealed partial class MovingReminderTable(
             );
         }
 
-        var turn = (note?.Turn ?? 0) + 1;
+        var epoch = (note?.Epoch ?? 0) + 1;
         var own = ledger.BeginMove(
             Family,
             IsOutward ? RaftMovePhase.Returning : RaftMovePhase.Starting,
-            turn,
+            epoch,
             IsOutward
         );
         await ChangeAsync(note, own, cancellationToken);

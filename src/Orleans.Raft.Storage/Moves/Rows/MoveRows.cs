@@ -55,7 +55,7 @@ internal sealed class MoveRows(IRowLayout layout)
         var record = RecordRow.Find(rows, RecordRow.KeyOf(key.Span));
         if (
             rows is not GenerationRows own
-            || (_applied is { Gate.Turn: 0 } known && known.Generation == own.Generation)
+            || (_applied is { Gate.Epoch: 0 } known && known.Generation == own.Generation)
         )
         {
             return (default, record);
@@ -63,7 +63,7 @@ internal sealed class MoveRows(IRowLayout layout)
 
         // The record may have been read before a move changed the gate.
         var gate = MoveGate.Decode(rows.Get(GateKey));
-        return gate.Turn == 0 || (gate.Stage is MoveStage.Open && record is not null)
+        return gate.Epoch == 0 || (gate.Stage is MoveStage.Open && record is not null)
             ? (gate, record)
             : FindAtOneMoment(own, key);
     }
@@ -90,13 +90,13 @@ internal sealed class MoveRows(IRowLayout layout)
         var gate = GateOf(rows);
         var isAllowed = message.Kind switch
         {
-            MoveMessageKind.Set => message.Gate.Turn >= gate.Turn,
+            MoveMessageKind.Set => message.Gate.Epoch >= gate.Epoch,
             MoveMessageKind.Sweep => message.Gate == gate,
-            MoveMessageKind.Mark => gate.FirstTurn == message.Gate.FirstTurn && MayMark(rows, gate, message.Body),
+            MoveMessageKind.Mark => gate.FirstEpoch == message.Gate.FirstEpoch && MayMark(rows, gate, message.Body),
             MoveMessageKind.Mirrored or MoveMessageKind.MirroredClaim or MoveMessageKind.CountInsert => gate.Stage
                 is not (MoveStage.Open or MoveStage.Discarding)
                 && IsCurrent(rows, message),
-            _ => gate.Stage is MoveStage.Copying && gate.FirstTurn == message.Gate.FirstTurn,
+            _ => gate.Stage is MoveStage.Copying && gate.FirstEpoch == message.Gate.FirstEpoch,
         };
         var next = isAllowed ? Change(rows, position, group.Facts, group.Indexes, message) : default;
         var verdict = isAllowed ? GrainVerdict.Written : GrainVerdict.Moved;

@@ -127,7 +127,7 @@ internal sealed class Tombstones(IRowLayout layout)
                     Mark = position.Index,
                     MarkedAt = step.Now,
                     Cursor = ByteString.CopyFrom(pass is null ? Records : Notes),
-                    MoveTurn = gate.Turn,
+                    MoveEpoch = gate.Epoch,
                 };
         rows.Put(PassKey, next.ToByteArray());
         return step.Next.IsEmpty ? [] : [Tag];
@@ -139,7 +139,7 @@ internal sealed class Tombstones(IRowLayout layout)
 
     // A move copies tombstones without notes, so a first pass follows it.
     private static PurgePass? PassOf(byte[]? row, MoveGate gate) =>
-        row is not null && PurgePass.Parser.ParseFrom(row) is var pass && pass.MoveTurn == gate.Turn ? pass : null;
+        row is not null && PurgePass.Parser.ParseFrom(row) is var pass && pass.MoveEpoch == gate.Epoch ? pass : null;
 
     private static byte[] FenceKeyOf(ulong kind) => [StoredTags.StateRows.PurgeFence, .. BytesOf(kind)];
 

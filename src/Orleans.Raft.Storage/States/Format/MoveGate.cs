@@ -19,11 +19,11 @@ internal enum MoveStage : byte
     Discarding = 4,
 }
 
-/// <summary>The row by which a group knows the stage of a move: stage (1), turn (8) and first turn (8).</summary>
+/// <summary>The row by which a group knows the stage of a move: stage (1), epoch (8) and first epoch (8).</summary>
 /// <param name="Stage">What the group does.</param>
-/// <param name="Turn">That of the note in the catalog. A group never returns to a lower one.</param>
-/// <param name="FirstTurn">The turn with which the move began.</param>
-internal readonly record struct MoveGate(MoveStage Stage, ulong Turn, ulong FirstTurn)
+/// <param name="Epoch">That of the note in the catalog. A group never returns to a lower one.</param>
+/// <param name="FirstEpoch">The epoch with which the move began.</param>
+internal readonly record struct MoveGate(MoveStage Stage, ulong Epoch, ulong FirstEpoch)
 {
     public const int Size = 1 + (2 * sizeof(ulong));
 
@@ -66,8 +66,8 @@ internal readonly record struct MoveGate(MoveStage Stage, ulong Turn, ulong Firs
         var bytes = new byte[Size];
         var writer = new ByteWriter(bytes);
         writer.Byte((byte)((byte)Stage | (IsWatched ? Watched : 0)));
-        writer.UInt64(Turn);
-        writer.UInt64(FirstTurn);
+        writer.UInt64(Epoch);
+        writer.UInt64(FirstEpoch);
         return bytes;
     }
 }
