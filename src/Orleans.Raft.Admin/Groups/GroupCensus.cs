@@ -16,9 +16,8 @@ internal sealed record GroupContent(long Bytes, long? States, DateTimeOffset Tim
 /// <summary>
 /// Counts the states and bytes of the groups that this silo leads. The state store can only estimate a size, and that
 /// estimate includes overwritten rows and those that a split has moved away. An exact figure takes reading the group.
-/// So that is done only while the figures are asked for, on a thread of its own that rests nine tenths of the time once
-/// it has worked for a second. A large group is counted again only rarely, unless it has split or its estimated size
-/// has changed.
+/// So that is done only while the figures are asked for, and under the <see cref="Pacer"/>. A large group is counted
+/// again only rarely, unless it has split or its estimated size has changed.
 /// </summary>
 internal sealed partial class GroupCensus(
     IServiceProvider services,
@@ -27,11 +26,9 @@ internal sealed partial class GroupCensus(
     CancellationToken stopping
 )
 {
-    private const int RestFactor = 10;
     private const int RepeatFactor = 1000;
     private const double NotableChange = 0.1;
 
-    private static readonly TimeSpan UnpacedWork = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan LeastAge = TimeSpan.FromSeconds(2);
 
     // Counting ends when the figures have not been asked for this long.
@@ -72,12 +69,7 @@ internal sealed partial class GroupCensus(
             _askedAt = raft.Time.GetTimestamp();
             if (_counting.IsCompleted && due.Count > 0)
             {
-                _counting = Task.Factory.StartNew(
-                    () => CountAll(opened, due),
-                    stopping,
-                    TaskCreationOptions.LongRunning,
-                    TaskScheduler.Default
-                );
+                _counting = Task.Run(() => CountAllAsync(opened, due), stopping);
             }
 
             return (counts, !_counting.IsCompleted);
@@ -113,22 +105,18 @@ internal sealed partial class GroupCensus(
             );
     }
 
-    private void CountAll(RaftSilo opened, List<(Replica Replica, int Slots)> due)
+    private async Task CountAllAsync(RaftSilo opened, List<(Replica Replica, int Slots)> due)
     {
-        var began = raft.Time.GetTimestamp();
         foreach (var (replica, slots) in due)
         {
+            if (stopping.IsCancellationRequested || raft.Time.GetElapsedTime(Volatile.Read(ref _askedAt)) > Interest)
+            {
+                return;
+            }
+
             try
             {
-                var count = _counts[replica.Group] = CountOne(opened, replica, slots);
-                var rest = raft.Time.GetElapsedTime(began) < UnpacedWork ? TimeSpan.Zero : RestFactor * count.Took;
-                if (
-                    stopping.WaitHandle.WaitOne(rest)
-                    || raft.Time.GetElapsedTime(Volatile.Read(ref _askedAt)) > Interest
-                )
-                {
-                    return;
-                }
+                _counts[replica.Group] = await CountAsync(opened, replica, slots);
             }
             catch (Exception exception)
             {
@@ -138,30 +126,23 @@ internal sealed partial class GroupCensus(
         }
     }
 
-    private Count CountOne(RaftSilo opened, Replica replica, int slots)
+    private async Task<Count> CountAsync(RaftSilo opened, Replica replica, int slots)
     {
         var (began, bytes, states) = (raft.Time.GetTimestamp(), 0L, 0L);
         var hasStates = StateStore.IsProvider(services, replica.Group.Name);
         var usage = new GroupUsage(replica.Group.Name, hasStates);
         using var view = opened.OpenView(replica);
-        foreach (var row in GenerationRows.Scan(view, default, default))
+        var took = await opened.Pacer.ScanAsync(GenerationRows.Scan(view, default, default), Add, stopping);
+        var content = new GroupContent(bytes, hasStates ? states : null, raft.Time.GetUtcNow());
+        return new(content, usage, slots, view.Applied.Position.Index, opened.EstimateBytes(replica), began, took);
+
+        bool Add(StateRow row)
         {
-            stopping.ThrowIfCancellationRequested();
             usage.Add(row);
             bytes += row.Key.Length + row.Value.Length;
             states += hasStates && RecordRow.IsRecord(row.Key) && RecordRow.Decode(row.Value).Exists ? 1 : 0;
+            return true;
         }
-
-        var content = new GroupContent(bytes, hasStates ? states : null, raft.Time.GetUtcNow());
-        return new(
-            content,
-            usage,
-            slots,
-            view.Applied.Position.Index,
-            opened.EstimateBytes(replica),
-            began,
-            raft.Time.GetElapsedTime(began)
-        );
     }
 
     [LoggerMessage(

@@ -64,6 +64,7 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, LocalRaft
             () => pause.Reason is not null,
             () => _sweeps.Values.Select(static sweep => sweep.Lag).DefaultIfEmpty().Max()
         );
+        Pacer.EnterBackground();
         await RoundLoop.RunAsync(
             Interval,
             raft.Time,
@@ -89,7 +90,8 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, LocalRaft
                         provider!,
                         expiry,
                         replica,
-                        raft.Groups.GetGroup(replica.Group.Name, replica.Group.Index)
+                        raft.Groups.GetGroup(replica.Group.Name, replica.Group.Index),
+                        raft.Opened.Pacer
                     );
             }
         }

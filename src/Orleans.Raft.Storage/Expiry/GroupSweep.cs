@@ -41,16 +41,17 @@ internal sealed partial class GroupSweep(
     StateExpiry provider,
     LocalIndex expiry,
     Replica replica,
-    IRaftGroup group
+    IRaftGroup group,
+    Pacer pacer
 )
 {
     private const int PageBytes = 1 << 20;
 
-    // The first page of a pass steps over the deleted entries that are not compacted yet, which can take a while.
-    private const int RestFactor = 50;
+    // Even with the most restraint, the deletions must keep up with the callers that create states.
+    private const double PageWeight = 0.25;
 
-    private static readonly TimeSpan LeastRest = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan MostRest = TimeSpan.FromSeconds(45);
+    // The time from the end of a pass to the next one.
+    private static readonly TimeSpan PassInterval = TimeSpan.FromSeconds(10);
 
     // A grain that activates after the silos were asked must find the state overdue too, by its own silo's poll.
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(2);
@@ -61,7 +62,6 @@ internal sealed partial class GroupSweep(
     private readonly TimeProvider _time = context.Services.Time;
     private ReadOnlyMemory<byte> _cursor;
     private Deadline? _nextPass;
-    private TimeSpan _rest = LeastRest;
     private long _caughtUp = context.Services.Time.GetTimestamp();
 
     /// <summary>Completes when the sweep has stopped for now. It never fails.</summary>
@@ -119,16 +119,14 @@ internal sealed partial class GroupSweep(
         var flags = expiry.Declared.CountsFromLastWrite ? IndexReadFlags.None : IndexReadFlags.Payloads;
         while (replica.IsLeader)
         {
-            var began = _time.GetTimestamp();
             var page = await ReadAsync(new(_cursor.IsEmpty ? PositionOf(default) : _cursor, end), flags, stopping);
-            _rest = _cursor.IsEmpty ? RestAfter(_time.GetElapsedTime(began)) : _rest;
             if (await TryDeleteAsync(page.Records, due, stopping) is not { } deletions)
             {
                 return;
             }
 
             _cursor = page.Next.IsEmpty ? end : page.Next.ToArray();
-            _nextPass ??= page.Next.IsEmpty ? Deadline.After(_rest, _time) : null;
+            _nextPass ??= page.Next.IsEmpty ? Deadline.After(PassInterval, _time) : null;
 
             // A failure ends this round, and the next one continues behind the page.
             await deletions;
@@ -139,9 +137,6 @@ internal sealed partial class GroupSweep(
             }
         }
     }
-
-    private static TimeSpan RestAfter(TimeSpan firstPage) =>
-        new(Math.Clamp(RestFactor * firstPage.Ticks, LeastRest.Ticks, MostRest.Ticks));
 
     // Returns the deletions when all have ended; null if the page has to wait.
     private async Task<Task?> TryDeleteAsync(
@@ -171,6 +166,7 @@ internal sealed partial class GroupSweep(
                 return null;
             }
 
+            var began = _time.GetTimestamp();
             Task deletions = Task.WhenAll(
                 Enumerable
                     .Range(0, entries.Count)
@@ -178,6 +174,8 @@ internal sealed partial class GroupSweep(
                     .Select(one => DeleteAsync(grains[one], entries[one].Record, due, stopping))
             );
             await deletions.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var weight = PageWeight * entries.Count / context.PageRows;
+            await pacer.RestAsync(_time.GetElapsedTime(began), weight, isUrgent: null, stopping);
             return deletions;
         }
         finally

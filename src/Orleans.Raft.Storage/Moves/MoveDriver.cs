@@ -12,9 +12,6 @@ namespace Orleans.Raft.Storage.Moves;
 /// </summary>
 internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 {
-    /// <summary>While grains use the provider, each worker of the copy rests so many times as long as it has worked.</summary>
-    public const int RestFactor = 3;
-
     /// <summary>A switch that takes longer is given up, so that the calls which wait for it are served.</summary>
     private static readonly TimeSpan SwitchLimit = TimeSpan.FromSeconds(12);
 
@@ -191,11 +188,9 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     {
         var began = move.Time.GetTimestamp();
         var visit = await move.Transfer.CopyListedAsync(id, type, cancellationToken);
-        var worked = TimeSpan.FromTicks(Math.Min(move.Time.GetElapsedTime(began).Ticks, TimeSpan.TicksPerSecond));
 
         // Each pass begins at the start of the listing, and must soon reach the state at which the last one has ended.
-        var rests = move.HasCallers && !visit.HadRecord;
-        await Task.Delay(rests ? RestFactor * worked : TimeSpan.Zero, move.Time, cancellationToken);
+        await (visit.HadRecord ? Task.CompletedTask : move.RestAsync(began, isUrgent: null, cancellationToken));
         return visit;
     }
 

@@ -1,3 +1,4 @@
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.States;
@@ -67,7 +68,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         var began = move.Time.GetTimestamp();
         var report = await new MoveRehearsal(move, progress).RunAsync(cancellationToken);
         var writing = WriteTime * report.States / MovePass.DefaultParallelism;
-        return report with { ExpectedTime = (1 + MoveDriver.RestFactor) * (move.Time.GetElapsedTime(began) + writing) };
+        return report with { ExpectedTime = (move.Time.GetElapsedTime(began) + writing) / Pacer.LeastShare };
     }
 
     /// <inheritdoc/>

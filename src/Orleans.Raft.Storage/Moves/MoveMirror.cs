@@ -19,10 +19,10 @@ internal sealed partial class MoveMirror(ProviderMove move)
     private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan RestAfterFailure = TimeSpan.FromSeconds(5);
 
-    // Mirroring a state costs more than writing it. So while there are callers, the mirror rests for a multiple of its
-    // round, and for longer while the copy takes its share too. The limits bound the lag of the other storage.
-    private static readonly (int Factor, TimeSpan Longest) Yielding = (3, TimeSpan.FromSeconds(3));
-    private static readonly (int Factor, TimeSpan Longest) YieldingDuringCopy = (8, TimeSpan.FromSeconds(30));
+    // Mirroring a state costs more than writing it, so changes gather between the rounds. During the copy they do so for
+    // longer, and a round also yields to callers for that long. These limits bound the lag of the other storage.
+    private static readonly TimeSpan LongestRest = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan LongestDuringCopy = TimeSpan.FromSeconds(15);
 
     private volatile IReadOnlyList<RaftMoveProblem> _problems = [];
     private volatile bool _isStuck;
@@ -57,6 +57,9 @@ internal sealed partial class MoveMirror(ProviderMove move)
             return;
         }
 
+        var isCopying = note is { Phase: RaftMovePhase.Moving, IsOutward: false, Copied: null };
+        var longest = isCopying ? LongestDuringCopy : LongestRest;
+        var yielding = Deadline.After(isCopying && !_isWanted ? longest : TimeSpan.Zero, move.Time);
         _isWanted = false;
         var (isReturning, began) = (note.Phase is RaftMovePhase.Returning, move.Time.GetTimestamp());
         var pass = new MovePass(move)
@@ -68,7 +71,7 @@ internal sealed partial class MoveMirror(ProviderMove move)
             // A round ends with its phase, and when the other storage does not answer at all.
             var pending = ListAsync((ulong)note.FirstEpoch, cancellationToken)
                 .TakeWhile(_ => move.Note.Phase == note.Phase);
-            await pass.VisitAsync(pending, MirrorAsync, cancellationToken);
+            await pass.VisitAsync(pending, YieldingAsync, cancellationToken);
             Fail(pass.Report.Problems);
             if (move.Note.Phase == note.Phase)
             {
@@ -84,16 +87,17 @@ internal sealed partial class MoveMirror(ProviderMove move)
             .After(
                 isReturning ? TimeSpan.Zero
                     : _problems.Count > 0 ? RestAfterFailure
-                    : RestAfter(move.Time.GetElapsedTime(began), note),
+                    : Spacing.After(move.Time.GetElapsedTime(began), Rest, longest),
                 move.Time
             )
             .UntilAsync(() => move.Note != note || (_isWanted && _problems.Count == 0), Interval, cancellationToken);
-    }
 
-    private TimeSpan RestAfter(TimeSpan round, MoveNote note)
-    {
-        var (factor, longest) = note is { IsOutward: false, Copied: null } ? YieldingDuringCopy : Yielding;
-        return move.HasCallers ? TimeSpan.FromTicks(Math.Clamp(factor * round.Ticks, Rest.Ticks, longest.Ticks)) : Rest;
+        async Task<StateVisit> YieldingAsync(RaftStateId id, StateClass type, CancellationToken token)
+        {
+            var (since, visit) = (move.Time.GetTimestamp(), await MirrorAsync(id, type, token));
+            await move.RestAsync(since, () => yielding.HasPassed || _isWanted || move.Note != note, token);
+            return visit;
+        }
     }
 
     private async Task<StateVisit> MirrorAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)

@@ -1,3 +1,4 @@
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Storage.Moves;
@@ -87,14 +88,15 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
             };
         });
 
-    private Task<RaftImportProgress> RunAsync(
+    private async Task RunAsync(
         IAsyncEnumerable<RaftStateId> states,
         Visitor visit,
         bool skipsForeign,
         CancellationToken cancellationToken
     )
     {
-        return ImportRun.RunAsync(states, VisitOneAsync, progress: null, cancellationToken, Parallelism);
+        Pacer.EnterBackground();
+        await ImportRun.RunAsync(states, VisitOneAsync, progress: null, cancellationToken, Parallelism);
 
         async Task<ImportOutcome> VisitOneAsync(RaftStateId id, CancellationToken token)
         {

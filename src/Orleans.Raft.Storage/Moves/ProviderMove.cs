@@ -39,7 +39,6 @@ internal sealed class ProviderMove
     private volatile bool _isKnownEmpty;
     private StorageProbe? _probe;
     private int _openCalls;
-    private long _lastCall;
 
     public ProviderMove(
         string provider,
@@ -105,12 +104,16 @@ internal sealed class ProviderMove
     /// <summary>Whether this silo has calls of the other storage under way, for grains or for the mirror.</summary>
     public bool HasOpenCalls => Volatile.Read(ref _openCalls) > 0;
 
-    /// <summary>Whether a grain has used the provider on this silo within the last second.</summary>
-    public bool HasCallers => Time.GetElapsedTime(Volatile.Read(ref _lastCall)) < TimeSpan.FromSeconds(1);
-
     private GrainIdTexts Texts => field ??= new(_services.GetService<IClusterManifestProvider>());
 
-    public void OnCall() => Volatile.Write(ref _lastCall, Time.GetTimestamp());
+    /// <summary>Yields to callers after the work on one state, which began at a timestamp.</summary>
+    public Task RestAsync(long began, Func<bool>? isUrgent, CancellationToken cancellationToken) =>
+        Local.Opened.Pacer.RestAsync(
+            Time.GetElapsedTime(began),
+            1.0 / MovePass.DefaultParallelism,
+            isUrgent,
+            cancellationToken
+        );
 
     public void CountOpenCalls(int change) => Interlocked.Add(ref _openCalls, change);
 

@@ -82,7 +82,6 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
 
     private async Task RunAsync<T>(Call<T> call, CancellationToken cancellationToken)
     {
-        move.OnCall();
         call = call.Operation is Operation.Write ? call with { Snapshot = TakeSnapshot(call) } : call;
         RequireWhole(call);
         var deadline = Deadline.After(PauseLimit, move.Time);

@@ -60,6 +60,7 @@ internal sealed partial class RaftSilo
         Links = new LinkWatch(settings, members, Channels, Peers, groups, Successors);
         Load = new LoadWatch(settings, states, groups, Channels, Successors) { IsBridge = () => Peers.IsBridge };
         Admission = new Admission(Load.DebtOf) { FindCaller = FindCaller, SilenceOf = Load.SilenceOf };
+        Pacer = new Pacer(settings.Time, () => Load.Restraint);
         Findings = new SiloFindings(settings, groups, _calls, Links, _stalls, Admission.Overload);
         Shared = ShareSettings();
         Replicas = new ReplicaFactory(
@@ -191,6 +192,9 @@ internal sealed partial class RaftSilo
 
     /// <summary>Slows callers down in an overload.</summary>
     public Admission Admission { get; }
+
+    /// <summary>Slows background work down while callers suffer.</summary>
+    public Pacer Pacer { get; }
 
     /// <summary>Takes part in backups.</summary>
     public BackupRequests Backups { get; }
@@ -543,7 +547,7 @@ internal sealed partial class RaftSilo
         if (slot == 0)
         {
             var status = Disk.Status;
-            Load.Watch(status);
+            Load.Watch(status, Admission.IsCrowded);
             Admission.OnTick(Load.IsAnyInDebt);
             Disk.Watch(status);
             Compactor.OnTick(status);
@@ -639,6 +643,7 @@ internal sealed partial class RaftSilo
             MaxWaiting = _settings.MaxWaiting,
             Admission = family == CatalogGroups.MetaId.Name ? null : Admission,
             Calls = family == CatalogGroups.MetaId.Name ? null : _calls,
+            Latencies = family == CatalogGroups.MetaId.Name ? null : Load.Callers.Latencies,
             EntryFormatOf = family == CatalogGroups.MetaId.Name ? MetaCodec.EntryFormatOf : null,
             FirstRequest = ReplicaFactory.RandomNumber() >> 1,
             Metrics = _settings.Metrics,

@@ -1,4 +1,5 @@
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Replication;
 using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
@@ -28,7 +29,7 @@ public sealed class SplitPaceTests
         for (var isShort = false; !isShort && rounds < 100; rounds++)
         {
             var pages = (int)((bytes + Page - 1) / Page);
-            var rests = pages == 1 ? TimeSpan.Zero : (pages - 1) * pace.RestAfter(PageTime, isCopy: true);
+            var rests = pages == 1 ? TimeSpan.Zero : (pages - 1) * Rest(pace);
             var took = (PageTime * bytes / Page) + rests;
             isShort = pace.IsShort(pages, bytes, rounds == 0 ? null : took);
             (bytes, all, rested) = (
@@ -39,7 +40,7 @@ public sealed class SplitPaceTests
         }
 
         Assert.InRange(bytes, 0, Page);
-        Assert.InRange(rested / all, leastRest, 0.8);
+        Assert.InRange(rested / all, leastRest, 1 - Pacer.LeastShare);
     }
 
     [Fact]
@@ -47,9 +48,32 @@ public sealed class SplitPaceTests
     {
         var pace = new SplitPace(Page, Page, TimeSpan.FromSeconds(3));
 
-        var rests = Enumerable.Range(0, 100_000).Select(_ => pace.RestAfter(PageTime, isCopy: true)).ToList();
+        var rests = Enumerable.Range(0, 100_000).Select(_ => Rest(pace)).ToList();
 
         Assert.Equal(TimeSpan.Zero, rests[^1]);
         Assert.InRange(rests.Sum(static rest => rest.TotalMinutes), 10, 60);
+    }
+
+    [Fact]
+    public void Pages_keep_to_the_limit_of_the_pacer_and_grow_again_without_it()
+    {
+        var pace = new SplitPace(Page, 4 * Page, TimeSpan.FromSeconds(3));
+
+        pace.OnFullPage(PageTime, Page / 4);
+        Assert.Equal((Page / 4, true), (pace.PageBytes, pace.IsLimited));
+        pace.OnFullPage(PageTime, int.MaxValue);
+        Assert.Equal((Page, false), (pace.PageBytes, pace.IsLimited));
+    }
+
+    // As the pacer does with the most restraint.
+    private static TimeSpan Rest(SplitPace pace)
+    {
+        var rest = PageTime * Math.Max(0, (pace.Weight / Pacer.LeastShare) - 1);
+        if (rest > TimeSpan.Zero)
+        {
+            pace.OnYielded(PageTime + rest);
+        }
+
+        return rest;
     }
 }

@@ -1,4 +1,5 @@
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Backup;
 
@@ -14,10 +15,8 @@ internal sealed class BackupVerifier(
     Func<IRaftBackupSink, string, BackupKeys?, CancellationToken, Task> verify
 )
 {
-    private const double BytesPerSecond = 16 << 20;
-
-    private static readonly TimeSpan PausePerFile = TimeSpan.FromMilliseconds(20);
-    private static readonly TimeSpan LeastPause = TimeSpan.FromMilliseconds(50);
+    // Opening a file counts as reading so much, which allows 50 files per second.
+    private const long BytesPerFile = Pacer.ReadBytesPerSecond / 50;
 
     // The backups that could not be read, such as archived ones, and when that was tried.
     private readonly Dictionary<string, DateTimeOffset> _failed = [];
@@ -53,7 +52,7 @@ internal sealed class BackupVerifier(
             try
             {
                 await verify(
-                    new PacedSink(silo.RequireSink(), silo.Time),
+                    new PacedSink(silo.RequireSink(), silo.Opened.Pacer),
                     name,
                     kept.Keys is null ? null : silo.Keys,
                     stopping
@@ -77,15 +76,13 @@ internal sealed class BackupVerifier(
     private bool IsOld(DateTimeOffset time) => (silo.Time.GetUtcNow() - time).Duration() >= silo.Options.VerifyInterval;
 
     /// <summary>Reads from another sink, slowly.</summary>
-    private sealed class PacedSink(IRaftBackupSink sink, TimeProvider time) : IRaftBackupSink
+    private sealed class PacedSink(IRaftBackupSink sink, Pacer pacer) : IRaftBackupSink
     {
-        private TimeSpan _owed;
-
         public async Task<Stream?> OpenReadAsync(string backup, string file, CancellationToken cancellationToken)
         {
-            await PauseAsync(PausePerFile, cancellationToken);
+            await pacer.ReadAsync(BytesPerFile, isUrgent: false, cancellationToken);
             return await sink.OpenReadAsync(backup, file, cancellationToken) is { } stream
-                ? new PacedStream(stream, this)
+                ? new PacedStream(stream, pacer)
                 : null;
         }
 
@@ -99,18 +96,9 @@ internal sealed class BackupVerifier(
             throw new NotSupportedException();
 
         public override string? ToString() => sink.ToString();
-
-        public async Task PauseAsync(TimeSpan more, CancellationToken cancellationToken)
-        {
-            if ((_owed += more) >= LeastPause)
-            {
-                (var pause, _owed) = (_owed, TimeSpan.Zero);
-                await Task.Delay(pause, time, cancellationToken);
-            }
-        }
     }
 
-    private sealed class PacedStream(Stream source, PacedSink pace) : ForwardStream
+    private sealed class PacedStream(Stream source, Pacer pacer) : ForwardStream
     {
         public override async ValueTask<int> ReadAsync(
             Memory<byte> buffer,
@@ -118,7 +106,7 @@ internal sealed class BackupVerifier(
         )
         {
             var read = await source.ReadAsync(buffer, cancellationToken);
-            await pace.PauseAsync(TimeSpan.FromSeconds(read / BytesPerSecond), cancellationToken);
+            await pacer.ReadAsync(read, isUrgent: false, cancellationToken);
             return read;
         }
 

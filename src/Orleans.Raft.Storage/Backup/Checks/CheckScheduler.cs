@@ -10,8 +10,6 @@ namespace Orleans.Raft.Storage.Backup;
 /// </summary>
 internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : TurnScheduler(silo, peers)
 {
-    // With a sink that is slow, or cannot list files, checks take at most a tenth of the time.
-    private const int RestFactor = 10;
     private const int IncrementsPerCheck = 5;
 
     // Another cluster that is running answers within three of its intervals.
@@ -62,7 +60,7 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : TurnS
         var waited = Silo.Time.GetElapsedTime(_known.Since);
         return (notes.LastGood is not null || notes.Check is not null)
             && waited >= intervals * Interval
-            && waited >= RestFactor * _took;
+            && waited >= Spacing.After(_took);
     }
 
     protected override BackupTurn After(BackupTurn? last, DateTimeOffset now) =>

@@ -29,9 +29,6 @@ internal sealed class GarbagePolicy(long leastBytes)
     private const int QuietReads = 1000;
     private const int QuietChecks = 18;
 
-    // Compactions take at most about a tenth of the time.
-    private const int RestFactor = 10;
-
     private static readonly TimeSpan FirstDoubt = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan LongestDoubt = TimeSpan.FromHours(6);
     private static readonly TimeSpan LongestDelay = TimeSpan.FromMinutes(4);
@@ -95,6 +92,6 @@ internal sealed class GarbagePolicy(long leastBytes)
         _doubt = wasWorthIt
             ? TimeSpan.Zero
             : TimeSpan.FromTicks(Math.Clamp(4 * _doubt.Ticks, FirstDoubt.Ticks, LongestDoubt.Ticks));
-        (_freed, _restUntil, _doubtUntil) = (0, now + (duration * RestFactor), now + _doubt);
+        (_freed, _restUntil, _doubtUntil) = (0, now + Spacing.After(duration), now + _doubt);
     }
 }

@@ -15,10 +15,9 @@ namespace Orleans.Raft.Storage.Indexes;
 /// other group until it has once found no work there, and again when one of its queries finds some.
 /// </para>
 /// <para>
-/// A <see cref="GroupBuilder"/> decides whether the work is this silo's, and does it in steps. After a step, it pauses
-/// for as long as that has taken, times the number of groups that the silo works on. So a build has about one request
-/// under way for each silo, and slows down when callers keep the groups busy. But queries pay for each pending state,
-/// and fail if there are too many. So a query that meets many makes this silo work on them at once, and without pauses.
+/// A <see cref="GroupBuilder"/> decides whether the work is this silo's, and does it in steps, under the
+/// <see cref="Pacer"/>. But queries pay for each pending state, and fail if there are too many. So a query that meets
+/// many makes this silo work on them at once, and without rests.
 /// </para>
 /// </remarks>
 internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes indexes, LocalRaft raft, ILogger logger)
@@ -29,7 +28,6 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
 
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan HurryTime = TimeSpan.FromSeconds(3);
 
     private readonly BackgroundWork _work = new(raft.Time);
@@ -63,6 +61,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
 
     private async Task RunAsync()
     {
+        Pacer.EnterBackground();
         foreach (var index in indexes.Declared.All)
         {
             if (GenericGrainType.TryParse(index.GrainType, out var generic) && !generic.IsConstructed)
@@ -220,10 +219,10 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
                     LogStateFailed(failure, groups.Provider, builder.Index.Stored.Name);
                 }
 
-                if (step.HasMore && !IsHurried(group, builder))
+                if (step.HasMore)
                 {
-                    var pause = raft.Time.GetElapsedTime(began) * Volatile.Read(ref _working);
-                    await Task.Delay(pause < LongestPause ? pause : LongestPause, raft.Time, stopping);
+                    var took = raft.Time.GetElapsedTime(began);
+                    await raft.Opened.Pacer.RestAsync(took, weight: 1, () => IsHurried(group, builder), stopping);
                 }
 
                 began = raft.Time.GetTimestamp();

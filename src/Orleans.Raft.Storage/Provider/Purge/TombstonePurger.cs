@@ -46,7 +46,7 @@ internal sealed partial class TombstonePurger(
             return;
         }
 
-        // The groups take turns, and each step is followed by a rest of the same length.
+        Pacer.EnterBackground();
         var turns = new Queue<Replica>(raft.Leaders.Where(one => one.Group.Name == provider));
         while (turns.TryDequeue(out var replica))
         {
@@ -54,7 +54,7 @@ internal sealed partial class TombstonePurger(
             if (replica.IsLeader && await TryStepAsync(replica, retention, stopping))
             {
                 turns.Enqueue(replica);
-                await Task.Delay(raft.Time.GetElapsedTime(began), raft.Time, stopping);
+                await raft.Opened.Pacer.RestAsync(raft.Time.GetElapsedTime(began), stopping);
             }
         }
     }

@@ -10,10 +10,17 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="groups">Its groups.</param>
-/// <param name="pace">Limits the reading.</param>
-internal sealed class AuditDesk(RaftSiloSettings settings, GroupRegistry groups, ReadPace pace)
+/// <param name="pacer">Limits the reading.</param>
+/// <param name="stopping">Ends it.</param>
+internal sealed class AuditDesk(
+    RaftSiloSettings settings,
+    GroupRegistry groups,
+    Pacer pacer,
+    CancellationToken stopping
+)
 {
     private const int MaxListBytes = 256 << 10;
+    private const int PortionBytes = 256 << 10;
 
     // A small row costs more than its bytes.
     private const int LeastRowBytes = 128;
@@ -92,14 +99,14 @@ internal sealed class AuditDesk(RaftSiloSettings settings, GroupRegistry groups,
         foreach (var row in rows)
         {
             digest.Add(row);
-            if ((unpaid += Math.Max(LeastRowBytes, row.Key.Length + row.Value.Length)) >= ReadPace.Portion)
+            if ((unpaid += Math.Max(LeastRowBytes, row.Key.Length + row.Value.Length)) >= PortionBytes)
             {
-                await pace.WaitAsync(unpaid);
+                await pacer.ReadAsync(unpaid, isUrgent: false, stopping);
                 unpaid = _job == job ? 0 : throw new OperationCanceledException("another audit has begun");
             }
         }
 
-        await pace.WaitAsync(unpaid);
+        await pacer.ReadAsync(unpaid, isUrgent: false, stopping);
         return digest.Finish();
     }
 

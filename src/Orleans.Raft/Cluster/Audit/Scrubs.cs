@@ -1,3 +1,4 @@
+using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
@@ -8,8 +9,9 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="log">Its log.</param>
-/// <param name="pace">Limits the reading.</param>
-internal sealed class Scrubs(RaftSiloSettings settings, ILogStore log, ReadPace pace)
+/// <param name="pacer">Limits the reading.</param>
+/// <param name="stopping">Ends it.</param>
+internal sealed class Scrubs(RaftSiloSettings settings, ILogStore log, Pacer pacer, CancellationToken stopping)
 {
     private const int Hurry = 8;
 
@@ -92,7 +94,9 @@ internal sealed class Scrubs(RaftSiloSettings settings, ILogStore log, ReadPace 
         {
             lock (_gate)
             {
-                return _beganAt == began ? pace.WaitAsync(bytes / speed) : throw new OperationCanceledException();
+                return _beganAt == began
+                    ? pacer.ReadAsync(bytes / speed, isUrgent: speed == Hurry, stopping)
+                    : throw new OperationCanceledException();
             }
         }
     }

@@ -22,11 +22,10 @@ internal sealed class SiloAudit
 
     public SiloAudit(RaftSiloSettings settings, RaftSilo silo, IClusterMembers members)
     {
-        var pace = new ReadPace(settings, silo.Shared.Stopping);
         Evidence = new Evidence(settings, silo.Groups, silo.Shared.StateStore);
-        Scrubs = new Scrubs(settings, silo.Shared.Store, pace);
+        Scrubs = new Scrubs(settings, silo.Shared.Store, silo.Pacer, silo.Shared.Stopping);
         Directory = new DirectoryWatch(settings, silo, new RenewalCheck(settings, members, silo.Peers), Scrubs);
-        _desk = new AuditDesk(settings, silo.Groups, pace);
+        _desk = new AuditDesk(settings, silo.Groups, silo.Pacer, silo.Shared.Stopping);
         _auditor = settings.HasFixedSilos ? null : new Auditor(settings, silo);
     }
 

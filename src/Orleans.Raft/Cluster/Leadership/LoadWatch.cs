@@ -46,6 +46,12 @@ internal sealed partial class LoadWatch(
     /// <summary>The load as of the last tick.</summary>
     public SiloLoad Own { get; private set; }
 
+    /// <summary>Finds out whether this silo's callers suffer.</summary>
+    public CallerWatch Callers { get; } = new(settings.Clock.Now);
+
+    /// <summary>The most restraint that this silo or any that answers has asked for, as of the last tick.</summary>
+    public int Restraint { get; private set; }
+
     /// <inheritdoc cref="IColdRows.CacheHits"/>
     public double? CacheHits => (states as IColdRows)?.CacheHits;
 
@@ -53,7 +59,7 @@ internal sealed partial class LoadWatch(
     public bool IsBehind => Own.Debt > SiloLoad.MostDebt - SuccessorsLead;
 
     /// <summary>True while any silo that answers is in debt.</summary>
-    public bool IsAnyInDebt => Own.Debt > 0 || channels.Senders.Any(static pair => pair.Value.PeerLoad?.Debt > 0);
+    public bool IsAnyInDebt { get; private set; }
 
     /// <summary>A silo's debt; null if it does not answer. A silo without a channel counts as free of debt.</summary>
     public int? DebtOf(string silo) =>
@@ -68,7 +74,7 @@ internal sealed partial class LoadWatch(
         : TimeSpan.MaxValue;
 
     /// <summary>Measures, and hands leadership over if the state store stalls. Called with each tick.</summary>
-    public void Watch(LogStoreStatus status)
+    public void Watch(LogStoreStatus status, bool isCrowded)
     {
         var now = settings.Clock.Now;
         var (elapsed, debt) = (now - _lastTick, Measure(now) * SiloLoad.MostDebt);
@@ -81,13 +87,30 @@ internal sealed partial class LoadWatch(
             (_diskWait < 2 * settings.ElectionTimeout ? _diskWait : 2 * settings.ElectionTimeout) - elapsed;
         _diskWait = status.OldestPendingAge > remembered ? status.OldestPendingAge : remembered;
         var isWaiting = _diskWait >= settings.ElectionTimeout / 10;
-        Own = new SiloLoad((int)_debt, isWaiting ? (int)Math.Min(_diskWait.TotalMilliseconds, int.MaxValue) : 0);
+        WatchCallers(now, isCrowded);
+        Own = new SiloLoad((int)_debt, isWaiting ? (int)Math.Min(_diskWait.TotalMilliseconds, int.MaxValue) : 0)
+        {
+            Restraint = Callers.Restraint,
+        };
 
         _stalledSince = Own.Debt >= SiloLoad.MostDebt ? _stalledSince ?? now : null;
         if (_stalledSince is { } since && _policy.IsOver(now - since, now))
         {
             HandOver(now);
         }
+    }
+
+    private void WatchCallers(TimeSpan now, bool isCrowded)
+    {
+        var (debt, ofOthers) = ((int)_debt, 0);
+        foreach (var (_, channel) in channels.Senders)
+        {
+            var load = channel.PeerLoad.GetValueOrDefault();
+            (debt, ofOthers) = (Math.Max(debt, load.Debt), Math.Max(ofOthers, load.Restraint));
+        }
+
+        Callers.OnTick(now, ofOthers, isOverloaded: isCrowded || debt > 0);
+        (IsAnyInDebt, Restraint) = (debt > 0, Math.Max(ofOthers, Callers.Restraint));
     }
 
     // From 0 to 1: the worst of the store's own debt, the longest wait for it, and the bytes that are not applied yet.

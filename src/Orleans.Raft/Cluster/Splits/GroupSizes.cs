@@ -24,8 +24,8 @@ internal sealed class GroupSizes(
     Func<Replica, long> estimate
 )
 {
-    private const int RestFactor = 10;
-    private const int GroupRestFactor = 100;
+    // A measurement stays valid for so many times its duration.
+    private const int ValidFactor = 100;
 
     // Also after a failure, which should not fill the log.
     private static readonly TimeSpan EmptyRest = TimeSpan.FromSeconds(5);
@@ -36,11 +36,11 @@ internal sealed class GroupSizes(
     public Task Measuring { get; private set; } = Task.CompletedTask;
 
     /// <summary>Starts the measurements that are due. Called by the catalog's follower only.</summary>
-    public void Follow(Catalog known, CancellationToken stopping)
+    public void Follow(Catalog known, Pacer pacer, CancellationToken stopping)
     {
         if (Measuring.IsCompleted && FindDue(known).ToArray() is { Length: > 0 } due)
         {
-            Measuring = Task.Run(() => MeasureAsync(due, stopping), CancellationToken.None);
+            Measuring = Task.Run(() => MeasureAsync(due, pacer, stopping), CancellationToken.None);
         }
     }
 
@@ -94,27 +94,38 @@ internal sealed class GroupSizes(
         }
     }
 
-    private async Task MeasureAsync((Replica Replica, int Slots, long Limit)[] due, CancellationToken stopping)
+    private async Task MeasureAsync(
+        (Replica Replica, int Slots, long Limit)[] due,
+        Pacer pacer,
+        CancellationToken stopping
+    )
     {
         foreach (var (replica, slots, limit) in due.TakeWhile(_ => !stopping.IsCancellationRequested))
         {
             var began = settings.Clock.Now;
-            var (bytes, index) = await Platform.Current.RunOnOwnThread(() => Measure(replica, limit, stopping));
-            var took = settings.Clock.Now - began;
-            var rest = GroupRestFactor * took + (bytes == 0 ? EmptyRest : TimeSpan.Zero);
-            _sizes[replica.Group] = new(bytes, slots, limit, index, began + rest);
-            await Task.Delay(RestFactor * took, settings.Time, stopping)
+            var (bytes, index, took) = await MeasureAsync(replica, limit, pacer, stopping);
+            var valid = ValidFactor * took + (bytes == 0 ? EmptyRest : TimeSpan.Zero);
+            _sizes[replica.Group] = new(bytes, slots, limit, index, began + valid);
+            await Task.Delay(Spacing.After(took), settings.Time, stopping)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
-    private (long Bytes, long Index) Measure(Replica replica, long limit, CancellationToken stopping)
+    private async Task<(long Bytes, long Index, TimeSpan Took)> MeasureAsync(
+        Replica replica,
+        long limit,
+        Pacer pacer,
+        CancellationToken stopping
+    )
     {
         try
         {
             using var view = states.OpenView(replica.Generation);
             var (slots, total, largest, bytes) = (new long[SlotMap.Count], 0L, 0L, 0L);
-            foreach (var row in GenerationRows.Scan(view, default, default))
+            var took = await pacer.ScanAsync(GenerationRows.Scan(view, default, default), Add, stopping);
+            return (bytes, view.Applied.Position.Index, took);
+
+            bool Add(StateRow row)
             {
                 if (replica.SlotOf(row.Key) is var slot and >= 0)
                 {
@@ -123,18 +134,17 @@ internal sealed class GroupSizes(
                     bytes = Math.Min(total, 2 * (total - largest));
                 }
 
-                if (bytes > limit || stopping.IsCancellationRequested)
-                {
-                    break;
-                }
+                return bytes <= limit;
             }
-
-            return (bytes, view.Applied.Position.Index);
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        {
+            return default;
         }
         catch (Exception exception) when (exception is IOException or ObjectDisposedException)
         {
             RoundLoop.LogFailed(settings.Logger, settings.Silo, $"measuring {replica.Group}", exception);
-            return (0, 0);
+            return default;
         }
     }
 

@@ -46,7 +46,7 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
             }
         }
 
-        sizes.Follow(known, stopping);
+        sizes.Follow(known, silo.Pacer, stopping);
     }
 
     /// <summary>Completes when the work has ended, after the silo has begun to stop.</summary>
@@ -211,11 +211,11 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
     private sealed class Port(RaftSiloSettings settings, RaftSilo silo, RaftGroupId source, CancellationToken stopping)
         : ISplitPort
     {
-        private readonly CallMeter _calls = new(silo.Groups, settings.Clock);
-
         public RaftGroupId Source => source;
 
         public TimeSpan Now => settings.Clock.Now;
+
+        public int StepBytes => silo.Pacer.StepBytes;
 
         public bool IsDriving => silo.Groups.ReplicaOf(source) is { IsLeader: true, Fault: null };
 
@@ -225,9 +225,8 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
         public Task<ReadOnlyMemory<byte>> ProposeAsync(int group, ReadOnlyMemory<byte> command) =>
             ClientOf(group).ProposeAsync(command, skipsLine: true, stopping);
 
-        public bool WasBusy() => _calls.WasBusy();
-
-        public Task RestAsync(TimeSpan time) => Task.Delay(time, settings.Time, stopping);
+        public Task RestAsync(TimeSpan took, double weight) =>
+            silo.Pacer.RestAsync(took, weight, isUrgent: null, stopping);
 
         public async Task<bool> IsEverywhereAsync(int group, long index)
         {

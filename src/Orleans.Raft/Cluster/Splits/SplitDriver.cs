@@ -13,17 +13,17 @@ internal interface ISplitPort
     /// <summary>False once another silo should do the work. That only saves work: drivers may overlap.</summary>
     bool IsDriving { get; }
 
+    /// <inheritdoc cref="Replication.Pacer.StepBytes"/>
+    int StepBytes { get; }
+
     /// <summary>A linearizable read of a group of the family.</summary>
     Task<ReadOnlyMemory<byte>> ReadAsync(int group, ReadOnlyMemory<byte> query);
 
     /// <summary>Proposes a command to a group of the family.</summary>
     Task<ReadOnlyMemory<byte>> ProposeAsync(int group, ReadOnlyMemory<byte> command);
 
-    /// <summary>Whether the silo has had callers since the last question.</summary>
-    bool WasBusy();
-
-    /// <summary>Waits for a time.</summary>
-    Task RestAsync(TimeSpan time);
+    /// <summary>Lets the pacer count a page, and waits until the next one may follow.</summary>
+    Task RestAsync(TimeSpan took, double weight);
 
     /// <summary>Whether every replica of a group that could survive a disaster has applied an entry.</summary>
     Task<bool> IsEverywhereAsync(int group, long index);
@@ -47,7 +47,7 @@ internal interface ISplitPort
 /// <param name="split">The split.</param>
 /// <param name="target">The index of its new group.</param>
 /// <param name="port">Reaches the groups.</param>
-/// <param name="pace">Decides the size of pages, the rests between them, and when to seal.</param>
+/// <param name="pace">Decides the size of pages, how much they yield, and when to seal.</param>
 internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port, SplitPace pace)
 {
     /// <summary>The history of a target that is to serve an incomplete copy. No source ever has it.</summary>
@@ -207,10 +207,24 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
         return state;
     }
 
-    private Task PaceAsync(TimeSpan took, bool isCopy, bool mayRest)
+    // No writer competes with deletions, so those always yield.
+    private async Task PaceAsync(TimeSpan took, bool isCopy, bool mayRest)
     {
-        pace.OnFullPage(took);
-        return port.WasBusy() && mayRest ? port.RestAsync(pace.RestAfter(took, isCopy)) : Task.CompletedTask;
+        var (began, weight) = (port.Now, isCopy ? pace.Weight : 1);
+        if (!mayRest || weight == 0)
+        {
+            pace.OnFullPage(took, int.MaxValue);
+            return;
+        }
+
+        var rest = port.RestAsync(took, weight);
+        var hasYielded = !rest.IsCompleted || pace.IsLimited;
+        await rest;
+        pace.OnFullPage(took, port.StepBytes);
+        if (isCopy && hasYielded)
+        {
+            pace.OnYielded(took + port.Now - began);
+        }
     }
 
     // Whether the source is busy with this split, as opposed to none or a later one.

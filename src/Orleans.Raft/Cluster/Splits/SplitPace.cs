@@ -12,9 +12,9 @@ namespace Orleans.Raft.Cluster;
 /// at least that large. If they hardly shrink at all, a longer pause is accepted.
 /// </para>
 /// <para>
-/// A page competes with the callers for processors and disks, so on a busy silo the driver <b>rests</b> after each. But
-/// the longer a round takes, the more rows change meanwhile. So the rests get shorter whenever a round is not much
-/// smaller than the one before, and only a split that has ceased to rest accepts larger rounds or a longer pause.
+/// A page competes with the callers for processors and disks, so the driver <b>yields</b>: the pacer limits its pages,
+/// and lets it rest. But the longer a round takes, the more rows change meanwhile. So it yields less whenever a round is
+/// not much smaller than the one before, and only a round that has not yielded leads to larger rounds or a longer pause.
 /// </para>
 /// </summary>
 /// <param name="firstPageBytes">The size of pages at first.</param>
@@ -25,47 +25,46 @@ internal sealed class SplitPace(int firstPageBytes, int maxPageBytes, TimeSpan l
     private static readonly TimeSpan QuickPage = TimeSpan.FromMilliseconds(400);
     private static readonly TimeSpan SlowPage = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan LongestRest = TimeSpan.FromSeconds(3);
+    // Each round that shrinks too little takes the next.
+    private static readonly double[] Weights = [1, 0.6, 0.4, 0.25, 0];
 
-    // Rests, in multiples of a page's time. Each round that shrinks too little takes the next.
-    private static readonly double[] Rests = [4, 2, 1, 0.5, 0];
-
-    // A round may also be endless, if new rows keep arriving ahead of its cursor. So the next is taken after this much
-    // rest, too.
-    private static readonly TimeSpan MostRestInRound = TimeSpan.FromMinutes(10);
+    // A round may also be endless, if new rows keep arriving ahead of its cursor. So the next is also taken after
+    // yielding for so long.
+    private static readonly TimeSpan MostYieldingInRound = TimeSpan.FromMinutes(10);
 
     private int _hurry;
-    private TimeSpan _rested;
-    private bool _hasRested;
+    private TimeSpan _yielded;
+    private bool _hasYielded;
+    private int _limitBytes = int.MaxValue;
     private TimeSpan _pause = TimeSpan.FromMilliseconds(50);
     private long _lastBytes = long.MaxValue;
     private int _smallBytes = Math.Min(firstPageBytes, maxPageBytes);
     private int _fittingBytes;
 
     /// <summary>The size of a page, which has one row at least.</summary>
-    public int PageBytes => Math.Max(_smallBytes, _fittingBytes);
+    public int PageBytes => Math.Min(_limitBytes, Math.Max(_smallBytes, _fittingBytes));
 
-    /// <summary>Takes the time of a page that was as large as it could be.</summary>
-    public void OnFullPage(TimeSpan took) =>
+    /// <summary>Whether the pacer keeps pages smaller than they would be.</summary>
+    public bool IsLimited => _limitBytes < Math.Max(_smallBytes, _fittingBytes);
+
+    /// <summary>The weight of a copied page for the pacer; 0 once the copy no longer yields.</summary>
+    public double Weight => Weights[Math.Min(_hurry, Weights.Length - 1)];
+
+    /// <summary>Takes the time of a page that was as large as it could be, and the pacer's limit for the next.</summary>
+    public void OnFullPage(TimeSpan took, int limitBytes)
+    {
         _fittingBytes =
             took < QuickPage ? Doubled(PageBytes)
             : took > SlowPage ? PageBytes / 2
             : PageBytes;
+        _limitBytes = limitBytes;
+    }
 
-    /// <summary>How long to rest after a page, on a silo that has callers.</summary>
-    /// <param name="took">The time of the page.</param>
-    /// <param name="isCopy">False for a page of deletions, with which no writer competes.</param>
-    public TimeSpan RestAfter(TimeSpan took, bool isCopy)
+    /// <summary>Takes the time of a copied page that has yielded, with its rest.</summary>
+    public void OnYielded(TimeSpan took)
     {
-        var rest = took * Rests[isCopy ? Math.Min(_hurry, Rests.Length - 1) : 0];
-        rest = rest < LongestRest ? rest : LongestRest;
-        if (isCopy && rest > TimeSpan.Zero)
-        {
-            (_hasRested, _rested) = (true, _rested + rest);
-            (_hurry, _rested) = _rested < MostRestInRound ? (_hurry, _rested) : (_hurry + 1, TimeSpan.Zero);
-        }
-
-        return rest;
+        (_hasYielded, _yielded) = (true, _yielded + took);
+        (_hurry, _yielded) = _yielded < MostYieldingInRound ? (_hurry, _yielded) : (_hurry + 1, TimeSpan.Zero);
     }
 
     /// <summary>Takes a round that has been copied. True if the next one is to be the last.</summary>
@@ -75,10 +74,10 @@ internal sealed class SplitPace(int firstPageBytes, int maxPageBytes, TimeSpan l
     public bool IsShort(int pages, long bytes, TimeSpan? took)
     {
         // One row may be larger than a page.
-        var isSmall = pages == 1 && (bytes <= _smallBytes || PageBytes == _smallBytes);
-        if (_hasRested)
+        var isSmall = pages == 1 && (bytes <= _smallBytes || PageBytes <= _smallBytes);
+        if (_hasYielded)
         {
-            (_hurry, _rested) = (_hurry + (bytes > _lastBytes * 0.6 ? 1 : 0), TimeSpan.Zero);
+            (_hurry, _yielded) = (_hurry + (bytes > _lastBytes * 0.6 ? 1 : 0), TimeSpan.Zero);
         }
         else if (took is not null && !isSmall && bytes > _lastBytes / 2)
         {
@@ -86,7 +85,7 @@ internal sealed class SplitPace(int firstPageBytes, int maxPageBytes, TimeSpan l
             _pause = bytes > _lastBytes * 0.9 && _pause * 2 <= longestPause ? _pause * 2 : _pause;
         }
 
-        (_lastBytes, _hasRested) = (took is null && !_hasRested ? _lastBytes : bytes, false);
+        (_lastBytes, _hasYielded) = (took is null && !_hasYielded ? _lastBytes : bytes, false);
         return took is not null && (isSmall || took <= _pause);
     }
 

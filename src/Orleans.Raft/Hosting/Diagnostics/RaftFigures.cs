@@ -155,6 +155,12 @@ internal static class RaftFigures
             "How near the state store is to stalling, from 0 to 100.",
             () => silo().Load.Own.Debt
         );
+        metrics.Show(
+            "orleans-raft-background-restraint",
+            "{point}",
+            "How much background work yields to callers, from 0 to 9.",
+            () => silo().Load.Restraint
+        );
         metrics.ShowIfKnown(
             "orleans-raft-state-cache-hits",
             "1",

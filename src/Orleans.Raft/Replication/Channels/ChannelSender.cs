@@ -290,7 +290,7 @@ internal sealed class ChannelSender
             SeeAddress_NeedsGate(hasAddress);
 
             // A peer that is declared dead is to be given up soon, and each change of a silo's load is to be known soon.
-            _stretch = stretch > 1 && hasAddress && _peerLoad == default && _settings.Load() == default ? stretch : 1;
+            _stretch = stretch > 1 && hasAddress && _peerLoad.KeepsUp && _settings.Load().KeepsUp ? stretch : 1;
             if (
                 _received.OnTick()
                 || _control.Count + _load.Count > 0

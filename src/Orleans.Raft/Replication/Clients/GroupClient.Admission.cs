@@ -156,6 +156,16 @@ internal sealed partial class GroupClient
         request.Answer.TrySetException(error);
     }
 
+    private void Measure(LinedRequest request, string outcome)
+    {
+        var took = _clock.Now - request.CameAt;
+        Measure(isWrite: request is PendingCommand, outcome, took);
+        if (outcome is "done" && request is { IsBackground: false, SkipsLine: false })
+        {
+            _settings.Latencies?.Add(took);
+        }
+    }
+
     private void Measure(bool isWrite, string outcome, TimeSpan took)
     {
         if (isWrite)

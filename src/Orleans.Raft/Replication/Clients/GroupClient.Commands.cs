@@ -231,7 +231,7 @@ internal sealed partial class GroupClient
         command.IsFinished = true;
         _waiting--;
         Tasks.CommandLine.Leave(command);
-        Measure(isWrite: true, outcome, _clock.Now - command.CameAt);
+        Measure(command, outcome);
     }
 
     private void OnExpired_NeedsGate(PendingCommand command)

@@ -200,7 +200,7 @@ internal sealed partial class GroupClient
     {
         Remove_NeedsGate(read);
         _done.Reads += outcome is "done" ? 1 : 0;
-        Measure(isWrite: false, outcome, _clock.Now - read.CameAt);
+        Measure(read, outcome);
     }
 
     private void Remove_NeedsGate(OpenRead read)

@@ -59,6 +59,9 @@ internal sealed record GroupClientSettings
     /// <summary>Commands waiting at once; more are refused.</summary>
     public int MaxWaiting { get; init; } = 100_000;
 
+    /// <summary>Gets the latencies of callers; null for a group that has none.</summary>
+    public CallerLatencies? Latencies { get; init; }
+
     /// <summary>Gives requests their places, and paces commands; null for a group that is exempt.</summary>
     public Admission? Admission { get; init; }
 

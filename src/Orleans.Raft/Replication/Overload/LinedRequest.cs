@@ -15,6 +15,9 @@ internal abstract class LinedRequest(int bytes, TimeSpan cameAt)
     /// </summary>
     public bool SkipsLine { get; init; }
 
+    /// <inheritdoc cref="Pacer.IsBackground"/>
+    public bool IsBackground { get; } = Pacer.IsBackground;
+
     /// <inheritdoc cref="Caller.IsUnrepeated"/>
     public bool IsUnrepeated { get; set; }
 

@@ -18,12 +18,12 @@ internal sealed class SnapshotTraffic(int limit, long bytesPerSecond)
     private static readonly TimeSpan Burst = TimeSpan.FromMilliseconds(200);
 
     private readonly Lock _gate = new();
+    private readonly Allowance _allowance = new();
     private (TimeSpan At, long Sequence)? _period;
     private bool _isLogSlow;
 
-    // The present rate, 0 for no limit, and the time until which it is used up.
+    // The present rate; 0 for no limit.
     private double _rate;
-    private TimeSpan _usedUntil;
 
     /// <summary>Snapshots that this silo sends.</summary>
     public SnapshotQueue Outgoing { get; } = new(limit);
@@ -42,13 +42,9 @@ internal sealed class SnapshotTraffic(int limit, long bytesPerSecond)
     {
         lock (_gate)
         {
-            if (_rate == 0 || urgency is SnapshotUrgency.Outage)
-            {
-                return now;
-            }
-
-            _usedUntil = (_usedUntil > now ? _usedUntil : now) + TimeSpan.FromSeconds(bytes / _rate);
-            return _usedUntil - Burst;
+            return _rate == 0 || urgency is SnapshotUrgency.Outage
+                ? now
+                : _allowance.Take(TimeSpan.FromSeconds(bytes / _rate), now) - Burst;
         }
     }
 

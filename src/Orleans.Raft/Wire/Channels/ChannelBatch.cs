@@ -86,6 +86,15 @@ internal readonly record struct SiloLoad(int Debt, int DiskWait)
 {
     /// <summary>The debt of a state store that stalls.</summary>
     public const int MostDebt = 100;
+
+    /// <summary>The restraint with which background work is slowest.</summary>
+    public const int MostRestraint = 9;
+
+    /// <summary>How much the silo's callers need background work to slow down; 0 if not at all.</summary>
+    public int Restraint { get; init; }
+
+    /// <summary>Whether the disk and the state store keep up.</summary>
+    public bool KeepsUp => Debt == 0 && DiskWait == 0;
 }
 
 /// <summary>What an item is. Numbers are on the wire.</summary>

@@ -107,6 +107,7 @@ internal static class ChannelCodec
         writer.OptionalNumber(24, header.ToShortOf);
         writer.OptionalNumber(25, header.FromLoad.Debt);
         writer.OptionalNumber(26, header.FromLoad.DiskWait);
+        writer.OptionalNumber(27, header.FromLoad.Restraint);
         foreach (ref readonly var item in items)
         {
             writer.Nested(ItemsField, (header, item), WriteItem);
@@ -218,6 +219,10 @@ internal static class ChannelCodec
                 24 => header with { ToShortOf = reader.Number() },
                 25 => header with { FromLoad = header.FromLoad with { Debt = reader.Number(SiloLoad.MostDebt) } },
                 26 => header with { FromLoad = header.FromLoad with { DiskWait = reader.Number(int.MaxValue) } },
+                27 => header with
+                {
+                    FromLoad = header.FromLoad with { Restraint = reader.Number(SiloLoad.MostRestraint) },
+                },
                 _ => header,
             };
             log = reader.Field switch

@@ -141,10 +141,10 @@ internal sealed class SplitModel(string name, int groups, int seed, SlotRule rul
         public Task<ReadOnlyMemory<byte>> ProposeAsync(int group, ReadOnlyMemory<byte> command) =>
             model[group].ProposeAsync(command, default).AsTask();
 
-        public bool WasBusy() => true;
+        public int StepBytes => int.MaxValue;
 
-        public async Task RestAsync(TimeSpan time) =>
-            await model.Order.YieldAsync((int)Math.Min(time.TotalMilliseconds, 20));
+        public async Task RestAsync(TimeSpan took, double weight) =>
+            await model.Order.YieldAsync((int)Math.Min(4 * weight * took.TotalMilliseconds, 20));
 
         public Task<bool> IsEverywhereAsync(int group, long index) => Task.FromResult(group != model.Incomplete);
     }

@@ -3,7 +3,7 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Tells background work whether the silo has callers to yield to. It counts the calls that the silo has made, the
+/// Tells the leader balancer whether a new silo is under load. It counts the calls that the silo has made, the
 /// reads that it has answered for other silos, and the entries that it has applied, which include their writes.
 /// </summary>
 /// <param name="groups">The silo's groups.</param>
@@ -13,7 +13,7 @@ internal sealed class CallMeter(GroupRegistry groups, IReplicaClock clock)
     // A silo with fewer has time to spare.
     private const double BusyPerSecond = 100;
 
-    // More than one step of the background work causes.
+    // More than one step of the balancer causes.
     private const int Own = 16;
 
     private (TimeSpan At, long Count) _last = (clock.Now, Count(groups));
