@@ -12,6 +12,9 @@ namespace Orleans.Raft.Storage.Moves;
 /// </summary>
 internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 {
+    // Below the 100 connections of a default pool of ADO.NET, together with the mirror.
+    private const int CopyParallelism = 64;
+
     /// <summary>A switch that takes longer is given up, so that the calls which wait for it are served.</summary>
     private static readonly TimeSpan SwitchLimit = TimeSpan.FromSeconds(12);
 
@@ -145,7 +148,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
             return note with { IsSettled = true };
         }
 
-        var pass = _copy = new MovePass(move);
+        var pass = _copy = new MovePass(move) { Parallelism = CopyParallelism };
         if (note.IsOutward)
         {
             await move.Groups.SweepAsync(gate, [MoveRows.Records], cancellationToken);
@@ -153,6 +156,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 
         var (probe, skipped) = (new StorageProbe(move, "copy"), 0L);
         await pass.VisitListedAsync(
+            ListingOrder.BySlotAsync(move, cancellationToken),
             note.IsOutward ? move.Transfer.RequireKnownAsync : CopyExactAsync,
             cancellationToken
         );
@@ -180,14 +184,19 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
                 return StateVisit.Uncounted;
             }
 
-            return await YieldingAsync(id, type, token);
+            return await YieldingAsync(id, type, gate, token);
         }
     }
 
-    private async Task<StateVisit> YieldingAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
+    private async Task<StateVisit> YieldingAsync(
+        RaftStateId id,
+        StateClass type,
+        MoveGate gate,
+        CancellationToken cancellationToken
+    )
     {
         var began = move.Time.GetTimestamp();
-        var visit = await move.Transfer.CopyListedAsync(id, type, cancellationToken);
+        var visit = await move.Transfer.CopyBehindAsync(gate, id, type, cancellationToken);
 
         // Each pass begins at the start of the listing, and must soon reach the state at which the last one has ended.
         await (visit.HadRecord ? Task.CompletedTask : move.RestAsync(began, isUrgent: null, cancellationToken));

@@ -44,21 +44,19 @@ internal sealed class MoveGroups(GroupRouter router)
     {
         var location = await router.LocateAsync(id.GrainId, id.StateName, cancellationToken);
         var query = new MoveMessage(MoveMessageKind.Read, location.Slot, default, location.Key);
-        var answer = await SendAsync(query, cancellationToken);
-        var (record, pending, mirrored, unlisted) = (
-            answer.Parts[0],
-            answer.Parts[1],
-            answer.Parts[2],
-            answer.Parts[3]
+        return RecordOf(location, await SendAsync(query, cancellationToken));
+    }
+
+    /// <summary>Reads a state's rows from a replica that may lag; null if that does not own the state's slot.</summary>
+    public async Task<MovedRecord?> PeekAsync(RaftStateId id, CancellationToken cancellationToken)
+    {
+        var location = await router.LocateAsync(id.GrainId, id.StateName, cancellationToken);
+        var query = new MoveMessage(MoveMessageKind.Read, location.Slot, default, location.Key).Encode();
+        var answer = MoveAnswer.Decode(
+            location.Group.Id,
+            await location.Group.ReadAsync(query, RaftReadOptions.Local, cancellationToken)
         );
-        return new(
-            location,
-            answer.Gate,
-            record.IsEmpty ? null : RecordRow.Decode(record.ToArray()),
-            PendingMark.Decode(pending),
-            mirrored.IsEmpty ? null : MirroredVersion.Decode(mirrored),
-            !unlisted.IsEmpty
-        );
+        return answer.Verdict is GrainVerdict.NotOwned ? null : RecordOf(location, answer);
     }
 
     /// <summary>Replaces the mark that a state was found with. False if that has changed.</summary>
@@ -149,6 +147,24 @@ internal sealed class MoveGroups(GroupRouter router)
 
             await owners.FollowAsync(group.Id, message.Slot, wait ??= owners.BeginWait(), cancellationToken);
         }
+    }
+
+    private static MovedRecord RecordOf(StateLocation location, MoveAnswer answer)
+    {
+        var (record, pending, mirrored, unlisted) = (
+            answer.Parts[0],
+            answer.Parts[1],
+            answer.Parts[2],
+            answer.Parts[3]
+        );
+        return new(
+            location,
+            answer.Gate,
+            record.IsEmpty ? null : RecordRow.Decode(record.ToArray()),
+            PendingMark.Decode(pending),
+            mirrored.IsEmpty ? null : MirroredVersion.Decode(mirrored),
+            !unlisted.IsEmpty
+        );
     }
 
     // Calls wait during a switch, which must therefore not take a round trip for each group.

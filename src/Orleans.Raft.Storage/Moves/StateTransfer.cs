@@ -48,6 +48,20 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         return (record.Exists ? StateVisit.Present(record.StateBytes) : StateVisit.Absent) with { HadRecord = true };
     }
 
+    /// <summary>
+    /// The same, behind a gate that all groups have got. If this silo's replica has that gate and lacks the state, the
+    /// leader is not asked: a record may arrive after any read, and the group then ignores the copy.
+    /// </summary>
+    public async Task<StateVisit> CopyBehindAsync(
+        MoveGate gate,
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    ) =>
+        await move.Groups.PeekAsync(id, cancellationToken) is { Record: null } found && found.Gate == gate
+            ? await CopyAsync(id, type, found, MoveMessageKind.CopyListed, cancellationToken)
+            : await CopyListedAsync(id, type, cancellationToken);
+
     /// <summary>Reads a state of the other storage, and checks that Raft could store all of it.</summary>
     public async Task<StateVisit> RehearseAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken) =>
         await type.ReadAsync(move.Other, id, cancellationToken) is { Exists: true } source

@@ -289,13 +289,16 @@ internal static class StateMoveScenarios
             });
     }
 
-    /// <summary>The copy yields to callers within the expected time, and a repeated pass does not yield for copied states.</summary>
+    /// <summary>A pass that copies takes longer than one that finds the copies, but a trickle of calls slows neither.</summary>
     [Scenario(Seeds = 1)]
-    public static async Task StateMovesRestOnlyForNewCopies(World world)
+    public static async Task StateMovesDoNotRestForATrickle(World world)
     {
         using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false);
         await Health.AwaitAsync(moving.Cluster);
         await Task.WhenAll(Enumerable.Range(0, 640).Select(number => WriteAsync(Name, $"idle{number}")));
+
+        // The passes are timed by their listings, which must not be read far ahead.
+        world.LimitDivisor = 128;
 
         // Each pass fails for this state, and is repeated.
         await WriteAsync("unknown", "stray");
@@ -304,7 +307,7 @@ internal static class StateMoveScenarios
         await Task.WhenAll(move.StartAsync(), new OnlyWriter(moving.Cluster, "busy").CallUntilAsync(PassesAsync(3)));
         await PassesAsync(4);
         var (first, busy, idle) = (moving.Passes[1], moving.Passes[2], moving.Passes[3]);
-        Assert.InRange(first, 4 * idle, expected);
+        Assert.InRange(first, idle, expected / 4);
         Assert.InRange(busy, TimeSpan.Zero, 2 * idle);
 
         Task WriteAsync(string name, string key) =>
