@@ -140,7 +140,7 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
         }
 
         return answer.Verdict is RowVerdict.Done
-                ? JournalProperties.ToMetadata(JournalHead.Parser.ParseFrom(answer.Value.Span))
+                ? JournalProperties.ToMetadata(JobShards.AfterUpdate(JournalHead.Parser.ParseFrom(answer.Value.Span)))
             : answer.Value.IsEmpty ? null
             : throw JournalProperties.TooLarge();
     }

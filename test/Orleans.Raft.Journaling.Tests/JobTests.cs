@@ -144,6 +144,74 @@ public sealed class JobTests
     }
 
     [Fact]
+    public async Task A_silo_continues_a_small_journal_that_was_released_and_runs_its_old_and_new_jobs()
+    {
+        var clock = new LaterDates();
+        var silo = NewSilo(clock: clock);
+        await silo.InitializeAsync();
+        try
+        {
+            Assert.Empty(ContinuedShards.FindDifferences(silo.Services));
+            var day = new DateTimeOffset(clock.GetUtcNow().Date, TimeSpan.Zero).AddDays(2);
+            var (old, large, shorter) = (
+                await LeaveAsync(RequestOf("old", day), hours: 24),
+                await LeaveAsync(RequestOf("large", day.AddDays(10), new string('1', 70_000)), hours: 24),
+                await LeaveAsync(RequestOf("shorter", day.AddDays(11)), hours: 1)
+            );
+
+            var added = await Task.WhenAll(ScheduleAsync("new", day), ScheduleAsync("cancelled", day.AddHours(5)));
+            Assert.All(added, job => Assert.Equal(old.ShardId, job.ShardId));
+            Assert.True(await JobsOf(silo).CancelAsync(added[1], None));
+            Assert.NotEqual(large.ShardId, (await ScheduleAsync("later", large.DueTime)).ShardId);
+            Assert.NotEqual(shorter.ShardId, (await ScheduleAsync("later", shorter.DueTime)).ShardId);
+
+            clock.Days = 4;
+            await Until.TrueAsync(
+                async () => await silo.Open(JobShards.IdOf(old.ShardId).Value).GetMetadataAsync(None) is null,
+                "the journal is deleted after its day"
+            );
+            Assert.Equal(
+                (true, true, false),
+                (await HasRunAsync("old"), await HasRunAsync("new"), await HasRunAsync("cancelled"))
+            );
+        }
+        finally
+        {
+            await silo.DisposeAsync();
+        }
+
+        static ScheduleJobRequest RequestOf(string key, DateTimeOffset due, string name = "1") =>
+            new()
+            {
+                Target = GrainId.Create("ledger", key),
+                JobName = name,
+                DueTime = due,
+            };
+
+        Task<DurableJob> ScheduleAsync(string key, DateTimeOffset due) =>
+            JobsOf(silo).ScheduleJobAsync(RequestOf(key, due), None);
+
+        async Task<bool> HasRunAsync(string key) =>
+            await silo.Services.GetRequiredService<IGrainFactory>().GetGrain<ILedgerGrain>(key).DescribeAsync()
+            == "1;1;1";
+
+        // What a silo does between its start and its stop.
+        async Task<DurableJob> LeaveAsync(ScheduleJobRequest request, int hours)
+        {
+            var (manager, start) = (silo.Services.GetRequiredService<JobShardManager>(), request.DueTime);
+            var left = await manager.CreateShardAsync(
+                start,
+                start.AddHours(hours),
+                new Dictionary<string, string>(),
+                None
+            );
+            var job = await left.TryScheduleJobAsync(request, None);
+            await manager.UnregisterShardAsync(left, None);
+            return job!;
+        }
+    }
+
+    [Fact]
     public void A_job_is_never_given_up_because_of_an_outage()
     {
         var options = new DurableJobsOptions();
@@ -158,7 +226,7 @@ public sealed class JobTests
         Assert.Null(options.ShouldRetry(new Attempt(5), new OperationCanceledException()));
     }
 
-    private static JournalSilo NewSilo(TimeSpan? checkInterval = null) =>
+    private static JournalSilo NewSilo(TimeSpan? checkInterval = null, TimeProvider? clock = null) =>
         new()
         {
             Groups = 1,
@@ -166,11 +234,19 @@ public sealed class JobTests
                 silo.UseJsonJournalFormat(LedgerJson.Default)
                     .UseRaftDurableJobs(jobs =>
                         jobs.ShardCheckInterval = checkInterval ?? TimeSpan.FromMilliseconds(200)
-                    ),
+                    )
+                    .Services.AddKeyedSingleton(DurableJobTimeProviderNames.DurableJobs, clock ?? TimeProvider.System),
         };
 
     private static ILocalDurableJobManager JobsOf(JournalSilo silo) =>
         silo.Services.GetRequiredService<ILocalDurableJobManager>();
+
+    private sealed class LaterDates : TimeProvider
+    {
+        public int Days { get; set; }
+
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow().AddDays(Days);
+    }
 
     private sealed record Attempt(int DequeueCount) : IJobRunContext
     {

@@ -50,6 +50,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         _membership = services.GetRequiredService<IClusterMembershipService>();
         _time = SiloTime.Of(services);
         Far = new FarShards(services, _inner);
+        Continued = new ContinuedShards(services, _inner, Far);
         _observer = services.GetService<IJobObserver>();
     }
 
@@ -69,6 +70,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         services.RelyOnOrleans(Feature, static one =>
             FindDifferences(one).Concat(JobManagerAddress.FindDifferences(one)).Concat(FarShards.FindDifferences(one))
         );
+        services.RelyOnOrleans(Feature, ContinuedShards.FindDifferences, ContinuedShards.Loss);
         services.Remove(inner);
         services.AddKeyedSingleton(InnerKey, (provider, _) => (ILocalDurableJobManager)create(provider));
         services.AddSingleton<AdoptingJobManager>();
@@ -88,12 +90,19 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
 
     public FarShards Far { get; }
 
+    public ContinuedShards Continued { get; }
+
     // Another cancellation has asked for adoption, so a shard that has an owner may still be opening.
     private bool IsAdopting => _time.GetElapsedTime(Volatile.Read(ref _checkedAt)) < CheckInterval + OpeningTime;
 
     /// <inheritdoc/>
     public async Task<DurableJob> ScheduleJobAsync(ScheduleJobRequest request, CancellationToken cancellationToken)
     {
+        if (_storage is not null)
+        {
+            await Continued.PrepareAsync(_storage, request.DueTime).WaitAsync(cancellationToken);
+        }
+
         var job = await _inner.ScheduleJobAsync(request, cancellationToken);
         _observer?.OnScheduled(job.Id, (silo, token) =>
             silo.GetRequiredService<AdoptingJobManager>().CancelAsync(job, token)

@@ -9,7 +9,7 @@ namespace Orleans.Raft.Journaling;
 
 /// <summary>Opens shards that are not due soon, so that their jobs can be cancelled.</summary>
 /// <remarks>
-/// Each start of a silo begins new shards, so there can be far more than are worth loading. Orleans therefore adopts only
+/// Stopped silos leave their shards behind, and there can be far more than are worth loading. Orleans therefore adopts only
 /// those that are due soon. For a cancellation, this class lets Orleans claim one other shard, by a listing that shows
 /// only that one, and hands it to the job manager, which then serves the cancellations of all silos. Beyond a limit, the
 /// shard that was opened first is released again.
@@ -45,19 +45,31 @@ internal sealed class FarShards(IServiceProvider services, ILocalDurableJobManag
     /// <summary>Whether Orleans does not yet adopt a shard that begins at a time.</summary>
     public bool IsFar(DateTimeOffset start) => start - _time.GetUtcNow() > _options.ShardLoadLookaheadPeriod;
 
+    /// <summary>Whether that remains so for longer than opening or releasing the shard takes.</summary>
+    public bool StaysFar(DateTimeOffset start) => IsFar(start) && IsFar(start.AddHours(-1));
+
+    /// <summary>Opens a shard for further jobs, and never releases it. Null if any silo has it already.</summary>
+    public async Task<IJobShard?> TryReopenAsync(JobShards jobs, string name, DateTimeOffset start)
+    {
+        IJobShard? reopened = null;
+        JobShards.Reopens.Value = true;
+        await InTurnAsync(name, () => ClaimAsync(jobs, name, start, claimed => reopened = claimed));
+        return reopened;
+    }
+
     /// <summary>Opens a shard; false if another silo has it. This cannot be cancelled, or a claim could stay unserved.</summary>
     public async Task<bool> TryOpenAsync(JobShards jobs, string name, DateTimeOffset start)
     {
         // A shard that Orleans may soon run is left to it.
         for (var releases = 0; releases < 2 && _opened.Count >= Limit && _opened.TryDequeue(out var oldest); releases++)
         {
-            if (IsFar(oldest.StartTime.AddHours(-1)))
+            if (StaysFar(oldest.StartTime))
             {
                 await InTurnAsync(oldest.Id, () => ReleaseAsync(jobs, oldest));
             }
         }
 
-        await InTurnAsync(name, () => ClaimAsync(jobs, name, start));
+        await InTurnAsync(name, () => ClaimAsync(jobs, name, start, _opened.Enqueue));
         return Cache!.ContainsKey(name);
     }
 
@@ -75,7 +87,7 @@ internal sealed class FarShards(IServiceProvider services, ILocalDurableJobManag
         }
     }
 
-    private async Task ClaimAsync(JobShards jobs, string name, DateTimeOffset start)
+    private async Task ClaimAsync(JobShards jobs, string name, DateTimeOffset start, Action<IJobShard> onOpened)
     {
         JobShards.OnlyListed.Value = JobShards.IdOf(name).Value;
 
@@ -88,7 +100,7 @@ internal sealed class FarShards(IServiceProvider services, ILocalDurableJobManag
             );
             foreach (var added in claimed.Where(one => Cache.TryAdd(one.Id, one)))
             {
-                _opened.Enqueue(added);
+                onOpened(added);
             }
         }
     }
@@ -109,7 +121,7 @@ internal sealed class FarShards(IServiceProvider services, ILocalDurableJobManag
         catch (Exception exception) when (exception is OrleansException or InvalidOperationException)
         {
             // It may still name this silo as its owner, and must then be served here.
-            await ClaimAsync(jobs, opened.Id, opened.StartTime);
+            await ClaimAsync(jobs, opened.Id, opened.StartTime, _opened.Enqueue);
         }
     }
 }

@@ -29,6 +29,7 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
 {
     private const string Prefix = "jobs/shards/";
     private const string OwnerProperty = "DurableJobsOwner";
+    private const string ClosedProperty = "DurableJobsClosed";
     private const string PoisonedProperty = "DurableJobsPoisoned";
     private const string VersionProperty = "DurableJobsMembershipVersion";
 
@@ -44,11 +45,37 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
     /// <summary>If set, the listings of this flow of calls show only this journal (<see cref="FarShards"/>).</summary>
     public static AsyncLocal<string?> OnlyListed { get; } = new();
 
+    /// <summary>If set, a shard that this flow of calls claims does not look closed (<see cref="ContinuedShards"/>).</summary>
+    public static AsyncLocal<bool> Reopens { get; } = new();
+
     /// <summary>Whether a journal is a shard.</summary>
     public static bool Contains(string id) => id.StartsWith(Prefix, StringComparison.Ordinal);
 
     /// <summary>The journal of a shard.</summary>
     public static JournalId IdOf(string name) => JournalId.Create("jobs", "shards", name);
+
+    /// <summary>The reverse.</summary>
+    public static string NameOf(string id) => id[Prefix.Length..];
+
+    /// <summary>The common beginning of the journals of all shards with one start.</summary>
+    public static string PrefixOf(DateTimeOffset start) =>
+        Prefix + start.UtcDateTime.ToString("yyyyMMdd'T'HHmmssfffffff'Z'", CultureInfo.InvariantCulture);
+
+    /// <summary>Whether a shard has some end, and was given up in an orderly way. A claim then counts as no adoption.</summary>
+    public static bool IsReleased(IReadOnlyDictionary<string, string> properties, DateTimeOffset end) =>
+        !properties.ContainsKey(OwnerProperty)
+        && properties.GetValueOrDefault("DurableJobsMaxDueTime") == end.ToString("O", CultureInfo.InvariantCulture);
+
+    /// <summary>The head with which an update of properties is answered.</summary>
+    public static JournalHead AfterUpdate(JournalHead head)
+    {
+        if (Reopens.Value && head.Properties.FirstOrDefault(static one => one.Name == ClosedProperty) is { } closed)
+        {
+            head.Properties.Remove(closed);
+        }
+
+        return head;
+    }
 
     /// <summary>The silo that owns a shard; null if none does.</summary>
     public static SiloAddress? OwnerOf(IJournalMetadata journal) =>
@@ -60,9 +87,9 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
     public static DateTimeOffset StartOf(IJournalMetadata journal) =>
         DateTimeOffset.Parse(journal.Properties["DurableJobsMinDueTime"], CultureInfo.InvariantCulture);
 
-    /// <summary>Whether a shard takes no more jobs, as is so once its creator has lost it.</summary>
+    /// <summary>Whether a shard is marked as closed, as it is once its creator has lost it.</summary>
     public static bool IsClosed(IJournalMetadata journal) =>
-        journal.Properties.GetValueOrDefault("DurableJobsClosed") == bool.TrueString;
+        journal.Properties.GetValueOrDefault(ClosedProperty) == bool.TrueString;
 
     /// <summary>Whether Orleans has given up on a shard.</summary>
     public static bool IsPoisoned(IJournalMetadata journal) => journal.Properties.ContainsKey(PoisonedProperty);

@@ -1,0 +1,98 @@
+using System.Collections.Concurrent;
+using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.DurableJobs;
+using Orleans.Hosting;
+
+namespace Orleans.Raft.Journaling;
+
+/// <summary>Lets a silo add its jobs to the shards that stopped silos have left, so that starts do not multiply them.</summary>
+/// <remarks>
+/// Orleans begins a new shard for each day in each start of a silo, and never adds a job to an adopted one. Before this
+/// silo's first job of a far day, this class looks for a small shard of that day that has no owner. It lets Orleans claim
+/// that shard as any other, but hides that it is closed, and gives it to the job manager as the one to write to. What is
+/// stored is the same as for any adopted shard. All jobs of the day wait for this, so the manager has none of its own yet.
+/// </remarks>
+internal sealed partial class ContinuedShards(IServiceProvider services, ILocalDurableJobManager manager, FarShards far)
+{
+    /// <summary>What a silo loses if <see cref="FindDifferences"/> finds some.</summary>
+    public const string Loss = "Each start of a silo begins new journals of jobs.";
+
+    // A continued shard is in memory, and a larger one is worth a journal of its own.
+    private const int MostBytes = 64 << 10;
+
+    private readonly DurableJobsOptions _options = services.GetRequiredService<IOptions<DurableJobsOptions>>().Value;
+    private readonly ILogger _logger = services.GetRequiredService<ILogger<ContinuedShards>>();
+    private readonly Action<DateTimeOffset, IJobShard, int>? _makeWritable = FindMakeWritable(manager);
+    private readonly ConcurrentDictionary<DateTimeOffset, Lazy<Task>> _days = [];
+
+    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
+        services.GetRequiredService<AdoptingJobManager>().Continued._makeWritable is null
+            ? ["the job manager cannot be given a journal to write to"]
+            : [];
+
+    /// <summary>Completes when a job with this due time may be passed to the job manager.</summary>
+    public Task PrepareAsync(RaftJournalStorage storage, DateTimeOffset due)
+    {
+        var start = new DateTimeOffset(due.UtcTicks - (due.UtcTicks % _options.ShardDuration.Ticks), TimeSpan.Zero);
+        return _days.TryGetValue(start, out var known) ? known.Value
+            : _makeWritable is null || !far.StaysFar(start) ? Task.CompletedTask
+            : _days.GetOrAdd(start, new Lazy<Task>(() => Task.Run(() => ContinueAsync(storage, start)))).Value;
+    }
+
+    private static Action<DateTimeOffset, IJobShard, int>? FindMakeWritable(ILocalDurableJobManager manager) =>
+        manager.GetType().GetNestedType("TestAccessor", BindingFlags.NonPublic) is { } type
+        && type.GetConstructor([manager.GetType()]) is { } create
+        && type.GetMethod("AddWritableShard", [typeof(DateTimeOffset), typeof(IJobShard), typeof(int)]) is { } add
+        && add.ReturnType == typeof(void)
+            ? add.CreateDelegate<Action<DateTimeOffset, IJobShard, int>>(create.Invoke([manager]))
+            : null;
+
+    private async Task ContinueAsync(RaftJournalStorage storage, DateTimeOffset start)
+    {
+        foreach (var day in _days)
+        {
+            if (!far.IsFar(day.Key))
+            {
+                _days.TryRemove(day);
+            }
+        }
+
+        try
+        {
+            var (end, stripe) = (start + _options.ShardDuration, 0);
+            await foreach (
+                var journal in storage.SummarizeAsync(JobShards.PrefixOf(start), null, CancellationToken.None)
+            )
+            {
+                if (
+                    journal.Bytes <= MostBytes
+                    && JobShards.IsReleased(journal.Properties, end)
+                    && await far.TryReopenAsync(storage.Jobs, JobShards.NameOf(journal.Id), start) is { } reopened
+                )
+                {
+                    _makeWritable!(start, reopened, stripe);
+                    if (++stripe >= _options.ShardStripeCount)
+                    {
+                        return;
+                    }
+                }
+            }
+        }
+        catch (Exception exception)
+        {
+            // An old journal that can't be read must not keep new jobs from being scheduled.
+            LogNotContinued(_logger, exception, start);
+        }
+    }
+
+    [LoggerMessage(
+        1,
+        LogLevel.Information,
+        "The durable jobs from {Start} on get a new journal, because no earlier one could be opened"
+    )]
+    private static partial void LogNotContinued(ILogger logger, Exception exception, DateTimeOffset start);
+}
