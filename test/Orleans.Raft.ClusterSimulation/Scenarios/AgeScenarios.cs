@@ -1,5 +1,6 @@
 using Orleans.Configuration;
 using Orleans.Journaling;
+using Orleans.Raft.Storage.Streams;
 using Orleans.Storage;
 using Xunit;
 
@@ -10,12 +11,19 @@ internal static class AgeScenarios
 {
     private const int KeysPerGeneration = 8;
     private const string Name = "ticket";
+    private const string Queues = $"{FamilySettings.Streams}-{SiloServices.Streams}";
 
     // Has a small limit too, and stays empty unless a restart happens to cut a batch off.
     private const string LateBatches = "OpenBatches._late";
 
     // These grow up to a limit of their own, which a run does not reach.
-    private static readonly string[] Limited = ["SessionTable._sessions", "Session.Answers"];
+    private static readonly string[] Limited =
+    [
+        "SessionTable._sessions",
+        "Session.Answers",
+        $"table {StoredTags.QueueRows.Deleted} of {Queues}",
+        $"table {StoredTags.QueueRows.DeletedOrder} of {Queues}",
+    ];
 
     [Scenario(Seeds = 1)]
     public static Task Generations(World world) => RunAsync(world, perPeriod: 4);
@@ -29,10 +37,13 @@ internal static class AgeScenarios
         var mix = new Mix
         {
             Groups = 1,
-            Work = Work.Reminders | Work.Journals | Work.ScheduledBackups | Work.Increments,
+            Work = Work.Bank | Work.Reminders | Work.Journals | Work.ScheduledBackups | Work.Increments,
             ClearedRetention = Seconds(1),
             HasTinyLogs = true,
             DeadAfter = Seconds(8),
+
+            // A replica that falls asleep drops collections which a busy one keeps.
+            Hibernates = false,
             ConfigureMore = static silo =>
                 silo.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions options) =>
                     options.Indexes.Add(
@@ -42,6 +53,13 @@ internal static class AgeScenarios
         };
         var (cluster, samples) = (new SimCluster(world, mix, new SimSink(world)), new List<Dictionary<string, long>>());
         await Health.AwaitAsync(cluster);
+        var delivered = new HashSet<long>();
+        var agents = new QueueAgents(cluster, (_, number, _) =>
+        {
+            delivered.Add(number);
+            return Task.FromResult(true);
+        });
+        agents.Start();
         for (var period = 0; period < 4; period++)
         {
             for (var generation = period * perPeriod; generation < (period + 1) * perPeriod; generation++)
@@ -56,11 +74,15 @@ internal static class AgeScenarios
                 await Health.AwaitAsync(cluster);
             }
 
-            await world.WaitAsync(Seconds(15));
+            await world.WaitAsync(Seconds(10));
+            await cluster.CallAsync(ExpireEventsAsync);
+            await world.WaitAsync(Seconds(5));
             samples.Add(Measure(cluster.Machines[0].Silo!));
         }
 
+        agents.Stop();
         cluster.Destroy();
+        Assert.Equal(samples.Count * perPeriod * KeysPerGeneration, delivered.Count);
         Assert.All(Limited, name => Assert.Contains(name, samples[^1].Keys));
         var growing = string.Join(
             "; ",
@@ -86,6 +108,7 @@ internal static class AgeScenarios
             // The silo that is measured is a caller too.
             var caller = key % 2 == 0 ? silo : cluster.Machines[0].Silo!;
             await caller.Process.CallAsync(() => ReplaceAsync(caller.Services, $"{key - KeysPerGeneration}", $"{key}"));
+            await caller.Process.CallAsync(() => PublishAsync(caller, key));
         }
 
         await worker.StopAsync();
@@ -120,6 +143,25 @@ internal static class AgeScenarios
         var journals = services.GetRequiredService<IJournalStorageProvider>();
         await journals.CreateStorage(new(newKey)).AppendAsync(new(new byte[8]), default);
         await journals.CreateStorage(new(oldKey)).DeleteAsync(default);
+    }
+
+    // A short-lived grain sends an event through its outbox, to a stream of its own.
+    private static async Task PublishAsync(SimSilo silo, int key)
+    {
+        var account = new SimActivation(silo, GrainId.Create("account", $"{key}"), isReentrant: false);
+        var stream = SimActivation.StreamOf<Payment>(StreamId.Create("payments", $"{key}"));
+        await account.CallAsync(() =>
+            account.Outbox.WriteAsync([RaftOutboxEvent.Create(stream, new Payment(key, $"{key}", [], 0, []))])
+        );
+        await account.CallAsync(() => account.Persistent.ClearStateAsync());
+    }
+
+    // As the queue's reader does after the retention.
+    private static async Task ExpireEventsAsync(SimSilo silo)
+    {
+        var queues = await silo.Services.GetRequiredService<StreamQueues>().FindAsync(default);
+        await queues[0]
+            .ProposeAsync(QueueCommandKind.Expire, (ulong)DateTimeOffset.MaxValue.UtcTicks, default, default);
     }
 
     private static Dictionary<string, long> Measure(SimSilo silo)
