@@ -29,8 +29,10 @@ internal static class Revision
     ];
 
     /// <summary>Builds the revision and returns the path of its benchmark program.</summary>
+    /// <param name="name">The revision.</param>
+    /// <param name="more">Further files of the benchmarks, which not every revision can build.</param>
     /// <exception cref="InvalidOperationException">Git does not know the revision, or it does not build.</exception>
-    public static async Task<string> BuildAsync(string name)
+    public static async Task<string> BuildAsync(string name, params string[] more)
     {
         var root = Report.RepositoryRoot;
         var commit = (await RunAsync(root, "git", "rev-parse", "--verify", $"{name}^{{commit}}")).Trim();
@@ -44,7 +46,7 @@ internal static class Revision
             File.Delete(archive);
         }
 
-        TakeOver(root, folder);
+        TakeOver(root, folder, more);
         var project = Path.Combine(folder, Benchmarks);
         await RunAsync(project, "dotnet", "build", "-c", "Release", "-v", "quiet", "-nologo");
         return Directory
@@ -52,7 +54,7 @@ internal static class Revision
             .MaxBy(File.GetLastWriteTimeUtc)!;
     }
 
-    private static void TakeOver(string root, string folder)
+    private static void TakeOver(string root, string folder, string[] more)
     {
         var (from, to) = (Path.Combine(root, Benchmarks), Path.Combine(folder, Benchmarks));
         foreach (var old in Directory.GetFiles(to, "*.cs", SearchOption.AllDirectories))
@@ -63,7 +65,7 @@ internal static class Revision
             }
         }
 
-        foreach (var part in Measuring)
+        foreach (var part in Measuring.Concat(more))
         {
             var path = Path.Combine(from, part);
             string[] files = Directory.Exists(path) ? Directory.GetFiles(path) : [path];
@@ -83,7 +85,8 @@ internal static class Revision
         }
     }
 
-    private static async Task<string> RunAsync(string folder, string program, params string[] arguments)
+    /// <summary>Runs a program to its end, and returns its output.</summary>
+    public static async Task<string> RunAsync(string folder, string program, params string[] arguments)
     {
         using var process = Process.Start(
             new ProcessStartInfo(program, arguments) { WorkingDirectory = folder, RedirectStandardOutput = true }

@@ -16,10 +16,16 @@ internal sealed class JobsBenchmark : IBenchmark
 
     public string Name => "jobs";
 
-    public string Description => "Stopping a silo that has a durable job in each hour of the next year";
+    public string Description =>
+        "Stopping a silo that has a durable job in each hour of the next year [--workers 20, which pass one by one]";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
+        if (arguments.Number("--workers", 0) is > 0 and var workers)
+        {
+            return await PassWorkersAsync(arguments.DataDirectory, (int)workers);
+        }
+
         // The first run warms the process up.
         await MeasureAsync(Path.Combine(arguments.DataDirectory, "warm"), Jobs, TimeSpan.FromDays(1));
         var text = new StringBuilder();
@@ -55,6 +61,76 @@ internal sealed class JobsBenchmark : IBenchmark
         );
     }
 
+    // Each worker schedules a job for each day of a year, and stops.
+    private static async Task<string> PassWorkersAsync(string data, int workers)
+    {
+        await using var cluster = await BenchmarkCluster.StartAsync(
+            (name, silo) =>
+                silo.AddRaft(raft =>
+                        (raft.DataDirectory, raft.InitialSilos, raft.HoldsReplicas) = (
+                            Path.Combine(data, name),
+                            ["b1"],
+                            name == "b1"
+                        )
+                    )
+                    .UseRaftDurableJobs(),
+            count: 1
+        );
+        var (holder, jobs) = (cluster.Hosts[0].Services, new List<DurableJob>());
+        var text = new StringBuilder(
+            "| Workers | Journals | Listing (ms) | Heap (MB) | Worker's stop (s) |\n| ---: | ---: | ---: | ---: | ---: |\n"
+        );
+        for (var passed = 1; passed <= workers; passed++)
+        {
+            var stop = await PassAsync($"w{passed}");
+            var (heap, listing) = (GC.GetTotalMemory(forceFullCollection: true), Stopwatch.StartNew());
+            var status = await holder
+                .GetRequiredService<IDurableJobsStorageInspector>()
+                .InspectAsync("Default", default);
+            var row = FormattableString.Invariant(
+                $"| {passed} | {status.ShardCount:N0} | {listing.ElapsedMilliseconds} | {heap / 1e6:0} | {stop:0.0} |"
+            );
+            Console.Error.WriteLine(row);
+            text.AppendLine(row);
+        }
+
+        var (manager, refused) = (holder.GetRequiredService<ILocalDurableJobManager>(), 0);
+        foreach (var day in jobs.GroupBy(static job => job.DueTime))
+        {
+            refused += (await Task.WhenAll(day.Select(job => manager.CancelAsync(job, default)))).Count(static done =>
+                !done
+            );
+        }
+
+        var watch = Stopwatch.StartNew();
+        await cluster.Hosts[0].StopAsync();
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"{text}\n{refused} of {jobs.Count:N0} cancellations were refused. "
+                + $"The holder stopped in {watch.Elapsed.TotalSeconds:0.0} s. {Report.Machine()}"
+        );
+
+        async Task<double> PassAsync(string name)
+        {
+            using var worker = cluster.BuildAnother(name);
+            await worker.StartAsync();
+            var own = worker.Services.GetRequiredService<ILocalDurableJobManager>();
+            var requests = Enumerable.Range(2, 365).Select(day => RequestOf(name, DateTime.UtcNow.Date.AddDays(day)));
+            jobs.AddRange(await Task.WhenAll(requests.Select(request => own.ScheduleJobAsync(request, default))));
+            var stopping = Stopwatch.StartNew();
+            await worker.StopAsync();
+            return stopping.Elapsed.TotalSeconds;
+        }
+    }
+
+    private static ScheduleJobRequest RequestOf(string key, DateTimeOffset due) =>
+        new()
+        {
+            Target = GrainId.Create("appointment", key),
+            JobName = "remind",
+            DueTime = due,
+        };
+
     private static async Task<string> MeasureAsync(string data, int hours, TimeSpan span)
     {
         await using var cluster = await BenchmarkCluster.StartAsync(data, 1, inMemory: false, silo =>
@@ -65,16 +141,9 @@ internal sealed class JobsBenchmark : IBenchmark
             .ToArray();
         var (first, jobs, refused) = (new DateTimeOffset(DateTime.UtcNow.Date.AddDays(2)), new DurableJob[Jobs], 0);
         var callers = new ParallelOptions { MaxDegreeOfParallelism = Callers };
-        await Parallel.ForAsync(0, Jobs, callers, async (job, token) => jobs[job] = await managers[^1]
-                .ScheduleJobAsync(
-                    new()
-                    {
-                        Target = GrainId.Create("appointment", $"{job}"),
-                        JobName = "remind",
-                        DueTime = first.AddHours(job % hours),
-                    },
-                    token
-                ));
+        await Parallel.ForAsync(0, Jobs, callers, async (job, token) =>
+            jobs[job] = await managers[^1].ScheduleJobAsync(RequestOf($"{job}", first.AddHours(job % hours)), token)
+        );
 
         var watch = Stopwatch.StartNew();
         await cluster.Hosts[^1].StopAsync();

@@ -6,6 +6,7 @@ using Orleans.Hosting;
 using Orleans.Raft.Benchmarks.Hosting;
 using Orleans.Raft.Benchmarks.Provider;
 using Orleans.Raft.Benchmarks.Providers;
+using Orleans.Raft.Benchmarks.Yielding;
 using Orleans.Runtime;
 using Orleans.Storage;
 
@@ -20,6 +21,10 @@ internal sealed class MoveBenchmark : IBenchmark
     // The share of the states that callers use by default. The others are copied in the background.
     private const int ActiveEvery = 20;
 
+    private const int ListedPage = 250;
+
+    private readonly TaskCompletionSource _mayList = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _writes;
     private long _longestTicks;
 
@@ -27,9 +32,22 @@ internal sealed class MoveBenchmark : IBenchmark
 
     public string Description =>
         "Writes before, during and after a move from Redis [--states 200000] [--active 10000] [--callers 64] "
-        + "[--warm-up 30]";
+        + "[--warm-up 30] "
+        + Yielded.Options;
 
-    public async Task<string> RunAsync(BenchmarkArguments arguments)
+    public Task<string> RunAsync(BenchmarkArguments arguments) =>
+        Yielded.IsAskedFor(arguments)
+            ? Yielded.ReportAsync(this, arguments, () => RunAsync(arguments, scene => OfferAsync(arguments, scene)))
+            : RunAsync(arguments, async scene =>
+            {
+                _mayList.SetResult();
+                return $"{Report.Machine()} {scene.States:N0} states, {scene.Load.Callers} callers.\n\n"
+                    + await MoveAsync(scene.Move, scene.Span, phases =>
+                        CallAsync(scene.Silos, Moved, scene.Load, phases)
+                    );
+            });
+
+    private async Task<T> RunAsync<T>(BenchmarkArguments arguments, Func<Scene, Task<T>> measure)
     {
         var (states, callers) = ((int)arguments.Number("--states", 200_000), (int)arguments.Number("--callers", 64));
         var load = (callers, (int)arguments.Number("--active", states / ActiveEvery));
@@ -43,13 +61,12 @@ internal sealed class MoveBenchmark : IBenchmark
             throw new InvalidOperationException($"The benchmark needs {databases.Missing[0]}.");
         }
 
-        var listed = Enumerable.Range(0, states).Select(static number => new RaftStateId(IdOf(number), Moved));
         await using var cluster = await BenchmarkCluster.StartAsync(arguments.DataDirectory, (_, silo) =>
         {
             databases.AddTo(silo);
             silo.AddRaftGrainStorage("warm")
                 .AddRaftGrainStorage(Moved, (RaftGrainStorageOptions options) =>
-                    options.MoveFrom(Old, (_, _) => listed.ToAsyncEnumerable()).WithState<MovedState>(Moved, Moved)
+                    options.MoveFrom(Old, (_, _) => ListAsync(states)).WithState<MovedState>(Moved, Moved)
                 );
         });
         var silos = cluster.Hosts.Select(static host => host.Services).ToArray();
@@ -63,8 +80,60 @@ internal sealed class MoveBenchmark : IBenchmark
 
         // The runtime optimizes Raft's code on another provider, so that the copy does not pay for that.
         await CallAsync(silos, "warm", load, Pause.ForAsync(warmUp));
-        return $"{Report.Machine()} {states:N0} states, {callers} callers.\n\n"
-            + await MoveAsync(move, span, phases => CallAsync(silos, Moved, load, phases));
+        return await measure(new(silos, move, states, load, span));
+    }
+
+    private async IAsyncEnumerable<RaftStateId> ListAsync(int states)
+    {
+        await _mayList.Task;
+        for (var number = 0; number < states; number++)
+        {
+            yield return new(IdOf(number), Moved);
+            if (number % ListedPage == 0)
+            {
+                await Task.Yield();
+            }
+        }
+
+        _listed.TrySetResult();
+    }
+
+    // The peak is that of Raft alone. The usual latency is that of the move before its listing returns any state.
+    private async Task<Yielded> OfferAsync(BenchmarkArguments arguments, Scene scene)
+    {
+        var (before, watch) = (_writes, Stopwatch.StartNew());
+        await CallAsync(scene.Silos, "warm", scene.Load, Pause.ForAsync(scene.Span));
+        var rate = Yielded.RateOf(arguments, (_writes - before) / watch.Elapsed.TotalSeconds);
+        var (alone, moving) = (CallersOf("warm"), CallersOf(Moved));
+        await alone.RunAsync(
+            Task.WhenAll(scene.Move.StartAsync(), Pause.ForAsync(TimeSpan.FromSeconds(scene.Load.Active / rate)))
+        );
+        Console.Error.WriteLine(
+            $"With Raft alone, the p99 is {await alone.RunAsync(Pause.ForAsync(scene.Span)):0.0} ms."
+        );
+        await moving.RunAsync(Pause.ForAsync(TimeSpan.FromSeconds(2 + (scene.Load.Active / rate))));
+        var usual = await moving.RunAsync(Pause.ForAsync(scene.Span));
+        watch.Restart();
+        var meanwhile = await moving.RunAsync(CopyAsync());
+        return new(rate, watch.Elapsed.TotalSeconds, usual, meanwhile, Failed: 0);
+
+        OfferedWrites CallersOf(string provider) => new(scene.Load.Active, rate, async (number, state) =>
+            {
+                var storage = scene.Silos[number % scene.Silos.Length].GetRequiredKeyedService<IGrainStorage>(provider);
+                await (state.ETag is null ? storage.ReadStateAsync(Moved, IdOf(number), state) : Task.CompletedTask);
+                state.State!.Count++;
+                await storage.WriteStateAsync(Moved, IdOf(number), state);
+            });
+
+        async Task CopyAsync()
+        {
+            _mayList.SetResult();
+            await _listed.Task;
+            do
+            {
+                await Pause.ForAsync(TimeSpan.FromMilliseconds(500));
+            } while (!(await scene.Move.GetStatusAsync()).IsSettled);
+        }
     }
 
     private static GrainId IdOf(int number) => GrainId.Create(Moved, $"state-{number}");
@@ -80,7 +149,12 @@ internal sealed class MoveBenchmark : IBenchmark
             ("Redis follows", () => Pause.ForAsync(span)),
             ("Going back", () => move.BackAsync())
         );
-        await move.DiscardAsync();
+
+        // By name, because this file is also built in releases that discard the copies by themselves.
+        await (
+            (Task?)typeof(IRaftMoveManagement).GetMethod("DiscardAsync")?.Invoke(move, [CancellationToken.None])
+            ?? Task.CompletedTask
+        );
         await move.StartAsync();
         await MeasureAsync([("A second copy, without callers", CopyAsync)]);
         await UnderLoadAsync(("Finishing", () => move.FinishAsync()), ("Raft alone", () => Pause.ForAsync(span)));
@@ -160,6 +234,14 @@ internal sealed class MoveBenchmark : IBenchmark
                     }
                 })
         );
+
+    private sealed record Scene(
+        IServiceProvider[] Silos,
+        IRaftMoveManagement Move,
+        int States,
+        (int Callers, int Active) Load,
+        TimeSpan Span
+    );
 }
 
 [GenerateSerializer]

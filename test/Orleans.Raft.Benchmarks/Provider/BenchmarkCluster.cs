@@ -16,6 +16,7 @@ internal sealed class BenchmarkCluster : IAsyncDisposable
     private const int DefaultCount = 3;
 
     private readonly List<IHost> _hosts = [];
+    private Func<string, IHost>? _buildAnother;
 
     public IGrainFactory Grains => _hosts[0].Services.GetRequiredService<IGrainFactory>();
 
@@ -66,6 +67,7 @@ internal sealed class BenchmarkCluster : IAsyncDisposable
     {
         var cluster = new BenchmarkCluster();
         var ports = LoopbackPorts.Take(2 * count);
+        cluster._buildAnother = name => Build(1, name, [ports[0], ports[1], .. LoopbackPorts.Take(2)], configure);
         foreach (var (index, name) in NamesOf(count).Index())
         {
             cluster._hosts.Add(Build(index, name, ports, configure));
@@ -73,6 +75,9 @@ internal sealed class BenchmarkCluster : IAsyncDisposable
         await Task.WhenAll(cluster._hosts.Select(host => host.StartAsync()));
         return cluster;
     }
+
+    /// <summary>A further silo, which the caller starts and stops.</summary>
+    public IHost BuildAnother(string name) => _buildAnother!(name);
 
     public async ValueTask DisposeAsync()
     {

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using Orleans.Raft.Benchmarks.Providers;
 using Orleans.Raft.Benchmarks.Silos;
+using Orleans.Raft.Benchmarks.Yielding;
 
 namespace Orleans.Raft.Benchmarks.Volume;
 
@@ -16,7 +17,8 @@ internal sealed class SplitBenchmark : IBenchmark
     public string Name => "split";
 
     public string Description =>
-        "A group of 1 GiB splits under load [--megabytes 1024] [--bytes 4096] [--callers 64] [--warm-up 20]";
+        "A group of 1 GiB splits under load [--megabytes 1024] [--bytes 4096] [--callers 64] [--warm-up 20] "
+        + Yielded.Options;
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
@@ -28,29 +30,16 @@ internal sealed class SplitBenchmark : IBenchmark
         // Long enough to include a compaction of level 0.
         var length = TimeSpan.FromSeconds(arguments.Seconds ?? 45);
 
-        // The autopilot would split a lone group of this size while it is being filled.
-        await using var silos = new SiloCluster(
-            arguments.DataDirectory,
-            hasProcessPerSilo: true,
-            [new StorageSettings(StorageKind.Raft, Storage, "1")]
-        )
+        var warmUp = TimeSpan.FromSeconds(arguments.Number("--warm-up", 20));
+        if (Yielded.IsAskedFor(arguments))
         {
-            IsOnlyAdvised = true,
-        };
-        await silos.StartAsync(SiloCluster.First);
-        Console.Error.WriteLine($"Writing {states:N0} states.");
-        await silos.MeasureAsync(updates with { Operation = Operation.Insert, Calls = states });
-        await silos.MeasureAsync(updates with { Seed = 1 }, TimeSpan.FromSeconds(arguments.Number("--warm-up", 20)));
-        var before = await silos.MeasureAsync(updates with { Seed = 2 }, length);
+            return await Yielded.ReportAsync(this, arguments, () => OfferAsync(arguments, updates, warmUp, length));
+        }
 
-        Console.Error.WriteLine("Splitting.");
-        var seconds = 0.0;
-        var during = await silos.MeasureAsync(updates with { Seed = 3 }, async () =>
-        {
-            var began = Stopwatch.GetTimestamp();
-            await silos.SplitAsync(Storage);
-            seconds = Stopwatch.GetElapsedTime(began).TotalSeconds;
-        });
+        await using var silos = NewCluster(arguments);
+        await FillAsync(silos, updates, warmUp);
+        var before = await silos.MeasureAsync(updates with { Seed = 2 }, length);
+        var (during, seconds) = await SplitAsync(silos, updates);
         var soon = await silos.MeasureAsync(updates with { Seed = 4 }, Soon);
         var after = await silos.MeasureAsync(updates with { Seed = 5 }, length);
         var rate = states * bytes / 2e6 / seconds;
@@ -74,6 +63,50 @@ internal sealed class SplitBenchmark : IBenchmark
             {Report.Machine()}
             """
         );
+    }
+
+    private static async Task<Yielded> OfferAsync(
+        BenchmarkArguments arguments,
+        Order updates,
+        TimeSpan warmUp,
+        TimeSpan length
+    )
+    {
+        await using var silos = NewCluster(arguments);
+        await FillAsync(silos, updates, warmUp / 2);
+        var rate = Yielded.RateOf(arguments, (await silos.MeasureAsync(updates, warmUp / 2)).PerSecond);
+        var offered = updates with { Arrivals = rate, Seed = 2 };
+        var before = await silos.MeasureAsync(offered, length);
+        var (during, seconds) = await SplitAsync(silos, offered);
+        return new(rate, seconds, before.P99, during.P99, during.Failed + during.Tally.Unknown);
+    }
+
+    // The autopilot would split a lone group of this size while it is being filled.
+    private static SiloCluster NewCluster(BenchmarkArguments arguments) =>
+        new(arguments.DataDirectory, hasProcessPerSilo: true, [new StorageSettings(StorageKind.Raft, Storage, "1")])
+        {
+            IsOnlyAdvised = true,
+        };
+
+    private static async Task FillAsync(SiloCluster silos, Order updates, TimeSpan warmUp)
+    {
+        await silos.StartAsync(SiloCluster.First);
+        Console.Error.WriteLine($"Writing {updates.Keys:N0} states.");
+        await silos.MeasureAsync(updates with { Operation = Operation.Insert, Calls = updates.Keys });
+        await silos.MeasureAsync(updates with { Seed = 1 }, warmUp);
+    }
+
+    private static async Task<(Measurement Load, double Seconds)> SplitAsync(SiloCluster silos, Order updates)
+    {
+        Console.Error.WriteLine("Splitting.");
+        var seconds = 0.0;
+        var load = await silos.MeasureAsync(updates with { Seed = 3 }, async () =>
+        {
+            var began = Stopwatch.GetTimestamp();
+            await silos.SplitAsync(Storage);
+            seconds = Stopwatch.GetElapsedTime(began).TotalSeconds;
+        });
+        return (load, seconds);
     }
 
     private static string Row(string name, Measurement load) =>
