@@ -28,13 +28,20 @@ internal sealed partial class RocksStateStore
         PendingView? pending,
         long number,
         UseGate.Use? held
-    ) : IStateView, IBackwardView
+    ) : IStateView, IBackwardView, IUncachedView
     {
         private readonly KeyGaps.Gap[] _gaps = store._gaps.All;
         private int _isDisposed;
+        private bool _bypassesCache;
         private AppliedState? _applied = pending?.Applied;
 
         public AppliedState Applied => _applied ?? ReadApplied();
+
+        public void BypassCache()
+        {
+            _bypassesCache = true;
+            options.SetFillCache(false);
+        }
 
         public AppliedState ReadApplied()
         {
@@ -78,7 +85,7 @@ internal sealed partial class RocksStateStore
                 seeks++;
                 var rows = isBackward
                     ? ScanStoredBackward(part.From, part.To)
-                    : ScanStored(part.From, part.To, fillsCache: !from.IsEmpty);
+                    : ScanStored(part.From, part.To, fillsCache: !from.IsEmpty && !_bypassesCache);
                 foreach (var row in rows)
                 {
                     OnReached(row.Key);

@@ -308,6 +308,11 @@ internal sealed class QueryView(Guid id, IStateView view, TimeProvider time) : I
             }
 
             Touch();
+            if (IsMarked || MayPause)
+            {
+                (view as IUncachedView)?.BypassCache();
+            }
+
             foreach (var row in GenerationRows.Scan(view, from, to))
             {
                 if (!wantsMore(row))
