@@ -23,6 +23,7 @@ internal sealed class BackedUpStates(IServiceProvider services, StateChoice choi
     {
         var (found, hasOther) = (new List<(StateId, (StateId, RaftStateRecord))>(), false);
         var silo = services.GetRequiredService<BackupSilo>();
+        source = new ReadAheadSink(source);
         var chain = await BackupChain.ReadAsync(source, backup.Name, silo.Keys, progress, cancellationToken);
         RaftBackupPart[] parts = [.. chain.Whole.Parts.Where(part => _stores.ContainsKey(part.Name))];
         var place =

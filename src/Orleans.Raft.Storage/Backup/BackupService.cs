@@ -138,8 +138,8 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         RunAsync(
             async token =>
             {
-                sink ??= await Peers.FindAsync(name, id: null, token);
-                var backup = await new RestoreRun(silo, Peers, sink, progress).RunAsync(name, skip ?? [], token);
+                var source = new ReadAheadSink(sink ?? await Peers.FindAsync(name, id: null, token));
+                var backup = await new RestoreRun(silo, Peers, source, progress).RunAsync(name, skip ?? [], token);
                 BackupEvents.LogRestored(silo.Logger, name, backup.Time);
                 return backup;
             },

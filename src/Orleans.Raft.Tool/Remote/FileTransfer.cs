@@ -33,7 +33,7 @@ internal sealed class FileTransfer
 
     /// <summary>For a job that reads a backup, or an increment and what it builds on.</summary>
     public static FileTransfer Upload(Session session, IRaftBackupSink sink, string name, bool isStep = false) =>
-        new(session, sink, writer: null, (backup, _) =>
+        new(session, new ReadAheadSink(sink), writer: null, (backup, _) =>
             backup == name || IncrementName.BaseOf(backup) == IncrementName.Parse(name)?.Base ? true : null
         )
         {
