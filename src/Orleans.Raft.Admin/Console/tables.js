@@ -57,7 +57,7 @@ const aftermath = ({ kind }) => kind === 'restore' ? 'If it has begun to write, 
   : kind.startsWith('backup-') ? 'Complete backups are not affected.' : 'Moves and splits that it has already requested continue.';
 
 export const jobTable = (view, jobs) => table(jobs, job => job.id, [
-  { title: 'Job', cell: job => h('div.wrap', h('b', job.title), h('p.soft', job.message)) },
+  { title: 'Job', cell: job => h('div.wrap', h('b', job.title), h('p.soft', job.message, job.secondsLeft > 0 && ` About ${duration(0, 1000 * job.secondsLeft)} left.`)) },
   { title: 'State', cell: job => badge(job.state) },
   { title: 'Progress', cell: job => job.total > 0 && h('span.use', meter(job.done / job.total), `${job.done}/${job.total}`), isMinor: true },
   { title: 'Started', cell: job => [date(job.started), h('p.soft', job.startedBy)], isMinor: true },

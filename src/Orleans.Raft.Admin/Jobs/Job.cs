@@ -38,6 +38,9 @@ internal sealed record JobView(
     /// <summary>0 while the amount of work is not known.</summary>
     public long Total { get; init; }
 
+    /// <summary>About how long the current step will still take; null if that is not known.</summary>
+    public long? SecondsLeft { get; init; }
+
     /// <summary>What the job is waiting for, what it has achieved, or why it has failed.</summary>
     public string Message { get; init; } = "";
 
@@ -69,10 +72,10 @@ internal sealed class Job(JobView view, TimeProvider time, CancellationTokenSour
     /// <summary>The files that the job exchanges with its caller; null for most jobs.</summary>
     public BackupTransfer? Transfer { get; set; }
 
-    public void Report(RaftBackupProgress value) => Report(value.Done, value.Total, value.Message);
+    public void Report(RaftBackupProgress value) =>
+        _view = _view with { Done = value.Done, Total = value.Total, Message = value.Message, SecondsLeft = (long?)value.TimeLeft?.TotalSeconds };
 
-    public void Report(long done, long total, string message) =>
-        _view = _view with { Done = done, Total = total, Message = message };
+    public void Report(long done, long total, string message) => Report(new(done, total, message));
 
     public void SetResult(object result) =>
         _view = _view with { Result = JsonSerializer.SerializeToElement(result, AdminJson.Options) };
@@ -111,7 +114,7 @@ internal sealed class Job(JobView view, TimeProvider time, CancellationTokenSour
     public void Conclude(string message) => _view = _view with { Message = message };
 
     public void End(JobState state, string? message) =>
-        _view = _view with { State = state, Ended = time.GetUtcNow(), Message = message ?? _view.Message };
+        _view = _view with { State = state, Ended = time.GetUtcNow(), Message = message ?? _view.Message, SecondsLeft = null };
 
     /// <summary>Asks the job to stop, which it does shortly afterwards.</summary>
     public JobView Cancel()

@@ -380,12 +380,14 @@ internal sealed class BackupRun(
         CancellationToken cancellationToken
     )
     {
+        var slots = silo.Local.Groups.Find(family.Name)?.Slots() ?? [];
         MarkedGroup[] groups =
         [
             .. _groups
                 .Where(id => id.Name == family.Name)
-                .Select(id => _owners.Open(id, mark, step?.Previous?.Round, _elsewhere.Contains(id.Name))),
+                .Select(id => _owners.Open(id, mark, step?.Previous?.Round, _elsewhere.Contains(id.Name), SlotsOf(id))),
         ];
+        var left = new RemainingTime(silo.Time);
         var (before, message) = (_done, $"Saving the {family.Kind} of '{family.Name}'.");
         var producing = family.WriteAsync(writer.AsStream(leaveOpen: true), groups, Report, cancellationToken);
 
@@ -402,10 +404,13 @@ internal sealed class BackupRun(
             );
         return producing;
 
-        void Report(int finished)
+        int SlotsOf(RaftGroupId id) => id.Index < slots.Length ? slots[id.Index].Count : 1;
+
+        void Report(int finished, double share)
         {
             _done = before + finished;
-            progress?.Report(new(_done, _groups.Length, message));
+            var done = before + Math.Max(finished, (int)(share * groups.Length));
+            progress?.Report(new(done, _groups.Length, message) { TimeLeft = left.After(share, total: 1) });
         }
     }
 

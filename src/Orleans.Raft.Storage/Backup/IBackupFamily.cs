@@ -30,12 +30,13 @@ internal interface IBackupFamily
     /// <param name="destination">The family's file.</param>
     /// <param name="groups">All its groups, in order. With <see cref="MarkedGroup.Since"/>, only their changes are
     /// written.</param>
-    /// <param name="onProgress">Gets the number of finished groups.</param>
+    /// <param name="onProgress">Gets how many of the first groups are finished, and the estimated share of the
+    /// work that is done, or 0.</param>
     /// <param name="cancellationToken">Ends the backup.</param>
     Task<(long Records, int Largest)> WriteAsync(
         Stream destination,
         IReadOnlyList<MarkedGroup> groups,
-        Action<int> onProgress,
+        Action<int, double> onProgress,
         CancellationToken cancellationToken
     );
 
@@ -91,6 +92,9 @@ internal sealed class MarkedGroup(IReplicaReads group, Guid mark, TimeProvider t
 
     /// <summary>For an increment, the first round whose changes are wanted; null if all rows are.</summary>
     public uint? Since { get; init; }
+
+    /// <summary>How many slots it has, which tells its share of the family's rows.</summary>
+    public int Slots { get; init; } = 1;
 
     /// <summary>Whether the rows are left out, because a move has made them partial or outdated.</summary>
     public bool IsElsewhere { get; init; }

@@ -67,4 +67,8 @@ public interface IRaftBackups
 /// <param name="Done">The work that is done in the current phase.</param>
 /// <param name="Total">All work of that phase; 0 if it is not known.</param>
 /// <param name="Message">What is being done, or waited for.</param>
-public readonly record struct RaftBackupProgress(long Done, long Total, string Message);
+public readonly record struct RaftBackupProgress(long Done, long Total, string Message)
+{
+    /// <summary>About how long the work in <see cref="Message"/> will still take; null if that is not known.</summary>
+    public TimeSpan? TimeLeft { get; init; }
+}

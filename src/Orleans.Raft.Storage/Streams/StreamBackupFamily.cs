@@ -26,7 +26,7 @@ internal sealed class StreamBackupFamily(RowFamily family, TimeProvider time) : 
     public Task<(long Records, int Largest)> WriteAsync(
         Stream destination,
         IReadOnlyList<MarkedGroup> groups,
-        Action<int> onProgress,
+        Action<int, double> onProgress,
         CancellationToken cancellationToken
     ) => _rows.WriteAsync(destination, groups, onProgress, cancellationToken);
 

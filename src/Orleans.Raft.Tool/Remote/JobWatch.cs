@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
+using Orleans.Raft.Storage.Backup;
 using Spectre.Console;
 
 namespace Orleans.Raft.Tool;
@@ -22,6 +23,10 @@ internal sealed class JobWatch(Session session, JsonNode first)
 
     /// <summary>True for a job that is only a step of its command, and so is not printed as the result.</summary>
     public bool IsStep { get; init; }
+
+    /// <summary>A step's message, with the time that it will still take if that is known.</summary>
+    public static string Describe(string message, TimeSpan? left) =>
+        left > TimeSpan.Zero ? $"{message} About {MarkTime.Show(left.Value)} left." : message;
 
     /// <returns>The exit code.</returns>
     public async Task<int> RunAsync(Action<JsonNode>? showResult)
@@ -60,6 +65,9 @@ internal sealed class JobWatch(Session session, JsonNode first)
             : throw new CommandException(state == "failed" ? ExitCode.Failed : ExitCode.Unknown, job.Text("message"));
     }
 
+    private static string Describe(JsonNode job) =>
+        Describe(job.Text("message"), TimeSpan.FromSeconds(job.Number("secondsLeft") ?? 0));
+
     private Task<JsonNode> WithBarAsync(IAnsiConsole screen) =>
         screen
             .Progress()
@@ -75,7 +83,7 @@ internal sealed class JobWatch(Session session, JsonNode first)
                 var bar = context.AddTask("Starting");
                 return FollowAsync(job =>
                 {
-                    var (total, message) = (job.Number("total") ?? 0, job.Text("message"));
+                    var (total, message) = (job.Number("total") ?? 0, Describe(job));
                     bar.Description = Markup.Escape(Terminal.Printable(message.Length > 0 ? message : "Starting"));
                     (bar.IsIndeterminate, bar.MaxValue) = (total == 0, Math.Max(1, total));
                     bar.Value = job.Number("done") ?? 0;
@@ -90,7 +98,7 @@ internal sealed class JobWatch(Session session, JsonNode first)
             var message = job.Text("message");
             if (message != last || (job.Number("done") != done && quiet.Elapsed >= LineInterval))
             {
-                session.Note(job.Number("total") > 0 ? $"[{job["done"]}/{job["total"]}] {message}" : message);
+                session.Note(job.Number("total") > 0 ? $"[{job["done"]}/{job["total"]}] {Describe(job)}" : message);
                 (last, done) = (message, job.Number("done"));
                 quiet.Restart();
             }

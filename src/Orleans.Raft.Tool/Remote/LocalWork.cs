@@ -40,7 +40,7 @@ internal static class LocalWork
     {
         public void Report(RaftBackupProgress value) =>
             (task.Description, task.MaxValue, task.Value) = (
-                Markup.Escape(value.Message),
+                Markup.Escape(JobWatch.Describe(value.Message, value.TimeLeft)),
                 Math.Max(1, value.Total),
                 value.Done
             );
@@ -54,7 +54,7 @@ internal static class LocalWork
         {
             if (_quiet.Elapsed >= JobWatch.LineInterval)
             {
-                session.Note($"[{value.Done}/{value.Total}] {value.Message}");
+                session.Note($"[{value.Done}/{value.Total}] {JobWatch.Describe(value.Message, value.TimeLeft)}");
                 _quiet.Restart();
             }
         }

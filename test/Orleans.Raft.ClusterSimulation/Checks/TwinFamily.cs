@@ -25,7 +25,7 @@ internal sealed class TwinFamily(IBackupFamily family, SimSilo silo) : IBackupFa
     public async Task<(long Records, int Largest)> WriteAsync(
         Stream destination,
         IReadOnlyList<MarkedGroup> groups,
-        Action<int> onProgress,
+        Action<int, double> onProgress,
         CancellationToken cancellationToken
     )
     {
@@ -39,7 +39,7 @@ internal sealed class TwinFamily(IBackupFamily family, SimSilo silo) : IBackupFa
         await family.WriteAsync(
             whole,
             [.. groups.Select(one => views.Open(one.Id, one.Mark))],
-            static _ => { },
+            static (_, _) => { },
             cancellationToken
         );
         var written = await family.WriteAsync(destination, groups, onProgress, cancellationToken);

@@ -14,6 +14,7 @@ internal sealed class PartReader(
     IProgress<RaftBackupProgress>? progress
 )
 {
+    private readonly RemainingTime _left = new(Platform.Current.Time);
     private long _done;
 
     /// <summary>Hands the stored bytes of a part to a function, and compares them with the manifest afterwards.</summary>
@@ -96,6 +97,6 @@ internal sealed class PartReader(
     {
         var (before, message) = (_done, $"{activity} {part.File}.");
         _done += part.Bytes;
-        return new ChecksumStream(file, read => progress?.Report(new(before + read, total, message)));
+        return new ChecksumStream(file, read => progress?.Report(new(before + read, total, message) { TimeLeft = _left.After(before + read, total) }));
     }
 }

@@ -1,3 +1,4 @@
+using System.Buffers;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Engine;
 
@@ -10,6 +11,7 @@ namespace Orleans.Raft;
 public sealed class RaftBackupDirectory : IRaftBackupSink
 {
     private const int CopyBytes = 256 * 1024;
+    private const int SyncBytes = 8 << 20;
 
     private readonly string _path;
 
@@ -42,7 +44,7 @@ public sealed class RaftBackupDirectory : IRaftBackupSink
         {
             await using (stream)
             {
-                await content.CopyToAsync(stream, CopyBytes, cancellationToken);
+                await CopyAsync(content, stream, cancellationToken);
                 stream.Flush(flushToDisk: true);
             }
         }
@@ -104,6 +106,35 @@ public sealed class RaftBackupDirectory : IRaftBackupSink
 
     /// <summary>The directory's full path.</summary>
     public override string ToString() => _path;
+
+    // The disk writes meanwhile. Otherwise it would get the whole file at the end, and the log's fsyncs would wait.
+    private static async Task CopyAsync(Stream content, FileStream file, CancellationToken cancellationToken)
+    {
+        var (buffer, handle) = (ArrayPool<byte>.Shared.Rent(CopyBytes), file.SafeFileHandle);
+        var (syncing, synced) = (Task.CompletedTask, 0L);
+        try
+        {
+            while (await content.ReadAsync(buffer, cancellationToken) is > 0 and var read)
+            {
+                await file.WriteAsync(buffer.AsMemory(0, read), cancellationToken);
+                if (file.Position - synced >= SyncBytes && syncing.IsCompletedSuccessfully)
+                {
+                    (syncing, synced) = (Platform.Current.RunOnOwnThread(Sync), file.Position);
+                }
+            }
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(buffer);
+            await syncing;
+        }
+
+        bool Sync()
+        {
+            NativeFile.SyncData(handle, file.Name);
+            return true;
+        }
+    }
 
     // Another silo may delete the folder or a file meanwhile.
     private static RaftBackupFile[] FilesOf(DirectoryInfo folder)

@@ -42,7 +42,7 @@ internal sealed record RecordsPage(IReadOnlyList<RaftStateRecord> Records, bool 
 internal readonly record struct ExportPosition(RaftExportProgress Progress, int NextSlot);
 
 /// <summary>A block of a backup.</summary>
-internal readonly record struct BackupBlock(BackupBlockKind Kind, byte[] Content);
+internal readonly record struct BackupBlock(BackupBlockKind Kind, ReadOnlyMemory<byte> Content);
 
 /// <summary>
 /// A backup is 8 magic bytes, the last of which is the format version, followed by blocks. A block, little-endian: kind

@@ -95,7 +95,7 @@ internal sealed class BackupReader(Stream source, bool isIncrement = false)
             throw Wrong($"a block has a length of {length} bytes");
         }
 
-        var block = new byte[prefix.Length + length + sizeof(ulong)];
+        var block = GC.AllocateUninitializedArray<byte>(prefix.Length + length + sizeof(ulong));
         prefix.CopyTo(block, 0);
         await FillAsync(block.AsMemory(prefix.Length), cancellationToken);
         var checksum = BackupFormat.ChecksumOf(block.AsSpan(..^sizeof(ulong)), Checksum);
@@ -106,10 +106,10 @@ internal sealed class BackupReader(Stream source, bool isIncrement = false)
 
         Checksum = checksum;
         Position += block.Length;
-        return new BackupBlock((BackupBlockKind)block[0], block[prefix.Length..^sizeof(ulong)]);
+        return new BackupBlock((BackupBlockKind)block[0], block.AsMemory(prefix.Length, length));
     }
 
-    private IEnumerable<RaftStateRecord> StatesOf(byte[] content, bool areDeleted)
+    private IEnumerable<RaftStateRecord> StatesOf(ReadOnlyMemory<byte> content, bool areDeleted)
     {
         var reader = new ByteReader(content);
         while (!reader.IsAtEnd)
@@ -126,9 +126,9 @@ internal sealed class BackupReader(Stream source, bool isIncrement = false)
         }
     }
 
-    private void RequireKind(byte[] header, string family)
+    private void RequireKind(ReadOnlyMemory<byte> header, string family)
     {
-        var name = Encoding.UTF8.GetString(header.AsSpan(sizeof(int) + sizeof(long)));
+        var name = Encoding.UTF8.GetString(header.Span[(sizeof(int) + sizeof(long))..]);
         if (name != family && (FamilySettings.IsReserved(name) || FamilySettings.IsReserved(family)))
         {
             throw Wrong(

@@ -1,4 +1,4 @@
-using System.Buffers.Binary;
+using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Text;
 
@@ -11,6 +11,9 @@ namespace Orleans.Raft.Storage.Backup;
 /// <param name="time">The silo's time.</param>
 internal sealed class BackupWriter(Stream destination, string provider, int groups, TimeProvider time)
 {
+    // A reader allocates each block, and larger ones would go to the heap that only full collections free.
+    private const int BlockBytes = 64 << 10;
+
     /// <summary>
     /// Maximum age of a backup that is resumed: beyond it, the groups' states would be too far apart in time.
     /// </summary>
@@ -22,6 +25,8 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     /// </summary>
     private static readonly ConditionalWeakTable<Stream, StrongBox<long>> Unfinished = [];
 
+    private readonly ArrayBufferWriter<byte> _content = new();
+    private readonly ArrayBufferWriter<byte> _block = new();
     private ulong _checksum;
 
     /// <summary>Whether the records are changes, which may include deletions.</summary>
@@ -46,7 +51,7 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
             progress?.Report(done);
         }
 
-        await WriteAsync(BackupBlockKind.End, [], cancellationToken);
+        await WriteAsync(BackupBlockKind.End, content: default, cancellationToken);
         Unfinished.Remove(destination);
         await destination.FlushAsync(cancellationToken);
 
@@ -174,11 +179,20 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     {
         foreach (var same in page.Records.GroupBy(static record => record.IsDeleted))
         {
-            await (
-                same.Key
-                    ? WriteAsync(BackupBlockKind.Deletions, KeysOf(same), cancellationToken)
-                    : WriteAsync(BackupBlockKind.States, ContentOf([.. same]), cancellationToken)
-            );
+            var kind = same.Key ? BackupBlockKind.Deletions : BackupBlockKind.States;
+            _content.ResetWrittenCount();
+            foreach (var record in same)
+            {
+                if (_content.WrittenCount > 0 && _content.WrittenCount + record.Payload.Length > BlockBytes)
+                {
+                    await WriteAsync(kind, _content.WrittenMemory, cancellationToken);
+                    _content.ResetWrittenCount();
+                }
+
+                Append(record);
+            }
+
+            await WriteAsync(kind, _content.WrittenMemory, cancellationToken);
         }
 
         if (page.IsGroupEnd)
@@ -200,34 +214,19 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         }
     }
 
-    private static byte[] KeysOf(IEnumerable<RaftStateRecord> records)
+    private void Append(RaftStateRecord record)
     {
-        var keys = records.Select(static record => RecordKey.Create(record.GrainId, record.StateName)).ToArray();
-        var content = new byte[keys.Sum(static key => sizeof(int) + key.Length)];
-        var writer = new ByteWriter(content);
-        foreach (var key in keys)
+        var key = RecordKey.Create(record.GrainId, record.StateName);
+        var size = sizeof(int) + key.Length + (record.IsDeleted ? 0 : (2 * sizeof(int)) + record.Payload.Length);
+        var writer = new ByteWriter(_content.GetSpan(size));
+        writer.Bytes(key);
+        if (!record.IsDeleted)
         {
-            writer.Bytes(key);
-        }
-
-        return content;
-    }
-
-    private static byte[] ContentOf(RaftStateRecord[] records)
-    {
-        var keys = records.Select(record => RecordKey.Create(record.GrainId, record.StateName)).ToArray();
-        var content = new byte[
-            records.Zip(keys).Sum(item => (3 * sizeof(int)) + item.Second.Length + item.First.Payload.Length)
-        ];
-        var writer = new ByteWriter(content);
-        foreach (var (record, key) in records.Zip(keys))
-        {
-            writer.Bytes(key);
             writer.Int32((int)record.Mark.Value);
             writer.Bytes(record.Payload.Span);
         }
 
-        return content;
+        _content.Advance(size);
     }
 
     /// <summary>
@@ -303,14 +302,14 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     private static InvalidDataException Refused(string what) =>
         new($"The stream for the backup {what}. Nothing was written; pass an empty one.");
 
-    private async Task WriteAsync(BackupBlockKind kind, byte[] content, CancellationToken cancellationToken)
+    private async Task WriteAsync(BackupBlockKind kind, ReadOnlyMemory<byte> content, CancellationToken cancellationToken)
     {
-        var block = new byte[BackupFormat.PrefixSize + content.Length + sizeof(ulong)];
-        block[0] = (byte)kind;
-        BinaryPrimitives.WriteInt32LittleEndian(block.AsSpan(1), content.Length);
-        content.CopyTo(block, BackupFormat.PrefixSize);
-        _checksum = BackupFormat.ChecksumOf(block.AsSpan(..^sizeof(ulong)), _checksum);
-        BinaryPrimitives.WriteUInt64LittleEndian(block.AsSpan(^sizeof(ulong)..), _checksum);
+        var size = BackupFormat.PrefixSize + content.Length + sizeof(ulong);
+        var block = _block.GetMemory(size)[..size];
+        var writer = new ByteWriter(block.Span);
+        writer.Byte((byte)kind);
+        writer.Bytes(content.Span);
+        writer.UInt64(_checksum = BackupFormat.ChecksumOf(block.Span[..^sizeof(ulong)], _checksum));
         await destination.WriteAsync(block, cancellationToken);
     }
 }

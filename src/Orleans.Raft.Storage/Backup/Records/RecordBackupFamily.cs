@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using System.Threading.Channels;
 
 namespace Orleans.Raft.Storage.Backup;
 
@@ -12,10 +11,6 @@ internal sealed record MarkedPage(IReadOnlyList<RaftStateRecord> Records, long I
 /// </summary>
 internal abstract class RecordBackupFamily(string name, string kind, TimeProvider time) : IBackupFamily
 {
-    // The file has the groups in order. This many are read at once, each up to so many pages ahead.
-    private const int GroupsAhead = 4;
-    private const int PagesAhead = 4;
-
     // A restore has the cluster to itself, so it keeps more writes under way than an import does.
     private const int MaxWrites = 256;
     private const int MaxWriteBytes = 16 << 20;
@@ -36,7 +31,7 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     public async Task<(long Records, int Largest)> WriteAsync(
         Stream destination,
         IReadOnlyList<MarkedGroup> groups,
-        Action<int> onProgress,
+        Action<int, double> onProgress,
         CancellationToken cancellationToken
     )
     {
@@ -52,20 +47,22 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
             [EnumeratorCancellation] CancellationToken stopping
         )
         {
-            var done = before.Progress;
-            await foreach (var page in ReadAheadAsync(groups, stopping))
+            var (done, pages) = (before.Progress, new AlternatingPages(groups, PagesOf));
+            await foreach (var page in pages.ReadAsync(stopping))
             {
                 largest = page.Records.Aggregate(largest, (most, one) => Math.Max(most, SizeOf(one)));
                 done = new RaftExportProgress(
-                    groups[done.GroupsDone].Id,
+                    groups[^1].Id,
                     page.Index,
-                    done.GroupsDone + (page.IsLast ? 1 : 0),
+                    pages.Finished,
                     groups.Count,
                     done.States + page.Records.Count,
                     done.Bytes + page.Records.Sum(static record => (long)record.Payload.Length)
                 );
-                yield return new RecordsPage(page.Records, page.IsLast, done);
-                onProgress(done.GroupsDone);
+
+                // The groups are mixed, so the file has no place before its end from which it could be continued.
+                yield return new RecordsPage(page.Records, IsGroupEnd: pages.Finished == groups.Count, done);
+                onProgress(pages.Finished, pages.Share);
             }
         }
     }
@@ -118,60 +115,10 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         CancellationToken cancellationToken
     );
 
-    private async IAsyncEnumerable<MarkedPage> ReadAheadAsync(
-        IReadOnlyList<MarkedGroup> groups,
-        [EnumeratorCancellation] CancellationToken cancellationToken
-    )
-    {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var (ahead, started) = (new Queue<Channel<MarkedPage>>(), 0);
-        try
-        {
-            while (started < groups.Count || ahead.Count > 0)
-            {
-                while (started < groups.Count && ahead.Count < GroupsAhead)
-                {
-                    var pages = Channel.CreateBounded<MarkedPage>(PagesAhead);
-                    ahead.Enqueue(pages);
-                    _ = FillAsync(groups[started++], pages.Writer, stop.Token);
-                }
-
-                await foreach (var page in ahead.Dequeue().Reader.ReadAllAsync(cancellationToken))
-                {
-                    yield return page;
-                }
-            }
-        }
-        finally
-        {
-            await stop.CancelAsync();
-        }
-    }
-
-    private async Task FillAsync(
-        MarkedGroup group,
-        ChannelWriter<MarkedPage> pages,
-        CancellationToken cancellationToken
-    )
-    {
-        try
-        {
-            var read =
-                group.IsElsewhere ? AsyncEnumerable.Repeat(new MarkedPage([], 0, IsLast: true), 1)
-                : group.Since is { } since ? ReadChangesAsync(group, since, cancellationToken)
-                : ReadAsync(group, cancellationToken);
-            await foreach (var page in read)
-            {
-                await pages.WriteAsync(page, cancellationToken);
-            }
-
-            pages.Complete();
-        }
-        catch (Exception exception)
-        {
-            pages.Complete(exception);
-        }
-    }
+    private IAsyncEnumerable<MarkedPage> PagesOf(MarkedGroup group, CancellationToken cancellationToken) =>
+        group.IsElsewhere ? AsyncEnumerable.Repeat(new MarkedPage([], 0, IsLast: true), 1)
+        : group.Since is { } since ? ReadChangesAsync(group, since, cancellationToken)
+        : ReadAsync(group, cancellationToken);
 
     private sealed class ReadCount(Action<long> report) : IProgress<RaftImportProgress>
     {

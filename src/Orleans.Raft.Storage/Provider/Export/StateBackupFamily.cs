@@ -36,7 +36,13 @@ internal sealed class StateBackupFamily(
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        await foreach (var page in GroupExport.ReadAsync(group, RaftStorageCatalog.PageBytes, cancellationToken))
+        // Each page costs a round trip to the leader. One that is no larger than a state may be fits every message.
+        var pageBytes = Math.Clamp(
+            options.MaxStateSize,
+            RaftStorageCatalog.PageBytes,
+            2 * RaftStorageCatalog.PageBytes
+        );
+        await foreach (var page in GroupExport.ReadAsync(group, pageBytes, cancellationToken))
         {
             var records = await catalog.ToRecordsAsync(group.Id, page.Page.Records, cancellationToken);
             if (page.Page.IsLast)

@@ -60,15 +60,13 @@ internal sealed record ExportPage(Guid View, long Index, ReadOnlyMemory<byte> Ne
     /// <summary>Encodes the page.</summary>
     public byte[] Encode()
     {
-        var page = Page.Encode();
-        var bytes = new byte[HeaderSize + Next.Length + page.Length];
+        var bytes = Page.Encode(before: HeaderSize + Next.Length);
         var writer = new ByteWriter(bytes);
         writer.Byte(GrainCommand.Format);
         writer.Byte((byte)GrainVerdict.Read);
         writer.Guid(View);
         writer.UInt64((ulong)Index);
         writer.Bytes(Next.Span);
-        writer.Rest(page);
         return bytes;
     }
 

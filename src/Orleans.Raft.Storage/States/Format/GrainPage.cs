@@ -53,13 +53,12 @@ internal sealed record GrainPage(IReadOnlyList<KeyedRecord> Records, bool IsLast
             Options = options,
         };
 
-    /// <summary>Encodes the page.</summary>
-    public byte[] Encode()
+    /// <summary>Encodes the page, behind so many bytes that the caller must fill.</summary>
+    public byte[] Encode(int before = 0)
     {
-        var bytes = new byte[
-            HeaderSize + Records.Sum(item => RecordSize + item.Key.Length + item.Record.Payload.Length) + Passed.Length
-        ];
-        var writer = new ByteWriter(bytes);
+        var records = Records.Sum(item => RecordSize + item.Key.Length + item.Record.Payload.Length);
+        var bytes = GC.AllocateUninitializedArray<byte>(before + HeaderSize + records + Passed.Length);
+        var writer = new ByteWriter(bytes.AsSpan(before));
         writer.Byte(GrainCommand.Format);
         writer.Byte((byte)GrainVerdict.Read);
         writer.Byte(IsLast ? (byte)1 : (byte)0);
