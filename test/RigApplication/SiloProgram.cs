@@ -80,6 +80,9 @@ internal static class SiloProgram
             ["leads"] => LocalVoter.Leads(services) ? 1 : 0,
             ["weak-groups"] => (await management.GetGroupsAsync()).Count(static group => !group.IsWhole),
             ["check", var name] => await CheckAsync(name),
+            ["backup", var name] => (await Backups().CreateAsync(name)).Name,
+            ["restore", var name] => (await Backups().RestoreAsync(name)).Parts.Sum(static part => part.Records),
+            ["die-restoring", var name] => await Backups().RestoreAsync(name, progress: new KillingProgress()),
             ["time-writes"] => await store.TimeWritesAsync(),
             ["written", var batch] => store.CountWritten(batch),
             ["stored", var type, var batch, var count, var times] => await store.CountStoredAsync(
@@ -98,6 +101,8 @@ internal static class SiloProgram
                 .CheckHealthAsync(one => one.Name == name);
             return $"{report.Status}: {report.Entries[name].Description}".ReplaceLineEndings(" ");
         }
+
+        IRaftBackups Backups() => services.GetRequiredService<IRaftBackups>();
 
         static int Number(string text) => int.Parse(text, CultureInfo.InvariantCulture);
     }

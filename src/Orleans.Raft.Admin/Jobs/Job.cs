@@ -73,7 +73,13 @@ internal sealed class Job(JobView view, TimeProvider time, CancellationTokenSour
     public BackupTransfer? Transfer { get; set; }
 
     public void Report(RaftBackupProgress value) =>
-        _view = _view with { Done = value.Done, Total = value.Total, Message = value.Message, SecondsLeft = (long?)value.TimeLeft?.TotalSeconds };
+        _view = _view with
+        {
+            Done = value.Done,
+            Total = value.Total,
+            Message = value.Message,
+            SecondsLeft = (long?)value.TimeLeft?.TotalSeconds,
+        };
 
     public void Report(long done, long total, string message) => Report(new(done, total, message));
 
@@ -114,7 +120,13 @@ internal sealed class Job(JobView view, TimeProvider time, CancellationTokenSour
     public void Conclude(string message) => _view = _view with { Message = message };
 
     public void End(JobState state, string? message) =>
-        _view = _view with { State = state, Ended = time.GetUtcNow(), Message = message ?? _view.Message, SecondsLeft = null };
+        _view = _view with
+        {
+            State = state,
+            Ended = time.GetUtcNow(),
+            Message = message ?? _view.Message,
+            SecondsLeft = null,
+        };
 
     /// <summary>Asks the job to stop, which it does shortly afterwards.</summary>
     public JobView Cancel()

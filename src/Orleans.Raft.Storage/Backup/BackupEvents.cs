@@ -114,4 +114,10 @@ internal static partial class BackupEvents
 
     [LoggerMessage(24, LogLevel.Warning, "The regular verification of the backup '{Name}' has failed")]
     public static partial void LogNotVerified(ILogger logger, Exception exception, string name);
+
+    [LoggerMessage(25, LogLevel.Information, "The restore of '{Name}' continues after {Records} records")]
+    public static partial void LogContinued(ILogger logger, string name, long records);
+
+    [LoggerMessage(26, LogLevel.Warning, "The restore fills the groups that '{Family}' has now: {Reason}")]
+    public static partial void LogNotSplit(ILogger logger, string family, string reason);
 }

@@ -62,5 +62,10 @@ internal sealed class BackupGroups(BackupSilo silo)
 
     /// <summary>Reads a group's view at a mark.</summary>
     public MarkedGroup Open(RaftGroupId id, Guid mark, uint? since = null, bool isElsewhere = false, int slots = 1) =>
-        new(silo.Local.Groups.Get(id), mark, silo.Time) { Since = since, IsElsewhere = isElsewhere, Slots = slots };
+        new(silo.Local.Groups.Get(id), mark, silo.Time)
+        {
+            Since = since,
+            IsElsewhere = isElsewhere,
+            Slots = slots,
+        };
 }

@@ -55,16 +55,15 @@ internal interface IBackupFamily
     /// Writes the records that the family lacks, so it can be repeated. It overwrites only a record that differs from the
     /// backup's, and only the version that it found before the approval, so a late write of an earlier run does no harm.
     /// </summary>
-    /// <param name="part">What the manifest says.</param>
     /// <param name="records">The part's records.</param>
-    /// <param name="onProgress">Gets the number of records so far, and may throw to end the restore.</param>
-    /// <param name="approve">Gets the description of a record before it is overwritten, and may throw.</param>
+    /// <param name="onProgress">Gets how many of the first records are written, and may throw.</param>
+    /// <param name="approve">Gets the description of a record before it is overwritten, or null before one is
+    /// written that may have been cleared. It may throw.</param>
     /// <param name="cancellationToken">Ends the restore.</param>
     Task RestoreAsync(
-        RaftBackupPart part,
         IAsyncEnumerable<RaftStateRecord> records,
-        Action<long> onProgress,
-        Func<string, Task> approve,
+        Func<long, Task> onProgress,
+        Func<string?, Task> approve,
         CancellationToken cancellationToken
     );
 

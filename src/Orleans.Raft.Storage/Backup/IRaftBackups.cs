@@ -43,7 +43,8 @@ public interface IRaftBackups
     /// <summary>
     /// Restores a backup into this cluster, which must have no data of its own. The whole backup is verified
     /// first. From the first write until the restore is complete, all silos reject grains' reads and writes, and no
-    /// reminder fires. If the restore is interrupted, that continues until the call is repeated on any silo.
+    /// reminder fires. If the restore is interrupted, that continues until the call is repeated on any silo. That
+    /// call verifies the backup again, and writes only the rest.
     /// </summary>
     /// <param name="name">The backup's name.</param>
     /// <param name="sink">Where it is; null to look in the sinks of all running silos.</param>

@@ -50,6 +50,8 @@ internal sealed class RestoreRun(
             stopping
         );
 
+    public static RaftException Superseded() => new("Another restore has begun meanwhile, so this one has stopped.");
+
     public async Task<RaftBackup> RunAsync(
         string name,
         IReadOnlyCollection<string> skip,
@@ -229,13 +231,16 @@ internal sealed class RestoreRun(
         var stage = former?.Stage is RestoreStage.Writing ? RestoreStage.Writing : RestoreStage.Closing;
         var before = former?.Stage is RestoreStage.Complete ? former : former?.Before;
         var files = string.Join(' ', FilesOf(backup));
-        var own = new RestoreNote(backup.Id, backup.Name, silo.Name, _run, stage, files, before);
+        var own = new RestoreNote(backup.Id, backup.Name, silo.Name, _run, stage, files, before)
+        {
+            Checkpoint = stage is RestoreStage.Writing ? former!.Checkpoint : null,
+        };
         try
         {
             progress?.Report(new(0, 0, "Waiting until all silos reject grains."));
             var (_, version) = await silo.Ledger.ChangeAsync(
                 notes =>
-                    notes.Restore == former
+                    (notes.Restore?.Run, notes.Restore?.Stage) == (former?.Run, former?.Stage)
                     || notes.Restore == own
                     || (stage is RestoreStage.Closing && notes.Restore == before)
                         ? notes with
@@ -271,49 +276,18 @@ internal sealed class RestoreRun(
         }
     }
 
-    // Returns the backup with the numbers of the records that it has written.
     private async Task<RaftBackup> WriteAsync(BackupChain chain, RaftBackup backup, CancellationToken cancellationToken)
     {
-        var (done, total) = (0L, backup.Parts.Sum(static part => part.Records));
+        if (silo.Ledger.Known.Restore?.Checkpoint is null)
+        {
+            await new RestoreSplits(silo, progress).RunAsync(chain, backup, cancellationToken);
+        }
+
         var reader = new PartReader(sink, "Restoring", backup.Bytes, progress: null);
-        var parts = new List<RaftBackupPart>();
-        foreach (var part in backup.Parts)
-        {
-            var (content, written) = (
-                chain.ReadAsync(part, reader, silo.Keys, silo.Local.DataDirectory, cancellationToken),
-                0L
-            );
-            var message = $"Restoring the {part.Kind} of '{part.Name}'.";
-            await FamilyOf(part)!.RestoreAsync(part, content, Report, ApproveAsync, cancellationToken);
-            done += part.Records;
-            parts.Add(part with { Records = written });
-
-            void Report(long records)
-            {
-                written = records;
-                progress?.Report(new(done + records, total, message));
-                if (silo.Ledger.Known.Restore?.Run != _run)
-                {
-                    throw Superseded();
-                }
-            }
-        }
-
-        return backup with
-        {
-            Parts = parts,
-        };
-
-        // The record was found before this read, so it is not one that a grain wrote after the restore.
-        async Task ApproveAsync(string record)
-        {
-            if ((await silo.Ledger.ReadAsync(cancellationToken)).Restore?.Run != _run)
-            {
-                throw Superseded();
-            }
-
-            BackupEvents.LogReplaced(silo.Logger, record);
-        }
+        return await new RestoreWriter(silo, _run, backup, progress).WriteAsync(
+            part => chain.ReadAsync(part, reader, silo.Keys, silo.Local.DataDirectory, cancellationToken),
+            cancellationToken
+        );
     }
 
     private async Task OpenAsync(BackupChain chain, CancellationToken cancellationToken)
@@ -386,15 +360,13 @@ internal sealed class RestoreRun(
         notes.Restore is { } own && own.Run == _run
             ? notes with
             {
-                Restore = own with { Stage = stage, Before = null },
+                Restore = own with { Stage = stage, Before = null, Checkpoint = null },
                 Chain = notes.Chain?.End(),
             }
             : throw Superseded();
 
     private static IEnumerable<string> FilesOf(RaftBackup backup) =>
         backup.Parts.Where(static part => part.Records > 0).Select(static part => part.File);
-
-    private static RaftException Superseded() => new("Another restore has begun meanwhile, so this one has stopped.");
 
     private static RaftException Refused(string reason) => new($"{reason} Nothing was restored.");
 }

@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace Orleans.Raft.Storage.Notes;
 
 /// <summary>A restore.</summary>
@@ -16,7 +18,17 @@ internal sealed record RestoreNote(
     RestoreStage Stage,
     string Files,
     RestoreNote? Before
-) : StoredNote;
+) : StoredNote
+{
+    /// <summary>Where a later run continues; null at the first record.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public RestoreCheckpoint? Checkpoint { get; init; }
+}
+
+/// <summary>How far a restore has come (docs/internals/safety.md#resumed-restores).</summary>
+/// <param name="Records">So many of the first records are written, counted over all parts.</param>
+/// <param name="History">What must be unchanged for that to hold: the parts, and the recoveries of their groups.</param>
+internal sealed record RestoreCheckpoint(long Records, string History) : StoredNote;
 
 internal enum RestoreStage
 {

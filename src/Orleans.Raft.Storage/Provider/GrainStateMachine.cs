@@ -55,6 +55,11 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             return _tombstones.Apply(rows, position, _facts.Of(rows), command);
         }
 
+        if (StateBatchCommand.Is(command))
+        {
+            return ApplyBatch(rows, position, command);
+        }
+
         if (command.IsEmpty || command.Span[0] > GrainCommand.FormatWithParts)
         {
             // Skipping what a newer release wrote would make this replica differ from those that understand it: it must
@@ -93,6 +98,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         !IndexCommand.Is(command)
         && !MoveMessage.Is(command)
         && !Tombstones.IsMessage(command)
+        && !StateBatchCommand.Is(command)
         && GrainCommand.KeyOf(OutboxWrite.Unwrap(command)) is { IsEmpty: false } key
             ? RecordRow.KeyOf(key.Span)
             : null;
@@ -180,6 +186,9 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             ? new GrainAnswer(GrainVerdict.Moved, facts.Groups, null)
             : new GrainAnswer(GrainVerdict.Read, facts.Groups, record);
     }
+
+    private byte[] ApplyBatch(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
+        StateBatchCommand.Apply(position, command, (own, write) => Decide(rows, own, write));
 
     private byte[] FindPurge(GenerationRows rows, ReadOnlyMemory<byte> query) =>
         rows.AtOneMoment(now => Tombstones.FindStep(now, _facts.Of(now), query));

@@ -104,9 +104,14 @@ internal static class RaftGrainStorageFactory
     /// <summary>Creates the provider's part in backups of the whole cluster.</summary>
     public static IBackupFamily CreateBackupFamily(IServiceProvider services, string name)
     {
-        var (options, router, _) = PartsOf(services, name);
+        var (options, router, serializers) = PartsOf(services, name);
         var (catalog, time) = ((RaftStorageCatalog)CreateCatalog(services, name), SiloTime.Of(services));
-        return new StateBackupFamily(name, catalog, router, options, time);
+        var indexes = new RestoredIndexes(
+            services.GetRequiredKeyedService<IndexGroups>(name),
+            services.GetRequiredKeyedService<LocalIndexes>(name),
+            serializers
+        );
+        return new StateBackupFamily(name, catalog, router, options, indexes, time);
     }
 
     private static ForeignStates ForeignOf(IServiceProvider services, string name, RaftGrainStorageOptions options) =>

@@ -80,11 +80,13 @@ internal sealed class ReminderBackupFamily(
     /// Keeps a reminder that exists. Registering one does not depend on what was there, so the result is the same as if
     /// it had been registered after the restore.
     /// </summary>
-    protected override Task<ImportOutcome> AddAsync(
-        RaftStateRecord record,
-        Func<string, Task> approve,
+    protected override Task AddAllAsync(
+        IReadOnlyList<RaftStateRecord> records,
+        Func<string?, Task> approve,
         CancellationToken cancellationToken
-    ) =>
+    ) => AddEachAsync(records, (record, stopping) => AddAsync(record, stopping), cancellationToken);
+
+    private Task<ImportOutcome> AddAsync(RaftStateRecord record, CancellationToken cancellationToken) =>
         _catalog.WriteAsync(
             record.GrainId,
             record.StateName,

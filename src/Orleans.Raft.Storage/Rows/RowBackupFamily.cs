@@ -60,9 +60,15 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
     ) => ChangePages.ReadAsync(group, since, RecordOf, cancellationToken);
 
     /// <inheritdoc/>
-    protected override async Task<ImportOutcome> AddAsync(
+    protected override Task AddAllAsync(
+        IReadOnlyList<RaftStateRecord> records,
+        Func<string?, Task> approve,
+        CancellationToken cancellationToken
+    ) => AddEachAsync(records, (record, stopping) => AddAsync(record, approve, stopping), cancellationToken);
+
+    private async Task<ImportOutcome> AddAsync(
         RaftStateRecord record,
-        Func<string, Task> approve,
+        Func<string?, Task> approve,
         CancellationToken cancellationToken
     )
     {

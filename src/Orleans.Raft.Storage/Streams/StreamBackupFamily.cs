@@ -61,12 +61,11 @@ internal sealed class StreamBackupFamily(RowFamily family, TimeProvider time) : 
 
     /// <inheritdoc/>
     public Task RestoreAsync(
-        RaftBackupPart part,
         IAsyncEnumerable<RaftStateRecord> records,
-        Action<long> onProgress,
-        Func<string, Task> approve,
+        Func<long, Task> onProgress,
+        Func<string?, Task> approve,
         CancellationToken cancellationToken
-    ) => _rows.RestoreAsync(part, records, onProgress, approve, cancellationToken);
+    ) => _rows.RestoreAsync(records, onProgress, approve, cancellationToken);
 
     /// <inheritdoc/>
     public void OnRestored()

@@ -47,6 +47,7 @@ internal static class StoredTags
         public const byte IndexPage = 93;
         public const byte Move = 100;
         public const byte Purge = 110;
+        public const byte Batch = 120;
     }
 
     /// <summary>The same in a group of reminders, streams or journals.</summary>

@@ -92,6 +92,9 @@ internal static class FeatureLevels
     /// <summary>Groups of grain states purge the records of cleared states, and commands name a fence.</summary>
     public const int Purges = 15;
 
+    /// <summary>One command writes many grain states.</summary>
+    public const int Batches = 16;
+
     /// <summary>Large grain states are compressed, or stored as a base and a patch.</summary>
     public const int Packing = 16;
 

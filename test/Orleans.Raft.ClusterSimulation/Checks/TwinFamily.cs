@@ -57,12 +57,11 @@ internal sealed class TwinFamily(IBackupFamily family, SimSilo silo) : IBackupFa
         family.CheckAsync(records, cancellationToken);
 
     public Task RestoreAsync(
-        RaftBackupPart part,
         IAsyncEnumerable<RaftStateRecord> records,
-        Action<long> onProgress,
-        Func<string, Task> approve,
+        Func<long, Task> onProgress,
+        Func<string?, Task> approve,
         CancellationToken cancellationToken
-    ) => family.RestoreAsync(part, records, onProgress, approve, cancellationToken);
+    ) => family.RestoreAsync(records, onProgress, approve, cancellationToken);
 
     public void OnRestored() => family.OnRestored();
 }

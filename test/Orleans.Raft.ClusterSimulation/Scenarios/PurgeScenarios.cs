@@ -163,7 +163,7 @@ internal static class PurgeScenarios
         );
     }
 
-    private static async Task PurgeAsync(SimCluster cluster)
+    public static async Task PurgeAsync(SimCluster cluster)
     {
         await cluster.World.WaitAsync(Retention);
         await cluster.World.UntilAsync("tombstones stay", Seconds(60), () =>

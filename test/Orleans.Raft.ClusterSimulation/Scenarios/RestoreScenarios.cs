@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Collections.Concurrent;
+using Orleans.Configuration;
 using Orleans.Journaling;
 using Orleans.Raft.Journaling;
 using Orleans.Raft.Storage.Backup;
@@ -123,6 +124,37 @@ internal static class RestoreScenarios
     }
 
     [Scenario(Seeds = 1)]
+    public static async Task An_overtaken_restore_revives_no_state(World world)
+    {
+        var files = await BackUpAsync(world);
+        foreach (var isPurged in (bool[])[false, true])
+        {
+            using var silos = await StartAsync(world, count: 1, retention: Seconds(isPurged ? 1 : 3600));
+            var (restore, halt) = await RestoreUntilWritingAsync(silos, 0, files);
+            RunsOf(silos[0]).Clear();
+            await silos.Service<IRaftBackups>(0).RestoreAsync(Backup, files);
+            await silos.ClearAsync(0, 0);
+            await (isPurged ? PurgeScenarios.PurgeAsync(silos.Cluster) : Task.CompletedTask);
+            await silos.WriteAsync(0, 1, "new");
+            halt.Release();
+            await RequireRefusedAsync(() => restore, "Another restore has begun");
+            await silos.AssertHasAsync(0, 1, "new");
+        }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_restore_fills_a_cluster_whose_states_were_cleared_and_purged(World world)
+    {
+        var files = await BackUpAsync(world);
+        using var silos = await StartAsync(world, count: 1, retention: Seconds(1));
+        await silos.WriteAsync(0, 0, "new");
+        await silos.ClearAsync(0, 0);
+        await PurgeScenarios.PurgeAsync(silos.Cluster);
+        await silos.Service<IRaftBackups>(0).RestoreAsync(Backup, files);
+        await silos.AssertHasAsync(0, 1, "old");
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task A_backup_that_began_before_a_restore_takes_no_mark_during_it(World world)
     {
         var files = await BackUpAsync(world);
@@ -230,11 +262,13 @@ internal static class RestoreScenarios
         return source.Cluster.Sink;
     }
 
-    private static async Task<Scene> StartAsync(World world, int count)
+    private static async Task<Scene> StartAsync(World world, int count, TimeSpan? retention = null)
     {
         var silos = new Scene(world, count, orleans =>
             orleans
-                .AddNotes(groups: 1)
+                .AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions options) =>
+                    (options.Groups, options.ClearedStateRetention) = (1, retention ?? options.ClearedStateRetention)
+                )
                 .AddRaft(raft => raft.InitialSilos = Scene.Names(count))
                 .AddRaftJournalStorage(static journals => journals.Groups = 1)
                 .AddRaftStreams(

@@ -97,7 +97,10 @@ internal sealed class BackupChain
                 var isFinal = seen is null || (link.Increment is null ? !seen.Contains(record) : seen.Add(record));
                 if (isFinal && !record.IsDeleted)
                 {
-                    yield return record;
+                    // A payload is a slice of its block, most of which later links may have replaced.
+                    yield return seen is null
+                        ? record
+                        : new(record.GrainId, record.StateName, record.Mark, record.Payload.ToArray());
                 }
             }
         }

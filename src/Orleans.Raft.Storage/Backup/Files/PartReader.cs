@@ -97,6 +97,8 @@ internal sealed class PartReader(
     {
         var (before, message) = (_done, $"{activity} {part.File}.");
         _done += part.Bytes;
-        return new ChecksumStream(file, read => progress?.Report(new(before + read, total, message) { TimeLeft = _left.After(before + read, total) }));
+        return new ChecksumStream(file, read =>
+            progress?.Report(new(before + read, total, message) { TimeLeft = _left.After(before + read, total) })
+        );
     }
 }

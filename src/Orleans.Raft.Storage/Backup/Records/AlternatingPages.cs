@@ -59,7 +59,8 @@ internal sealed class AlternatingPages(
         finally
         {
             await stop.CancelAsync();
-            await Task.WhenAll(reading.Select(static one => one.Next)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAll(reading.Select(static one => one.Next))
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             foreach (var view in waiting.Concat(reading.Select(static one => one.View)))
             {
                 await view.Pages.DisposeAsync();

@@ -16,6 +16,7 @@ internal enum BackupBlockKind : byte
     /// <summary>
     /// Ends a group: its number in the provider (4), the log index of its states (8), and the backup's totals so far of
     /// states (8) and bytes (8). After a split, the first slot that the backup still lacks (2) follows.
+    /// A part of a cluster's backup mixes its groups, and has this block only for the last one.
     /// </summary>
     GroupEnd = 3,
 

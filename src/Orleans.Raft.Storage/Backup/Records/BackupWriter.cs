@@ -302,7 +302,11 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     private static InvalidDataException Refused(string what) =>
         new($"The stream for the backup {what}. Nothing was written; pass an empty one.");
 
-    private async Task WriteAsync(BackupBlockKind kind, ReadOnlyMemory<byte> content, CancellationToken cancellationToken)
+    private async Task WriteAsync(
+        BackupBlockKind kind,
+        ReadOnlyMemory<byte> content,
+        CancellationToken cancellationToken
+    )
     {
         var size = BackupFormat.PrefixSize + content.Length + sizeof(ulong);
         var block = _block.GetMemory(size)[..size];

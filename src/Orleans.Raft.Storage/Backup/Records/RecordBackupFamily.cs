@@ -7,13 +7,21 @@ internal sealed record MarkedPage(IReadOnlyList<RaftStateRecord> Records, long I
 
 /// <summary>
 /// A family whose part of a cluster's backup is a file of <see cref="BackupFormat"/>, which the family's catalog can also
-/// restore on its own. A derived class only says how to read a page and how to write a record.
+/// restore on its own. A derived class only says how to read a page and how to write records.
 /// </summary>
 internal abstract class RecordBackupFamily(string name, string kind, TimeProvider time) : IBackupFamily
 {
-    // A restore has the cluster to itself, so it keeps more writes under way than an import does.
-    private const int MaxWrites = 256;
-    private const int MaxWriteBytes = 16 << 20;
+    // A restore writes chunks of the file, several at once. It has the cluster to itself, so it keeps more writes under
+    // way than an import does.
+    private const int ChunkBytes = 1 << 20;
+    private const int MaxChunks = 8;
+    private const int WritesPerChunk = 32;
+
+    // Outlasts the restart of a silo without which a group has no majority.
+    private static readonly TimeSpan RetryLimit = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
+
+    private static int ChunkRecords => Platform.Current.Limit(1024);
 
     /// <inheritdoc/>
     public string Name => name;
@@ -69,19 +77,50 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
 
     /// <inheritdoc/>
     public async Task RestoreAsync(
-        RaftBackupPart part,
         IAsyncEnumerable<RaftStateRecord> records,
-        Action<long> onProgress,
-        Func<string, Task> approve,
+        Func<long, Task> onProgress,
+        Func<string?, Task> approve,
         CancellationToken cancellationToken
-    ) =>
-        await ImportRun.RunAsync(
-            records,
-            (record, stopping) => AddAsync(record, approve, stopping),
-            new ReadCount(onProgress),
-            cancellationToken,
-            Math.Clamp(MaxWriteBytes / Math.Max(1, part.LargestRecord), ImportRun.Parallelism, MaxWrites)
-        );
+    )
+    {
+        await RetryAsync(() => PrepareAsync(cancellationToken), cancellationToken);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var (open, written) = (new Queue<(int Records, Task Writing)>(), 0L);
+        try
+        {
+            await foreach (var chunk in ChunksAsync(records, cancellationToken))
+            {
+                open.Enqueue(
+                    (
+                        chunk.Count,
+                        Task.Run(
+                            () => RetryAsync(() => AddAllAsync(chunk, approve, stop.Token), stop.Token),
+                            stop.Token
+                        )
+                    )
+                );
+                await FinishAsync(keep: MaxChunks - 1);
+            }
+
+            await FinishAsync(keep: 0);
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await Task.WhenAll(open.Select(static one => one.Writing))
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        // In the order of the file, because a later run skips the records that were reported.
+        async Task FinishAsync(int keep)
+        {
+            while (open.TryPeek(out var first) && (open.Count > keep || first.Writing.IsCompleted))
+            {
+                await open.Dequeue().Writing;
+                await onProgress(written += first.Records);
+            }
+        }
+    }
 
     /// <inheritdoc/>
     public abstract Task<bool> IsEmptyAsync(CancellationToken cancellationToken);
@@ -108,20 +147,68 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         CancellationToken cancellationToken
     );
 
-    /// <summary>Writes one record, as <see cref="IBackupFamily.RestoreAsync"/> describes.</summary>
-    protected abstract Task<ImportOutcome> AddAsync(
-        RaftStateRecord record,
-        Func<string, Task> approve,
+    /// <summary>Makes the groups ready for a restore. It may be repeated.</summary>
+    protected virtual Task PrepareAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <summary>Writes some records as <see cref="IBackupFamily.RestoreAsync"/> describes.</summary>
+    protected abstract Task AddAllAsync(
+        IReadOnlyList<RaftStateRecord> records,
+        Func<string?, Task> approve,
         CancellationToken cancellationToken
     );
+
+    /// <summary>Writes the items of a chunk with a command for each.</summary>
+    protected static Task AddEachAsync<T>(
+        IEnumerable<T> items,
+        Func<T, CancellationToken, Task<ImportOutcome>> add,
+        CancellationToken cancellationToken
+    ) => ImportRun.RunAsync(items.ToAsyncEnumerable(), add, progress: null, cancellationToken, WritesPerChunk);
+
+    private static async IAsyncEnumerable<List<RaftStateRecord>> ChunksAsync(
+        IAsyncEnumerable<RaftStateRecord> records,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        var (chunk, bytes) = (new List<RaftStateRecord>(), 0L);
+        await foreach (var record in records.WithCancellation(cancellationToken))
+        {
+            chunk.Add(record);
+            bytes += record.GrainId.Key.Value.Length + record.Payload.Length;
+            if (bytes >= ChunkBytes || chunk.Count >= ChunkRecords)
+            {
+                yield return chunk;
+                (chunk, bytes) = ([], 0);
+            }
+        }
+
+        if (chunk.Count > 0)
+        {
+            yield return chunk;
+        }
+    }
+
+    private async Task RetryAsync(Func<Task> attempt, CancellationToken cancellationToken)
+    {
+        for (var deadline = Deadline.After(RetryLimit, time); ; )
+        {
+            try
+            {
+                await attempt();
+                return;
+            }
+            catch (Exception exception)
+                when (exception is RaftUnavailableException or RaftBusyException or OutcomeUnknownException)
+            {
+                if (!await deadline.TryPauseAsync(RetryPause, cancellationToken))
+                {
+                    throw;
+                }
+            }
+        }
+    }
 
     private IAsyncEnumerable<MarkedPage> PagesOf(MarkedGroup group, CancellationToken cancellationToken) =>
         group.IsElsewhere ? AsyncEnumerable.Repeat(new MarkedPage([], 0, IsLast: true), 1)
         : group.Since is { } since ? ReadChangesAsync(group, since, cancellationToken)
         : ReadAsync(group, cancellationToken);
-
-    private sealed class ReadCount(Action<long> report) : IProgress<RaftImportProgress>
-    {
-        public void Report(RaftImportProgress value) => report(value.Read);
-    }
 }

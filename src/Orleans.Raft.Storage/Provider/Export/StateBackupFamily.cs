@@ -4,6 +4,7 @@ using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -13,6 +14,7 @@ internal sealed class StateBackupFamily(
     RaftStorageCatalog catalog,
     GroupRouter router,
     RaftGrainStorageOptions options,
+    RestoredIndexes indexes,
     TimeProvider time
 ) : RecordBackupFamily(provider, "states", time)
 {
@@ -93,22 +95,49 @@ internal sealed class StateBackupFamily(
     protected override int SizeOf(RaftStateRecord record) => OutboxBackup.IsEvent(record) ? 0 : base.SizeOf(record);
 
     /// <inheritdoc/>
-    protected override async Task<ImportOutcome> AddAsync(
-        RaftStateRecord record,
-        Func<string, Task> approve,
+    protected override Task PrepareAsync(CancellationToken cancellationToken) => indexes.DefineAsync(cancellationToken);
+
+    /// <inheritdoc/>
+    protected override async Task AddAllAsync(
+        IReadOnlyList<RaftStateRecord> records,
+        Func<string?, Task> approve,
         CancellationToken cancellationToken
     )
     {
-        if (OutboxBackup.IsEvent(record))
+        var owners = await router.OwnersAsync(cancellationToken);
+        var states = await indexes.AddTermsAsync(
+            records.Where(static one => !OutboxBackup.IsEvent(one)),
+            cancellationToken
+        );
+
+        // A backing storage takes one call for each state, so batches would only time out before it.
+        if (owners.Family.Catalog.FeatureLevel >= FeatureLevels.Batches && options.BackingStorageName is null)
         {
-            return await OutboxBackup.RestoreAsync(
-                await router.OwnersAsync(cancellationToken),
-                record,
-                cancellationToken
-            );
+            var import = new StateImport(router, options.MaxStateSize, RaftImportMode.RestoreCleared);
+            states = await StateBatches.InsertAsync(router, import, states, cancellationToken);
         }
 
-        var import = new StateImport(router, options.MaxStateSize, RaftImportMode.RestoreCleared, IsStrayAsync);
+        await AddEachAsync(states, (state, stopping) => AddAsync(state, approve, stopping), cancellationToken);
+        await AddEachAsync(
+            records.Where(OutboxBackup.IsEvent),
+            (record, stopping) => OutboxBackup.RestoreAsync(owners, record, stopping),
+            cancellationToken
+        );
+    }
+
+    private async Task<ImportOutcome> AddAsync(
+        RestoredState restored,
+        Func<string?, Task> approve,
+        CancellationToken cancellationToken
+    )
+    {
+        // The router is this family's own, so batches name only the fences that were approved here.
+        var record = restored.Record;
+        var import = new StateImport(router, options.MaxStateSize, RaftImportMode.RestoreCleared, IsStrayAsync)
+        {
+            Terms = restored.Terms,
+            BeforeReviving = () => approve(null),
+        };
         return await import.WriteAsync(record, cancellationToken);
 
         // An existing state is from an earlier run, or from a writer that did not know the backup's state.

@@ -18,8 +18,16 @@ internal sealed class StateImport(
     /// <summary>Whether a state that may have been purged ends the import, instead of being counted.</summary>
     public bool StopsAtPurged { get; init; }
 
-    // All attempts use one operation id, so a record written by an unanswered attempt is recognized as this import's.
-    public async Task<ImportOutcome> WriteAsync(RaftStateRecord state, CancellationToken cancellationToken)
+    /// <summary>
+    /// Called after a group has shown a cleared state or a new fence, and before that is passed. It may throw.
+    /// </summary>
+    public Func<Task>? BeforeReviving { get; init; }
+
+    /// <summary>The index terms of the state, if the import writes only one.</summary>
+    public ReadOnlyMemory<byte> Terms { get; init; }
+
+    /// <summary>The command that writes a state if it has no record.</summary>
+    public GrainCommand InsertOf(StateLocation location, RaftStateRecord state)
     {
         if (state.Payload.Length > maxStateSize)
         {
@@ -29,24 +37,37 @@ internal sealed class StateImport(
             );
         }
 
-        var location = await router.LocateAsync(state.GrainId, state.StateName, cancellationToken);
         var command = GrainCommand.Write(location, OperationIds.Next(state.Mark), Expectation.Absent, state.Payload);
-        command = router.Pack(command);
+        return router.Pack(command);
+    }
+
+    // All attempts use one operation id, so a record written by an unanswered attempt is recognized as this import's.
+    public async Task<ImportOutcome> WriteAsync(RaftStateRecord state, CancellationToken cancellationToken)
+    {
+        var location = await router.LocateAsync(state.GrainId, state.StateName, cancellationToken);
+        var command = InsertOf(location, state) with { Terms = Terms };
         var wasCleared = false;
         for (var attempt = 1; ; attempt++)
         {
             GrainAnswer answer;
             try
             {
-                answer =
-                    mode is RaftImportMode.KeepCleared
-                        ? await router.ProposeAsync(location, command.Encode(), cancellationToken)
-                        : await router.ProposeAsync(location, command, cancellationToken);
+                var fence = mode is RaftImportMode.KeepCleared ? 0 : router.FenceOf(location);
+                answer = await router.ProposeAsync(
+                    location,
+                    (command with { Fence = fence }).Encode(),
+                    cancellationToken
+                );
             }
             catch (OutcomeUnknownException) when (attempt < ImportRun.MaxAttempts)
             {
                 // Written or not: the next attempt finds out.
                 continue;
+            }
+
+            if (BeforeReviving is not null && answer is { Verdict: GrainVerdict.Fenced } or { Record.Exists: false })
+            {
+                await BeforeReviving();
             }
 
             switch (answer)
@@ -59,8 +80,11 @@ internal sealed class StateImport(
                     return ImportOutcome.Kept;
                 case { Verdict: GrainVerdict.Conflict, Record.Exists: false } when mode is RaftImportMode.KeepCleared:
                     return ImportOutcome.Cleared;
-                case { Verdict: GrainVerdict.Fenced }:
+                case { Verdict: GrainVerdict.Fenced } when mode is RaftImportMode.KeepCleared:
                     return StopsAtPurged ? throw Purged(state) : ImportOutcome.Untraced;
+                case { Verdict: GrainVerdict.Fenced }:
+                    router.OnFenced(location, answer.Fence);
+                    break;
                 case { Verdict: GrainVerdict.Conflict } when attempt < ImportRun.MaxAttempts:
                     // The next attempt expects the record that was found, or no record if it was deleted meanwhile.
                     wasCleared = answer.Record is { Exists: false };

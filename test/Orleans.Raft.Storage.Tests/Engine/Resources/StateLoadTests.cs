@@ -17,6 +17,32 @@ public sealed class StateLoadTests : IDisposable
 
     public void Dispose() => _directory.Dispose();
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_pages_of_a_backup_stay_out_of_the_cache(bool isBackup)
+    {
+        byte[] key = [StoredTags.ReplicaRows.User];
+        await using (var first = Open())
+        {
+            // Opening a view reads the applied index, which must not be in the same block.
+            var batch = new StateBatch(first, generation: 1);
+            batch.Put([1], new byte[64 << 10]);
+            batch.Put(key, new byte[64 << 10]);
+            await first.WriteAsync(batch);
+            await first.FlushAsync(default);
+        }
+
+        await using var store = Open();
+        Assert.NotNull(store.Get(1, [1]));
+        using var view = new Replication.QueryView(default, store.OpenView(1), TimeProvider.System)
+        {
+            IsMarked = isBackup,
+        };
+        view.Scan(default, static _ => true);
+        Assert.Equal(!isBackup, store.TryGetCached(1, key, out _));
+    }
+
     [Fact]
     public async Task A_row_is_cached_once_it_was_written_or_read_and_not_after_a_start()
     {

@@ -1,0 +1,83 @@
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// Lets a restore write each state together with its entries in the indexes that this silo declares. Otherwise the
+/// builders would rewrite every state once for each index, and queries would fail until they had finished.
+/// </summary>
+internal sealed class RestoredIndexes(IndexGroups groups, LocalIndexes indexes, StateSerializers serializers)
+{
+    private const int Parallelism = 16;
+
+    /// <summary>Builds the indexes in the empty groups. A group ignores the terms of an index that it lacks.</summary>
+    public async Task DefineAsync(CancellationToken cancellationToken)
+    {
+        var parts = (await groups.OwnersAsync(cancellationToken)).PartsOf(SlotMap.All);
+        foreach (var index in groups.KnowLongValues ? indexes.All : [])
+        {
+            foreach (var some in parts.Chunk(Parallelism))
+            {
+                await Task.WhenAll(
+                    some.Select(part => BuildAsync(new GroupBuilder(groups, indexes, index, part.Group)))
+                );
+            }
+        }
+
+        Task BuildAsync(GroupBuilder builder) =>
+            builder.WorkAsync(cancellationToken).CountAsync(cancellationToken).AsTask();
+    }
+
+    /// <summary>Runs the selectors on some states.</summary>
+    public async Task<List<RestoredState>> AddTermsAsync(
+        IEnumerable<RaftStateRecord> records,
+        CancellationToken cancellationToken
+    )
+    {
+        var (states, now) = (new List<RestoredState>(), default(TermList?));
+        foreach (var record in records)
+        {
+            var own = (groups.KnowLongValues ? indexes.Of(record.GrainId.Type, record.StateName) : null) ?? [];
+            var terms = TermsOf(own, record);
+            if (Array.Find(own, static index => index.Stored.IsOfWriteTime) is { } timed)
+            {
+                now ??= await indexes.WriteTimeAsync(cancellationToken);
+                terms = StateTerms.With(terms, timed.Id, now.Value);
+            }
+
+            states.Add(new(record, terms));
+        }
+
+        return states;
+    }
+
+    private ReadOnlyMemory<byte> TermsOf(LocalIndex[] own, RaftStateRecord stored)
+    {
+        if (own is not [var first, ..])
+        {
+            return default;
+        }
+
+        try
+        {
+            var record = new RaftStateRecord(
+                stored.GrainId,
+                stored.StateName,
+                stored.Mark,
+                stored.Payload,
+                "",
+                serializers
+            );
+            var isOneType = Array.TrueForAll(own, index => TypeOf(index) == TypeOf(first));
+            return LocalIndexes.Compute(own, record.GrainId, isOneType ? first.Declared.StateOf(record) : record);
+        }
+        catch (RaftException)
+        {
+            // The state is restored without terms. A builder meets the same failure, and reports it.
+            return default;
+        }
+
+        static Type TypeOf(LocalIndex index) => index.Declared.Declaration.Target.StateType;
+    }
+}

@@ -1,0 +1,66 @@
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>Many writes for one group in one command, as a restore sends them (docs/internals/safety.md#batches).</summary>
+/// <remarks>
+/// Each command costs a request, a place in its session and a stored answer, which is more than a small state costs. So
+/// a batch is a tag followed by ordinary writes (4 + n each). The group decides each as if it had come alone. It
+/// answers with the tag and one byte for each, which is 1 if the group now has that state.
+/// </remarks>
+internal static class StateBatchCommand
+{
+    /// <summary>Fits every message, and keeps a replica busy for only a moment.</summary>
+    public const int MaxBytes = 64 << 10;
+
+    private const byte Tag = StoredTags.StateMessages.Batch;
+
+    // Each write gets a version of its own: its place in the batch goes above the bits that count an entry's commands.
+    // No write is shorter than 40 bytes, so the places fit.
+    private const int OffsetBits = 20;
+
+    public static bool Is(ReadOnlyMemory<byte> command) => command.Span is [Tag, ..];
+
+    /// <summary>What an encoded write counts towards <see cref="MaxBytes"/>.</summary>
+    public static int SizeOf(byte[] write) => sizeof(int) + write.Length;
+
+    public static byte[] Encode(IReadOnlyList<byte[]> writes)
+    {
+        var bytes = new byte[1 + writes.Sum(SizeOf)];
+        var writer = new ByteWriter(bytes);
+        writer.Byte(Tag);
+        foreach (var write in writes)
+        {
+            writer.Bytes(write);
+        }
+
+        return bytes;
+    }
+
+    /// <summary>Whether an answer says that the group has the state at a place of the batch.</summary>
+    public static bool IsStored(ReadOnlyMemory<byte> answer, int place) =>
+        Is(answer) && place + 1 < answer.Length && answer.Span[place + 1] == 1;
+
+    /// <summary>Applies a batch with the function that applies one write, and returns the answer.</summary>
+    public static byte[] Apply(
+        CommandPosition position,
+        ReadOnlyMemory<byte> command,
+        Func<CommandPosition, GrainCommand, GrainAnswer> decide
+    )
+    {
+        List<byte> answer = [Tag];
+        for (var (reader, place) = (new ByteReader(command[1..]), 0); !reader.IsAtEnd && !reader.IsBroken; place++)
+        {
+            var own = position with { Offset = position.Offset | (place << OffsetBits) };
+            var isStored = GrainCommand.TryDecode(reader.Bytes(), out var write) && Has(decide(own, write), write);
+            answer.Add(isStored ? (byte)1 : (byte)0);
+        }
+
+        return [.. answer];
+    }
+
+    // By the checksum, because only some replicas may have a payload that is in a backing storage.
+    private static bool Has(in GrainAnswer answer, in GrainCommand write) =>
+        answer is { Verdict: GrainVerdict.Written or GrainVerdict.Conflict, Record: { Exists: true } stored }
+        && stored.Checksum == write.Checksum;
+}

@@ -1,0 +1,76 @@
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>A state of a backup, with the terms of its index entries.</summary>
+internal readonly record struct RestoredState(RaftStateRecord Record, ReadOnlyMemory<byte> Terms);
+
+/// <summary>Sorts states by their groups, and sends each group's as <see cref="StateBatchCommand"/>s.</summary>
+internal static class StateBatches
+{
+    // A larger state gains nothing from a batch.
+    private const int MaxStateBytes = StateBatchCommand.MaxBytes / 4;
+
+    /// <summary>Writes the states that have no record.</summary>
+    /// <returns>Those that need a command of their own: the large ones, and those that a group has refused.</returns>
+    public static async Task<List<RestoredState>> InsertAsync(
+        GroupRouter router,
+        StateImport import,
+        IEnumerable<RestoredState> states,
+        CancellationToken cancellationToken
+    )
+    {
+        var (others, batches, open) = (new List<RestoredState>(), new List<Batch>(), new Dictionary<int, Batch>());
+        foreach (var state in states)
+        {
+            if (state.Record.Payload.Length >= MaxStateBytes)
+            {
+                others.Add(state);
+                continue;
+            }
+
+            var at = await router.LocateAsync(state.Record.GrainId, state.Record.StateName, cancellationToken);
+            var write = (
+                import.InsertOf(at, state.Record) with
+                {
+                    Terms = state.Terms,
+                    Fence = router.FenceOf(at),
+                }
+            ).Encode();
+            var size = StateBatchCommand.SizeOf(write);
+            if (!open.TryGetValue(at.Group.Id.Index, out var batch) || batch.Bytes + size > StateBatchCommand.MaxBytes)
+            {
+                batches.Add(batch = open[at.Group.Id.Index] = new Batch(at.Group));
+            }
+
+            batch.Add(state, write);
+        }
+
+        var refused = await Task.WhenAll(batches.Select(batch => batch.SendAsync(cancellationToken)));
+        return [.. others, .. refused.SelectMany(static some => some)];
+    }
+
+    private sealed class Batch(IRaftGroup group)
+    {
+        private readonly List<RestoredState> _states = [];
+        private readonly List<byte[]> _writes = [];
+
+        public int Bytes { get; private set; }
+
+        public void Add(RestoredState state, byte[] write)
+        {
+            _states.Add(state);
+            _writes.Add(write);
+            Bytes += StateBatchCommand.SizeOf(write);
+        }
+
+        // Returns the states that the group has refused.
+        public async Task<RestoredState[]> SendAsync(CancellationToken cancellationToken)
+        {
+            var command = StateBatchCommand.Encode(_writes);
+            _writes.Clear();
+            var answer = await group.ProposeAsync(command, cancellationToken);
+            return [.. _states.Where((_, place) => !StateBatchCommand.IsStored(answer, place))];
+        }
+    }
+}

@@ -1,0 +1,149 @@
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Backup;
+using Xunit;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>Restores of more states than one chunk has, or one group should.</summary>
+internal static class LargeRestoreScenarios
+{
+    private const string Backup = "b";
+    private const int States = 100;
+
+    private static readonly string Text = new('x', 1000);
+
+    private static readonly RaftIndex<Note> ByLength = RaftIndex
+        .For<Note>(GrainType.Create("note"), "note")
+        .On("length", static note => note.Text.Length);
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_restore_splits_first_and_writes_each_indexed_state_once(World world)
+    {
+        var files = await BackUpAsync(world);
+        foreach (var level in (int[])[FeatureLevels.Batches - 1, FeatureLevels.Known])
+        {
+            using var silos = await StartAsync(world, count: 1, level, maxGroupBytes: 64 << 10);
+            var written = 0;
+            silos.Cluster.Applied += (_, batch) =>
+                written += batch.Rows.Count(static row =>
+                    row.Key is [StoredTags.ReplicaRows.User, StoredTags.StateRows.Record, .. var key]
+                    && key.AsSpan(2).StartsWith("note"u8)
+                );
+            await silos.Service<IRaftBackups>(0).RestoreAsync(Backup, files);
+
+            var catalog = silos[0].Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage);
+            Assert.Equal(States, await silos[0].Process.CallAsync(() => catalog.Query(ByLength).CountAsync()));
+            await world.WaitAsync(Seconds(5));
+            Assert.Equal((4, States), (silos.Cluster.Catalog!.FamilyOf(SiloServices.Storage)!.Count, written));
+            var tags = await silos[0]
+                .Process.CallAsync(() =>
+                    catalog.ExportAsync().Select(static one => one.ETag).ToHashSetAsync().AsTask()
+                );
+            Assert.Equal(States, tags.Count);
+
+            // Only a batch gives versions such offsets.
+            var isBatched = tags.Any(static tag =>
+                Storage.Rows.RecordVersion.TryParse(tag, out var version) && version.Offset > States
+            );
+            Assert.Equal(level >= FeatureLevels.Batches, isBatched);
+        }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_restore_outlasts_a_lost_majority_and_continues_on_another_silo(World world)
+    {
+        var files = await BackUpAsync(world);
+        using var silos = await StartAsync(world, count: 3);
+        await InterruptAsync(silos, files);
+        var noted = BackupPlace.NotesOf(silos).Restore!.Checkpoint!.Records;
+        var first = 0L;
+        var restore = RestoreAsync(silos, 2, files, done =>
+        {
+            if (first == 0)
+            {
+                first = done;
+                world.Outside.After(TimeSpan.Zero, silos.Cluster.Machines[0].Kill);
+                world.Outside.After(TimeSpan.Zero, silos.Cluster.Machines[1].Kill);
+            }
+        });
+        await silos.UntilAsync(() => first > 0);
+        await world.WaitAsync(Seconds(45));
+        await silos.StartAsync(0, 1);
+
+        Assert.Equal(States, (await restore).Parts.Sum(static part => part.Records));
+        Assert.InRange(first, noted + 1, States);
+        await silos.AssertHasAsync(0, States, Text);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_restore_begins_again_if_its_checkpoint_is_of_another_history(World world)
+    {
+        var files = await BackUpAsync(world);
+        using var silos = await StartAsync(world, count: 1);
+        await InterruptAsync(silos, files);
+
+        // Stands for a recovery that has lost records.
+        var ledger = silos[0].Services.GetRequiredService<BackupLedger>();
+        await silos[0]
+            .Process.CallAsync(() =>
+                ledger.ChangeAsync(
+                    notes => notes with { Restore = notes.Restore! with { Checkpoint = new(States, "earlier") } },
+                    default
+                )
+            );
+        await silos.Service<IRaftBackups>(0).RestoreAsync(Backup, files);
+        await silos.AssertHasAsync(0, States, Text);
+    }
+
+    private static Task<IOException> InterruptAsync(Scene silos, SimSink files) =>
+        Assert.ThrowsAsync<IOException>(() => RestoreAsync(silos, 0, files, static _ => throw new IOException()));
+
+    private static Task<RaftBackup> RestoreAsync(Scene silos, int silo, SimSink files, Action<long> onWritten) =>
+        silos.Service<IRaftBackups>(silo).RestoreAsync(Backup, files, progress: new Written(onWritten));
+
+    private static async Task<SimSink> BackUpAsync(World world)
+    {
+        using var source = await StartAsync(world, count: 1);
+        await source.WriteAllAsync(0, States, Text);
+        await source.Service<IRaftBackups>(0).CreateAsync(Backup);
+        world.LimitDivisor = 256;
+        return source.Cluster.Sink;
+    }
+
+    private static async Task<Scene> StartAsync(
+        World world,
+        int count,
+        int level = FeatureLevels.Known,
+        long maxGroupBytes = 1 << 30
+    )
+    {
+        var silos = new Scene(world, count, orleans => orleans
+                .AddRaft(raft =>
+                    (raft.InitialSilos, raft.MaxGroupBytes, raft.Autopilot) = (
+                        Scene.Names(count),
+                        maxGroupBytes,
+                        RaftAutopilotMode.On
+                    )
+                )
+                .AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions options) =>
+                {
+                    (options.Groups, options.ReplicationFactor) = (1, count);
+                    options.Indexes.Add(ByLength);
+                }));
+        silos.Cluster.Machines[0].FeatureLevel = level;
+        await silos.StartAsync([.. Enumerable.Range(0, count)]);
+        await silos.BecomeWholeAsync(SiloServices.Storage);
+        return silos;
+    }
+
+    private sealed class Written(Action<long> onWritten) : IProgress<RaftBackupProgress>
+    {
+        public void Report(RaftBackupProgress value)
+        {
+            if (value.Message.StartsWith("Restoring", StringComparison.Ordinal))
+            {
+                onWritten(value.Done);
+            }
+        }
+    }
+}
