@@ -18,10 +18,17 @@ internal sealed class BackupBenchmark : IBenchmark
 
     public string Name => "backup";
 
-    public string Description => "A full backup, increments and a restore [--size 2M] [--rounds 4] [--seconds 10]";
+    public string Description =>
+        "A full backup, increments and a restore [--size 2M] [--rounds 4] [--seconds 10], or beside another revision: "
+        + "--against REV [--size 1M] [--increments 500]";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
+        if (arguments.Option("--against") is { } revision)
+        {
+            return await BackupComparison.RunAsync(revision, arguments);
+        }
+
         var size = DataSize.Parse(arguments.Option("--size") ?? "2M");
         var (rounds, length) = (arguments.Rounds ?? 4, TimeSpan.FromSeconds(arguments.Seconds ?? 10));
         var updates = new Order(Operation.Update, Storage, Callers, size.States, size.Bytes);
