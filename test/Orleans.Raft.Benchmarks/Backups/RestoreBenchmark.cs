@@ -13,8 +13,8 @@ namespace Orleans.Raft.Benchmarks.Backups;
 internal sealed record RestoreTimes(long States, double Restore, double Backup, double Verification);
 
 /// <summary>
-/// One side of <c>backup --against</c>: restores purchases into new silos, and backs them up again. It is also built with
-/// earlier releases, so it uses only public members.
+/// One side of <c>backup --against</c>: restores purchases into new silos, and backs them up again. It is also built
+/// with earlier releases, so it uses only public members.
 /// </summary>
 internal sealed class RestoreBenchmark : IBenchmark
 {
