@@ -83,7 +83,7 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         CancellationToken cancellationToken
     )
     {
-        await RetryAsync(() => PrepareAsync(cancellationToken), cancellationToken);
+        await RetryAsync(() => PrepareAsync(cancellationToken), approve, cancellationToken);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var (open, written) = (new Queue<(int Records, Task Writing)>(), 0L);
         try
@@ -94,7 +94,7 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
                     (
                         chunk.Count,
                         Task.Run(
-                            () => RetryAsync(() => AddAllAsync(chunk, approve, stop.Token), stop.Token),
+                            () => RetryAsync(() => AddAllAsync(chunk, approve, stop.Token), approve, stop.Token),
                             stop.Token
                         )
                     )
@@ -187,19 +187,22 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         }
     }
 
-    private async Task RetryAsync(Func<Task> attempt, CancellationToken cancellationToken)
+    private async Task RetryAsync(Func<Task> attempt, Func<string?, Task> approve, CancellationToken cancellationToken)
     {
-        for (var deadline = Deadline.After(RetryLimit, time); ; )
+        for (Deadline? deadline = null; ; )
         {
             try
             {
+                // This silo may have been cut off while another run completed, and grains deleted these records.
+                await (deadline is null ? Task.CompletedTask : approve(null));
                 await attempt();
                 return;
             }
             catch (Exception exception)
                 when (exception is RaftUnavailableException or RaftBusyException or OutcomeUnknownException)
             {
-                if (!await deadline.TryPauseAsync(RetryPause, cancellationToken))
+                var limit = deadline ??= Deadline.After(RetryLimit, time);
+                if (!await limit.TryPauseAsync(RetryPause, cancellationToken))
                 {
                     throw;
                 }
