@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.DurableJobs;
@@ -24,6 +25,7 @@ internal sealed partial class ContinuedShards(IServiceProvider services, ILocalD
     private const int MostBytes = 64 << 10;
 
     private readonly DurableJobsOptions _options = services.GetRequiredService<IOptions<DurableJobsOptions>>().Value;
+    private readonly IHostApplicationLifetime _host = services.GetRequiredService<IHostApplicationLifetime>();
     private readonly ILogger _logger = services.GetRequiredService<ILogger<ContinuedShards>>();
     private readonly Action<DateTimeOffset, IJobShard, int>? _makeWritable = FindMakeWritable(manager);
     private readonly ConcurrentDictionary<DateTimeOffset, Lazy<Task>> _days = [];
@@ -39,7 +41,8 @@ internal sealed partial class ContinuedShards(IServiceProvider services, ILocalD
     {
         var start = new DateTimeOffset(due.UtcTicks - (due.UtcTicks % _options.ShardDuration.Ticks), TimeSpan.Zero);
         return _days.TryGetValue(start, out var known) ? known.Value
-            : _makeWritable is null || !far.StaysFar(start) ? Task.CompletedTask
+            : _makeWritable is null || _host.ApplicationStopping.IsCancellationRequested || !far.StaysFar(start)
+                ? Task.CompletedTask
             : _days.GetOrAdd(start, new Lazy<Task>(() => Task.Run(() => ContinueAsync(storage, start)))).Value;
     }
 

@@ -50,6 +50,9 @@ internal sealed partial class GroupSweep(
     // Even with the most restraint, the deletions must keep up with the callers that create states.
     private const double PageWeight = 0.25;
 
+    // A sweep that is further behind no longer yields.
+    private static readonly TimeSpan UrgentLag = TimeSpan.FromSeconds(30);
+
     // The time from the end of a pass to the next one.
     private static readonly TimeSpan PassInterval = TimeSpan.FromSeconds(10);
 
@@ -175,7 +178,7 @@ internal sealed partial class GroupSweep(
             );
             await deletions.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             var weight = PageWeight * entries.Count / context.PageRows;
-            await pacer.RestAsync(_time.GetElapsedTime(began), weight, isUrgent: null, stopping);
+            await pacer.RestAsync(_time.GetElapsedTime(began), weight, () => Lag > UrgentLag, stopping);
             return deletions;
         }
         finally

@@ -148,7 +148,10 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
             return note with { IsSettled = true };
         }
 
-        var pass = _copy = new MovePass(move) { Parallelism = CopyParallelism };
+        var pass = _copy = new MovePass(move)
+        {
+            Parallelism = note.IsOutward ? MovePass.DefaultParallelism : CopyParallelism,
+        };
         if (note.IsOutward)
         {
             await move.Groups.SweepAsync(gate, [MoveRows.Records], cancellationToken);

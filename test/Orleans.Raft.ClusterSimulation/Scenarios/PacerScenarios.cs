@@ -32,7 +32,7 @@ internal static class PacerScenarios
             Assert.InRange(await ShareAsync(workers: 8, isUrgent: false), 0.45, 0.55);
             Assert.InRange(await ShareAsync(workers: 8, isUrgent: true), 7, 8.5);
 
-            // The urgent work has used the allowance up, but a rest ends when callers no longer need it.
+            // A rest ends when callers no longer need it.
             var (began, rest) = (world.Now, pacer.RestAsync(Seconds(1), default));
             Assert.False(rest.IsCompleted);
             restraint = 0;

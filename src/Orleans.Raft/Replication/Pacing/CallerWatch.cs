@@ -67,9 +67,12 @@ internal sealed class CallerWatch(TimeSpan began)
         }
 
         var (hasCallers, window) = (Latencies.Count >= LeastCalls, Latencies.Take(length));
+
+        // Callers that suffer may make few calls for that very reason. At least one of them is then always waiting.
+        hasCallers |= _restraint > 0 && window.PerSecond * window.Mean >= TimeSpan.MillisecondsPerSecond;
         if (!hasCallers)
         {
-            (_restraint, _isProbing) = (0, false);
+            (_restraint, _isProbing) = (isOverloaded ? _restraint : 0, false);
         }
         else if (_isProbed && Math.Max(Restraint, ofOthers) == SiloLoad.MostRestraint)
         {

@@ -68,11 +68,11 @@ internal sealed class Pacer(TimeProvider time, Func<int> restraint)
     /// <summary>The same, for a step that is light or may be urgent.</summary>
     /// <param name="took">Its duration.</param>
     /// <param name="weight">The part of its duration that counts.</param>
-    /// <param name="isUrgent">Ends the rest, if callers or operators wait for the work. The step still counts.</param>
+    /// <param name="isUrgent">Ends the rest. A step that is urgent does not count, or it would starve other work.</param>
     /// <param name="cancellationToken">Ends the rest with an exception.</param>
     public Task RestAsync(TimeSpan took, double weight, Func<bool>? isUrgent, CancellationToken cancellationToken)
     {
-        if (restraint() is not (> 0 and var level))
+        if (restraint() is not (> 0 and var level) || isUrgent?.Invoke() is true)
         {
             return Task.CompletedTask;
         }

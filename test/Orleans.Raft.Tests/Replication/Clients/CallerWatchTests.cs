@@ -13,11 +13,19 @@ public sealed class CallerWatchTests
     private int Restraint => _silos.Max(static silo => silo.Restraint);
 
     [Fact]
-    public void A_trickle_of_calls_asks_for_nothing_however_slow_it_is()
+    public void A_trickle_of_calls_asks_for_nothing()
     {
         Run(static _ => (100, 5), isOverloaded: true);
 
-        Assert.Equal(0, Run(static _ => (1, 900)).Max());
+        Assert.Equal(0, Run(static _ => (1, 100)).Max());
+    }
+
+    [Fact]
+    public void A_stall_keeps_the_restraint_although_no_call_ends()
+    {
+        Run(static _ => (100, 5), isOverloaded: true);
+
+        Assert.Equal(SiloLoad.MostRestraint - 1, Run(static _ => (0, 0), isOverloaded: true).Min());
     }
 
     [Theory]
