@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Upgrade;
 
-/// <summary>A released revision. Its silo is built from Git's history, unchanged.</summary>
+/// <summary>A released revision. Its product is built from Git's history, unchanged.</summary>
 /// <param name="Commit">The full hash.</param>
 /// <param name="FeatureLevel">The highest level that it knows.</param>
 internal sealed record Release(string Commit, int FeatureLevel)
@@ -25,22 +25,24 @@ internal sealed record Release(string Commit, int FeatureLevel)
     /// Returns the path of the release's silo, for <c>ProviderSilo.Assembly</c>. It is built once, and kept in the
     /// folder <c>orleans-raft-releases</c> of the temporary directory.
     /// </summary>
-    public Task<string> BuildAsync() => BuildAsync(SiloBuild.Clustering, [], Commit);
+    public Task<string> BuildAsync() => BuildAsync(SiloBuild.Clustering, []);
 
     /// <summary>The same for this working copy's <c>test/ReleaseSilo</c>, built against the release.</summary>
-    public Task<string> BuildApplicationAsync()
-    {
-        var sources = Directory
-            .GetFiles(Path.Combine(Programs.Repository, "test/ReleaseSilo"), "*.cs*")
-            .Order()
-            .Append(Path.Combine(Programs.Repository, "test/Orleans.Raft.TestSupport/LoopbackPorts.cs"))
-            .ToArray();
-        var hash = SHA256.HashData([.. sources.SelectMany(File.ReadAllBytes)]);
-        return BuildAsync("ReleaseSilo", sources, $"{Commit}-{Convert.ToHexStringLower(hash)[..12]}");
-    }
+    public Task<string> BuildApplicationAsync() =>
+        BuildAsync(
+            "ReleaseSilo",
+            [
+                .. Directory.GetFiles(Path.Combine(Programs.Repository, "test/ReleaseSilo"), "*.cs*").Order(),
+                Path.Combine(Programs.Repository, "test/Orleans.Raft.TestSupport/LoopbackPorts.cs"),
+            ]
+        );
 
-    private async Task<string> BuildAsync(string program, string[] sources, string name)
+    private async Task<string> BuildAsync(string program, string[] own)
     {
+        // The silos of all releases must fill large states alike.
+        string[] sources = [.. own, Path.Combine(Programs.Repository, "test/ClusteringSilo/StorageCaller.cs")];
+        var hash = SHA256.HashData([.. sources.SelectMany(File.ReadAllBytes)]);
+        var name = $"{Commit}-{Convert.ToHexStringLower(hash)[..12]}";
         var releases = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), "orleans-raft-releases")).FullName;
         var folder = Path.Combine(releases, name);
         if (File.Exists(SiloBuild.AssemblyIn(folder, program)))
