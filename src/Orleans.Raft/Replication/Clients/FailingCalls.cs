@@ -15,11 +15,14 @@ namespace Orleans.Raft.Replication;
 /// <param name="clock">The silo's clock.</param>
 internal sealed class FailingCalls(IReplicaClock clock)
 {
-    // Among successes, also those of other groups, fewer failures than this are no pattern.
+    // Among successes in the same group, fewer failures than this are no pattern.
     private const int LeastFailures = 3;
 
     private static readonly TimeSpan Precision = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan LeastLength = TimeSpan.FromSeconds(3);
+
+    // Calls that time out together have one cause, which may be over.
+    private static readonly TimeSpan LeastSpread = TimeSpan.FromSeconds(2);
 
     // How long a streak outlasts its last failure: without a success since, and with one.
     private static readonly TimeSpan Lingering = TimeSpan.FromSeconds(5);
@@ -57,14 +60,14 @@ internal sealed class FailingCalls(IReplicaClock clock)
         _hasFailed = true;
         _streaks[(group, isWrite)] =
             _streaks.TryGetValue((group, isWrite), out var streak) && now - waited - streak.Last <= Lingering
-                ? new Streak(streak.First, now, streak.Failures + 1, error)
+                ? new Streak(streak.First, streak.FirstEnd, now, streak.Failures + 1, error)
                 {
                     // Successes are forgotten when none has come between failures that are far apart.
                     HasSuccesses =
                         streak.HasRecovered || (streak.HasSuccesses && now - streak.SucceededBy < LeastLength),
                     SucceededBy = streak.HasRecovered ? now : streak.SucceededBy,
                 }
-                : new Streak(now - waited, now, Failures: 1, error);
+                : new Streak(now - waited, now, now, Failures: 1, error);
     }
 
     /// <summary>The streaks that are to be reported, by family.</summary>
@@ -77,12 +80,11 @@ internal sealed class FailingCalls(IReplicaClock clock)
                 .OrderBy(static one => one.Key.Group, RaftGroupId.Order)
                 .ThenBy(static one => one.Key.IsWrite)
             let streak = one.Value
-            let isAmongSuccesses = streak.HasSuccesses || AnsweredAt(one.Key.IsWrite) > streak.First
-            where streak.Last - streak.First >= LeastLength && (!isAmongSuccesses || streak.Failures >= LeastFailures)
+            let waited = longestWait(one.Key.Group, one.Key.IsWrite)
+            where streak.Last - streak.First >= LeastLength
             where
-                streak.HasRecovered
-                    ? now - streak.Last < LingeringAfterSuccess
-                    : now - longestWait(one.Key.Group, one.Key.IsWrite) - streak.Last < Lingering
+                streak.HasRecovered ? now - streak.Last < LingeringAfterSuccess : now - waited - streak.Last < Lingering
+            where IsPattern(streak, one.Key.IsWrite, waited)
             group one by (one.Key.Group.Name, one.Key.IsWrite, streak.HasSuccesses) into same
             select new FailedCalls
             {
@@ -94,12 +96,30 @@ internal sealed class FailingCalls(IReplicaClock clock)
             };
     }
 
+    // While other calls are answered, failures count only if they recur, or if the group's next call hangs too.
+    private bool IsPattern(Streak streak, bool isWrite, TimeSpan waited)
+    {
+        var recurs = streak.Last - streak.FirstEnd >= LeastSpread;
+        var isAmongSuccesses = AnsweredAt(isWrite: true) > streak.First || AnsweredAt(isWrite: false) > streak.First;
+        return streak.HasSuccesses
+            ? recurs && streak.Failures >= LeastFailures
+            : recurs
+                || waited >= LeastLength
+                || !isAmongSuccesses
+                || _streaks.Any(other => other.Key.IsWrite == isWrite && Precedes(other.Value));
+
+        // A single caller meets another group with each call.
+        bool Precedes(Streak other) =>
+            AnsweredAt(isWrite) <= other.First && streak.Last - other.FirstEnd >= LeastSpread;
+    }
+
     /// <summary>Failures of one kind of call in one group.</summary>
     /// <param name="First">When the first failed call began.</param>
+    /// <param name="FirstEnd">When it ended.</param>
     /// <param name="Last">When the last one ended.</param>
     /// <param name="Failures">How many there were.</param>
     /// <param name="Error">The last one's message.</param>
-    private sealed record Streak(TimeSpan First, TimeSpan Last, long Failures, string Error)
+    private sealed record Streak(TimeSpan First, TimeSpan FirstEnd, TimeSpan Last, long Failures, string Error)
     {
         /// <summary>A call has succeeded since the last failure.</summary>
         public bool HasRecovered { get; init; }

@@ -49,5 +49,31 @@ public sealed class FailingCallsTests : IReplicaClock
         }
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Writes_that_time_out_together_among_successes_are_reported_only_if_the_next_hangs(bool amongWrites)
+    {
+        _calls.OnDone(Group, amongWrites);
+        for (var call = 0; call < 5; call++)
+        {
+            _calls.OnFailed(Group, isWrite: true, TimeSpan.FromSeconds(10), "no answer");
+        }
+
+        Assert.Empty(Report());
+        Now += TimeSpan.FromSeconds(3);
+        Assert.Single(Report(waited: 3));
+    }
+
+    [Fact]
+    public void Writes_that_fail_in_one_group_after_another_are_reported_although_reads_succeed()
+    {
+        _calls.OnFailed(Group, isWrite: true, TimeSpan.FromSeconds(10), "no answer");
+        Now += TimeSpan.FromSeconds(10);
+        _calls.OnDone(Group, isWrite: false);
+        _calls.OnFailed(new("orders", 4), isWrite: true, TimeSpan.FromSeconds(10), "no answer");
+        Assert.Equal([4], Assert.Single(Report()).Indexes);
+    }
+
     private FailedCalls[] Report(int waited = 0) => [.. _calls.Report((_, _) => TimeSpan.FromSeconds(waited))];
 }
