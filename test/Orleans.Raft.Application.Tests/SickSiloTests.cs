@@ -4,7 +4,7 @@ using Xunit.Abstractions;
 
 namespace Orleans.Raft.Application.Tests;
 
-/// <summary>One of three machines has a bad network. The output has the times of the writes through another one.</summary>
+/// <summary>One of three machines is sick. The output has the times of the writes through another one.</summary>
 [Trait("Suite", "Slow")]
 [Trait("Suite", "Nightly")]
 public sealed class SickSiloTests(ITestOutputHelper output)
@@ -34,6 +34,24 @@ public sealed class SickSiloTests(ITestOutputHelper output)
                 Assert.DoesNotContain("recover", advice, StringComparison.Ordinal);
                 await WriteUntilAsync(rig, 1, "raft", "s3 does not answer, although");
                 await rig[1].ExpectAsync("check raft-traffic", "Healthy");
+            }
+        );
+
+    [SkippableFact]
+    public Task A_silo_that_hardly_gets_a_processor_is_named_and_not_told_to_start() =>
+        RunAsync(
+            async (rig, _) =>
+            {
+                var named = WriteUntilAsync(rig, 1, "raft", "The silo s3 answers slowly");
+                using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(500));
+                while (!named.IsCompleted)
+                {
+                    await rig[3].Process.PauseAsync();
+                    await pace.WaitForNextTickAsync();
+                    await rig[3].Process.ResumeAsync();
+                }
+
+                Assert.DoesNotContain("Start s3", await named, StringComparison.Ordinal);
             }
         );
 

@@ -51,6 +51,16 @@ public sealed class GatewayTests
         Assert.Single(Refresh(after: 1));
     }
 
+    [Fact]
+    public void A_client_skips_the_table_of_a_lagging_voter_but_follows_a_restored_one()
+    {
+        var (older, newer) = (_table.View with { VersionETag = 7 }, _table.View with { VersionETag = 8 });
+        Assert.Same(newer, _history.Newest(newer));
+        Assert.Same(newer, _history.Newest(older));
+        _time.Advance(TimeSpan.FromSeconds(5));
+        Assert.Same(older, _history.Newest(older));
+    }
+
     private List<string> Refresh(int after)
     {
         _time.Advance(TimeSpan.FromSeconds(after));
