@@ -29,11 +29,15 @@ await using var silos = new ThreeSilos(args.ElementAtOrDefault(2) ?? "move-data"
 {
     // The old provider gets a new name, and Raft takes the name that the grains use.
     AddOldStorage(orleans, "old");
-    orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions options) => options
+    orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions options) =>
+    {
+        options.DeactivateOnFailedWrite = true;
+        options
             .MoveFrom("old")
             .WithState<Rating>("product", "rating")
             // PostgreSQL stores "c1" like "0C1", and a blob has "a/b" for "a\b". The listed forms are the right ones.
-            .WithKeys("cart", static key => key));
+            .WithKeys("cart", static key => key);
+    });
 
     // This provider shares the database, and stays there.
     AddOldStorage(orleans, "warehouse");
