@@ -17,6 +17,11 @@ internal sealed class StartBenchmark : IBenchmark
     [
         new("optimized", "Without `TieredPGO` and `TieredCompilationQuickJit`", Optimized),
         new("pool", "The same with `DOTNET_HillClimbing_Disable=1`", $"{Optimized},HillClimbing_Disable=1"),
+        new(
+            "spin",
+            "The same with `DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0` too",
+            $"{Optimized},HillClimbing_Disable=1,ThreadPool_UnfairSemaphoreSpinLimit=0"
+        ),
         new("placed", "The defaults with `UseRaftPlacement`", "", Documents.Placed),
         new("groups", "The defaults with 6 groups", "", "raft-6"),
     ];
