@@ -14,30 +14,29 @@ internal static class HeadlineCharts
     public static void Write(string page)
     {
         var lines = File.ReadAllLines(page);
-        BarChart.Row[] stores =
-        [
-            .. OfStores(Table(lines, "| Writes to |"), "Writes per second", firstRate: 2),
-            .. OfStores(Table(lines, "| Reads from |"), "Reads per second", firstRate: 1),
-        ];
+        BarChart.Row[] edits = [OfEdits(Table(lines, "| Call | Store | Per second | Ratio |"))];
         var (scale, streams) = (Table(lines, "| States | Phase |"), Table(lines, "| Events delivered per second |"));
-        Save("providers.svg", LineChart.Draw("Writes and reads per second, compared with other stores", stores));
+        Save("providers.svg", LineChart.Draw("Writes that change one line, compared with other stores", edits));
         Save("scale.svg", BarChart.Draw("Random reads and updates of many states", OfScale(scale)));
         Save("streams.svg", BarChart.Draw("Events delivered per second", OfStreams(streams)));
 
         void Save(string file, string svg) => File.WriteAllText(Path.Combine(Path.GetDirectoryName(page)!, file), svg);
     }
 
-    private static BarChart.Row[] OfStores(string[][] table, string title, int firstRate) =>
-        table is [var head, _, ..]
-            ?
+    private static BarChart.Row OfEdits(string[][] table)
+    {
+        const string Edit = "Edit, ";
+        var edits = Array.FindAll(table, static row => row[0].StartsWith(Edit, StringComparison.Ordinal));
+        return new(
+            "Writes per second that change one line",
+            [.. edits.Select(static row => row[0][Edit.Length..]).Distinct()],
             [
-                new(
-                    title,
-                    head[firstRate..],
-                    [.. table[1..].Select(row => new BarChart.Bar(row[0], [.. row[firstRate..].Select(Rate)]))]
-                ),
+                .. from row in edits
+                group Rate(row[2]) by row[1] into store
+                select new BarChart.Bar(store.Key, [.. store]),
             ]
-            : [];
+        );
+    }
 
     private static IEnumerable<BarChart.Row> OfScale(string[][] table)
     {

@@ -6,8 +6,8 @@ using static Orleans.Raft.Benchmarks.Charts.Palette;
 namespace Orleans.Raft.Benchmarks.Charts;
 
 /// <summary>
-/// Draws the stores' rates against the number of callers as SVG, in panels side by side. All panels share one
-/// logarithmic scale, so that a single caller's rates can be told apart, and equal ratios have equal distances.
+/// Draws the stores' rates against the size of a state as SVG, in panels side by side. All panels share one
+/// logarithmic scale, so that the lowest rates can be told apart, and equal ratios have equal distances.
 /// </summary>
 internal static class LineChart
 {
@@ -23,7 +23,7 @@ internal static class LineChart
     private static readonly string[] Dashes = ["none", "7 4", "2 4", "10 3 2 3"];
 
     /// <param name="title">What the chart shows.</param>
-    /// <param name="panels">Each has the callers as its columns, and a line for each store.</param>
+    /// <param name="panels">Each has the sizes as its columns, and a line for each store.</param>
     public static string Draw(string title, BarChart.Row[] panels)
     {
         var svg = new StringBuilder();
@@ -62,15 +62,14 @@ internal static class LineChart
                 Text(svg, left - 6, YOf(mark) + 4, mark.ToString("N0", CultureInfo.InvariantCulture), "end");
             }
 
-            int[] callers = [.. panel.Panels.Select(static head => int.Parse(head.Split(' ')[0]))];
-            var span = Math.Max(1, Math.Log2((double)callers.Max() / callers.Min()));
-            int[] xs = [.. callers.Select(one => left + (int)(width * Math.Log2((double)one / callers.Min()) / span))];
-            foreach (var (x, count) in xs.Zip(callers))
+            var step = width / Math.Max(1, panel.Panels.Length - 1);
+            int[] xs = [.. panel.Panels.Select((_, place) => left + (place * step))];
+            foreach (var (x, size) in xs.Zip(panel.Panels))
             {
-                Text(svg, x, Bottom + 18, $"{count}", "middle");
+                Text(svg, x, Bottom + 18, size, "middle");
             }
 
-            Text(svg, left + (width / 2), Bottom + 38, "Concurrent callers", "middle");
+            Text(svg, left + (width / 2), Bottom + 38, "Size of the state", "middle");
             foreach (var line in panel.Bars)
             {
                 var points = xs.Zip(line.Rates, (x, rate) => $"{x} {YOf(rate)}").ToArray();
