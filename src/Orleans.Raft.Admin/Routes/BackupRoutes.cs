@@ -65,7 +65,7 @@ internal sealed class BackupRoutes : IAdminRoutes
             AgeSeconds = service.Condition?.Age?.TotalSeconds,
             service.Condition?.IsOverdue,
             service.Condition?.Description,
-            Checked = notes.Check?.Turn is { Failure: null } check ? check.Period : (DateTimeOffset?)null,
+            Checked = notes.Check?.Claim is { Failure: null } check ? check.Period : (DateTimeOffset?)null,
             Damage = notes.Faults.Select(fault => fault.Problem),
             notes.Check?.Rivals,
             Restore = notes.Restore is { } restore
@@ -105,7 +105,7 @@ internal sealed class BackupRoutes : IAdminRoutes
                 IntervalSeconds = interval.TotalSeconds,
                 KeepSeconds = options.KeepIncrements?.TotalSeconds,
                 Last = chain.Reached,
-                chain.Turn?.Failure,
+                chain.Claim?.Failure,
                 IsOverdue = service.Condition is { LacksOnlyIncrements: true }
                     || IncrementSchedule.WhyOverdue(chain, silo.Time.GetUtcNow(), TimeSpan.Zero, interval) is not null,
             }

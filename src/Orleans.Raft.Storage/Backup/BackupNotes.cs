@@ -5,8 +5,11 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>The cluster's notes with the sections about backups.</summary>
 /// <param name="LastGood">The newest complete backup.</param>
-/// <param name="Turn">The latest scheduled backup.</param>
-internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn = null) : ClusterNotes
+/// <param name="Claim">The latest scheduled backup.</param>
+internal sealed record BackupNotes(
+    GoodBackup? LastGood = null,
+    [property: JsonPropertyName("turn")] BackupClaim? Claim = null
+) : ClusterNotes
 {
     private const int MaxDamaged = 32;
 
@@ -184,14 +187,14 @@ internal sealed record GoodBackup(Guid Id, string Name, DateTimeOffset Time, str
 /// <param name="Run">Tells the claim from the silo's others.</param>
 /// <param name="Ended">When the backup succeeded or failed; null while it runs, or if the silo has died.</param>
 /// <param name="Failure">Why the latest scheduled backup that has ended has failed; null if it succeeded.</param>
-internal sealed record BackupTurn(DateTimeOffset Period, string Silo, Guid Run, DateTimeOffset? Ended, string? Failure)
+internal sealed record BackupClaim(DateTimeOffset Period, string Silo, Guid Run, DateTimeOffset? Ended, string? Failure)
     : StoredNote
 {
     /// <summary>How many backups were complete in the period before this one began.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int Extras { get; init; }
 
-    /// <summary>How many turns in a row have failed, up to the latest one that has ended.</summary>
+    /// <summary>How many claims in a row have failed, up to the latest one that has ended.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int Failures { get; init; }
 
@@ -199,8 +202,8 @@ internal sealed record BackupTurn(DateTimeOffset Period, string Silo, Guid Run, 
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Undeleted { get; init; }
 
-    /// <summary>The turn after its end.</summary>
-    public BackupTurn End(DateTimeOffset now, string? failure) =>
+    /// <summary>The claim after its end.</summary>
+    public BackupClaim End(DateTimeOffset now, string? failure) =>
         this with
         {
             Ended = now,
@@ -208,6 +211,6 @@ internal sealed record BackupTurn(DateTimeOffset Period, string Silo, Guid Run, 
             Failures = failure is null ? 0 : Failures + 1,
         };
 
-    /// <summary>Whether a period is later than this turn's. The silo's clock may have been set back during the turn.</summary>
+    /// <summary>Whether a period is later than this claim's. The silo's clock may have been set back during the claim.</summary>
     public bool IsBefore(DateTimeOffset period) => period > Period || period > Ended;
 }

@@ -14,7 +14,7 @@ internal static class BackupSchedule
         IncrementSchedule.PeriodOf(now - options.Offset, options.Interval!.Value) + options.Offset;
 
     /// <summary>Whether a silo should claim a backup, after one that has ended.</summary>
-    public static bool IsDue(BackupTurn last, string silo, DateTimeOffset now, RaftBackupOptions options)
+    public static bool IsDue(BackupClaim last, string silo, DateTimeOffset now, RaftBackupOptions options)
     {
         var (interval, period, isOwn) = (options.Interval!.Value, PeriodOf(now, options), last.Silo == silo);
         if (last.Ended > now + interval + MaxRetryPause)
@@ -127,8 +127,8 @@ internal static class BackupSchedule
     )
     {
         var limit = options.MaxAge ?? (2 * options.Interval);
-        var failure = notes.Turn?.Failure is { } reason ? $" The last scheduled backup failed: {reason}" : "";
-        var undeleted = notes.Turn?.Undeleted is { } refusal ? $" Old backups are not deleted: {refusal}" : "";
+        var failure = notes.Claim?.Failure is { } reason ? $" The last scheduled backup failed: {reason}" : "";
+        var undeleted = notes.Claim?.Undeleted is { } refusal ? $" Old backups are not deleted: {refusal}" : "";
         if (notes.LastGood is not { } good)
         {
             var isOverdue = uptime > limit || (limit is not null && failure.Length > 0);

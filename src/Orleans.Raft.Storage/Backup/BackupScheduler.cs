@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>Takes the scheduled backups, and deletes those that have expired.</summary>
-internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : TurnScheduler(silo, peers)
+internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : ClaimScheduler(silo, peers)
 {
     protected override TimeSpan Interval => Silo.Options.Interval!.Value;
 
@@ -11,19 +11,19 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
     private TimeSpan? IncrementInterval =>
         Silo.Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.Increments ? Silo.Options.IncrementInterval : null;
 
-    protected override BackupTurn? TurnOf(BackupNotes notes) => notes.Turn;
+    protected override BackupClaim? ClaimOf(BackupNotes notes) => notes.Claim;
 
     protected override DateTimeOffset? LastMarkOf(BackupNotes notes) => notes.LastGood?.Time;
 
-    protected override BackupNotes Claim(BackupNotes notes, BackupTurn own) =>
+    protected override BackupNotes WithClaim(BackupNotes notes, BackupClaim own) =>
         notes.Of(Silo.Cluster, Silo.Time.GetUtcNow()) with
         {
-            Turn = own,
+            Claim = own,
             Chain = notes.Chain?.Unpin(link: null),
         };
 
     protected override bool IsDue(BackupNotes notes, DateTimeOffset now) =>
-        notes.Turn is not { Ended: not null } last
+        notes.Claim is not { Ended: not null } last
         // A backup by hand that has succeeded since shows that the cause of the failures is gone.
         || BackupSchedule.IsDue(
             notes.LastGood?.Time > last.Ended ? last with { Failures = 0 } : last,
@@ -37,7 +37,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
             && IncrementSchedule.NeedsBase(notes with { Chain = null }, Silo.Name, now, Interval)
         );
 
-    protected override BackupTurn After(BackupTurn? last, DateTimeOffset now)
+    protected override BackupClaim After(BackupClaim? last, DateTimeOffset now)
     {
         var period = BackupSchedule.PeriodOf(now, Silo.Options);
         return new(period, Silo.Name, Platform.Current.NewGuid(), Ended: null, last?.Failure)
@@ -48,7 +48,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
         };
     }
 
-    protected override async Task TakeAsync(BackupTurn own, CancellationToken stopping)
+    protected override async Task TakeAsync(BackupClaim own, CancellationToken stopping)
     {
         using var limit = new CancellationTokenSource(Silo.Options.Timeout, Silo.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stopping, limit.Token);
@@ -75,10 +75,10 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
         var (now, link) = (Silo.Time.GetUtcNow(), backup is null ? null : step?.LinkOf(backup));
         await Silo.Ledger.ChangeAsync(
             notes =>
-                notes.Turn == own
+                notes.Claim == own
                     ? (backup is null ? notes : notes.With(backup, now).WithDamage(name, isDamaged: false)) with
                     {
-                        Turn = own.End(now, failure) with { Undeleted = undeleted },
+                        Claim = own.End(now, failure) with { Undeleted = undeleted },
                         Chain = notes.Chain?.Unpin(link),
                         Check = backup is null ? notes.Check : notes.CheckOrNone.With(KeptBackup.Of(backup)),
                     }
@@ -108,7 +108,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
     // Returns why a backup is not deleted, or null.
     private async Task<Exception?> DeleteExpiredAsync(
         RaftBackup? verified,
-        BackupTurn own,
+        BackupClaim own,
         CancellationToken cancellationToken
     )
     {
@@ -135,7 +135,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
             {
                 // A successor keeps the backup that the catalog names, so this silo must not be deleting that one.
                 (notes, _) = await Silo.Ledger.ChangeAsync(
-                    current => current.Turn == own ? current.With(verified, now) : current,
+                    current => current.Claim == own ? current.With(verified, now) : current,
                     cancellationToken
                 );
                 expired.RemoveAll(one => one.Id == notes.LastGood?.Id);
@@ -148,8 +148,8 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
             await RetireAsync(deleted, expired, own, cancellationToken);
             foreach (var backup in deleted)
             {
-                // If this silo has lost its turn, the list may have the backup that its successor is writing.
-                if ((await Silo.Ledger.ReadAsync(cancellationToken)).Turn != own)
+                // If this silo has lost its claim, the list may have the backup that its successor is writing.
+                if ((await Silo.Ledger.ReadAsync(cancellationToken)).Claim != own)
                 {
                     break;
                 }
@@ -170,14 +170,14 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
     private async Task RetireAsync(
         RaftBackup[] deleted,
         List<RaftBackup> whole,
-        BackupTurn own,
+        BackupClaim own,
         CancellationToken cancellationToken
     )
     {
         if (deleted.Length > 0)
         {
             await Silo.Ledger.ChangeAsync(
-                notes => notes.Turn == own ? deleted.Aggregate(notes, Retire) : notes,
+                notes => notes.Claim == own ? deleted.Aggregate(notes, Retire) : notes,
                 cancellationToken
             );
         }

@@ -44,7 +44,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     /// <summary>What to do if there is no recent backup.</summary>
     public Remedy Remedy =>
         Sink is null ? Remedies.BackupWithoutPlace()
-        : silo.Options.Interval is not null && silo.Ledger.Known.Turn?.Failure is not null ? Remedies.BackupFailing()
+        : silo.Options.Interval is not null && silo.Ledger.Known.Claim?.Failure is not null ? Remedies.BackupFailing()
         : Condition is { LacksOnlyIncrements: true } ? Remedies.IncrementsOverdue()
         : Remedies.BackupOverdue();
 
@@ -75,7 +75,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             );
         }
 
-        if (notes.Check?.Turn is { Failures: >= MaxFailedChecks, Failure: var failure })
+        if (notes.Check?.Claim is { Failures: >= MaxFailedChecks, Failure: var failure })
         {
             yield return Finding.Degraded($"The kept backups cannot be checked: {failure}", Remedies.BackupFailing());
         }

@@ -47,11 +47,11 @@ internal sealed class BackupSteps(IServiceProvider services) : IWorkerSteps
         switch (step)
         {
             case BackupStep.Full:
-                await new BackupScheduler(Silo, _service.Peers).ClaimAndTakeAsync(notes.Turn, default);
+                await new BackupScheduler(Silo, _service.Peers).ClaimAndTakeAsync(notes.Claim, default);
                 return SizeSince(null);
             case BackupStep.Increment:
                 await new IncrementScheduler(Silo, _service.Peers, interval, new(Silo, default)).ClaimAndTakeAsync(
-                    notes.Chain!.Turn,
+                    notes.Chain!.Claim,
                     default
                 );
                 return SizeSince(notes.Chain.Last);
@@ -99,7 +99,7 @@ internal sealed class BackupSteps(IServiceProvider services) : IWorkerSteps
             notes.Chain?.Last is { } last && last != before
                 ? last
                 : throw new InvalidOperationException(
-                    $"The backup has failed: {notes.Turn?.Failure} {notes.Chain?.Turn?.Failure}"
+                    $"The backup has failed: {notes.Claim?.Failure} {notes.Chain?.Claim?.Failure}"
                 );
         return new(_last.Records - (before?.Records ?? 0), _last.Bytes - (before?.Bytes ?? 0));
     }

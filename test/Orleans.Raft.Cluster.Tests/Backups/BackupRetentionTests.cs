@@ -7,7 +7,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Backups;
 
-/// <summary>What the schedule deletes when its volume is full, and when it has lost its turn.</summary>
+/// <summary>What the schedule deletes when its volume is full, and when it has lost its claim.</summary>
 [Trait("Pace", "Light")]
 public sealed class BackupRetentionTests : IDisposable
 {
@@ -89,13 +89,13 @@ public sealed class BackupRetentionTests : IDisposable
         await Until.AsyncTrue(() => Task.FromResult(scene.Service(0).Silo.Runs.ContainsKey(run)), runs => !runs);
         Assert.Contains("successor", await Files.ListAsync(default));
 
-        // As another silo does that has taken this one for dead. Its turn counts as running.
+        // As another silo does that has taken this one for dead. Its claim counts as running.
         async Task TakeOverAsync(BackupSilo silo, string name)
         {
-            var (own, begun) = ((await silo.Ledger.ReadAsync(default)).Turn!, await Files.FindAsync(name, default));
+            var (own, begun) = ((await silo.Ledger.ReadAsync(default)).Claim!, await Files.FindAsync(name, default));
             var next = own with { Run = Guid.NewGuid() };
             silo.Runs[next.Run] = next.Run;
-            await silo.Ledger.ChangeAsync(notes => notes with { Turn = next }, default);
+            await silo.Ledger.ChangeAsync(notes => notes with { Claim = next }, default);
             var backup = begun! with { Name = "successor", Id = Guid.NewGuid(), Problem = null };
             await BackupManifest.WriteAsync(Files, backup, BackupManifest.Incomplete, default);
             lost.SetResult(own.Run);

@@ -195,7 +195,7 @@ public sealed class BackupTests : IDisposable
         await Until.AsyncTrue(() => Task.FromResult(begun.Count), count => count >= 2);
         await scene.Backups(1).CreateAsync("manual");
 
-        // Silos that took turns without agreeing would have begun three backups in each period of two seconds. Only
+        // Silos that took claims without agreeing would have begun three backups in each period of two seconds. Only
         // the backup that the stop may have interrupted is repeated in its period.
         var (stopped, count) = (begun.Last().Silo, begun.Count);
         await scene.Silos.StopAsync(stopped);
@@ -239,7 +239,7 @@ public sealed class BackupTests : IDisposable
             {
                 if (file == "2-raft.bak" && name != "manual" && begun.All(one => one.Name != name))
                 {
-                    var period = ledger.Known.Turn!.Period;
+                    var period = ledger.Known.Claim!.Period;
                     begun.Enqueue(isBroken ? throw new IOException("no room") : (name, silo, period));
                 }
 

@@ -116,11 +116,11 @@ public sealed class ObjectStoreToolTests
             var (written, ledger) = (DateTimeOffset.UtcNow, old.Silos[0].GetRequiredService<BackupLedger>());
             await Until.TrueAsync(
                 () =>
-                    ledger.Known is { Turn.Undeleted: not null, Chain.Last: { Number: > 0 } last }
+                    ledger.Known is { Claim.Undeleted: not null, Chain.Last: { Number: > 0 } last }
                     && last.Time > written,
                 () => ledger.Known.Encode()
             );
-            Assert.Null(ledger.Known.Turn!.Failure);
+            Assert.Null(ledger.Known.Claim!.Failure);
             await old.ExpectAsync("backup list", 0, "Old backups are not deleted");
             await old.ExpectAsync("status --wait 60");
         }

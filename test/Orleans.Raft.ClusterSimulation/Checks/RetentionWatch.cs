@@ -56,7 +56,7 @@ internal sealed class RetentionWatch
         {
             written.IsFinished = file == BackupManifest.Incomplete && IsComplete(name) && IsMember(written.Writer);
             written.IsPromised = written.IsFinished && (!written.Plan.IsScheduled || HasTurn(written));
-            written.TurnAtEnd = Notes.Turn?.Run;
+            written.ClaimAtEnd = Notes.Claim?.Run;
             return;
         }
 
@@ -92,15 +92,15 @@ internal sealed class RetentionWatch
 
     // An increment of a former chain expires with that chain, even while it is being written.
     private bool HasTurn(Written written) =>
-        (written.Plan.Increment is null ? Notes.Turn : Notes.Chain?.Turn) is { } turn
-        && written.Runs(turn.Run)
+        (written.Plan.Increment is null ? Notes.Claim : Notes.Chain?.Claim) is { } claim
+        && written.Runs(claim.Run)
         && (written.Plan.Increment is null || written.Plan.Increment.Base == Notes.Chain?.Last?.Base);
 
-    // The deleting silo got its turn after the backup was finished, so it cannot have listed it as incomplete.
+    // The deleting silo got its claim after the backup was finished, so it cannot have listed it as incomplete.
     private bool HasLaterTurn(Written written) =>
-        Notes.Turn is { } turn
-        && turn.Run != written.TurnAtEnd
-        && _cluster[_world.Running.Name].Silo!.Services.GetRequiredService<BackupSilo>().Runs.ContainsKey(turn.Run);
+        Notes.Claim is { } claim
+        && claim.Run != written.ClaimAtEnd
+        && _cluster[_world.Running.Name].Silo!.Services.GetRequiredService<BackupSilo>().Runs.ContainsKey(claim.Run);
 
     // A mark of the same chain that is recent by the clock of the deleting silo.
     private string? FindPromised(string name) =>
@@ -119,11 +119,11 @@ internal sealed class RetentionWatch
         /// <summary>Whether it was completed by a silo that no other could take for dead.</summary>
         public bool IsFinished { get; set; }
 
-        /// <summary>Whether it also had its turn then. Otherwise the successor may have listed it as incomplete.</summary>
+        /// <summary>Whether it also had its claim then. Otherwise the successor may have listed it as incomplete.</summary>
         public bool IsPromised { get; set; }
 
-        /// <summary>The run that had the schedule's turn when it was finished.</summary>
-        public Guid? TurnAtEnd { get; set; }
+        /// <summary>The run that had the schedule's claim when it was finished.</summary>
+        public Guid? ClaimAtEnd { get; set; }
 
         public bool IsUnderWay => Writer.Process.IsAlive && Runs(Plan.Id);
 

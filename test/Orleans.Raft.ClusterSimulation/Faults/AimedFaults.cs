@@ -149,14 +149,19 @@ internal sealed class AimedFaults(SimCluster cluster, Load load, RowWatch rows)
         await _world.WaitAsync(load.CallTime * _world.Random.NextDouble());
     }
 
-    // Stands for a silo that is declared dead and does not learn of it: the others find that the turn is not being run.
+    // Stands for a silo that is declared dead and does not learn of it: the others find that the claim is not being run.
     private Task TakeTurnAwayAsync(SimSilo silo)
     {
         var ledger = silo.Services.GetRequiredService<BackupLedger>();
-        var (turn, run) = (ledger.Known.Turn, _world.Running.NewGuid());
+        var (claim, run) = (ledger.Known.Claim, _world.Running.NewGuid());
         return ledger.ChangeAsync(
             notes =>
-                turn is { Ended: null } && notes.Turn == turn ? notes with { Turn = turn with { Run = run } } : notes,
+                claim is { Ended: null } && notes.Claim == claim
+                    ? notes with
+                    {
+                        Claim = claim with { Run = run },
+                    }
+                    : notes,
             default
         );
     }

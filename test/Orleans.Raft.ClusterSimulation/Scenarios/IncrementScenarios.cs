@@ -155,7 +155,7 @@ internal static class IncrementScenarios
         // The increment is held up before its mark, so its rounds have more notes than a page or a sweep takes.
         var hold = new TaskCompletionSource();
         sink.Delay = (_, _) => hold.Task;
-        await silos.UntilAsync(() => watch.Chain.Turn is { Ended: null });
+        await silos.UntilAsync(() => watch.Chain.Claim is { Ended: null });
         var before = watch.Chain.Last!;
         await silos.WriteAllAsync(0, Changed, "second");
         await silos.WriteAllAsync(0, Changed, new string('3', 500));
@@ -225,7 +225,7 @@ internal static class IncrementScenarios
 
         // The new provider's groups know themselves that they lack the chain's earlier rounds.
         await silos.UntilAsync(
-            () => Task.FromResult(watch.Chain.Turn?.Failure ?? ""),
+            () => Task.FromResult(watch.Chain.Claim?.Failure ?? ""),
             static failure => failure.Contains("has not noted all changes", StringComparison.Ordinal)
         );
         await RequireNewChainAsync();

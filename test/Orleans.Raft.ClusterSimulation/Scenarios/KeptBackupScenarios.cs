@@ -71,7 +71,7 @@ internal static class KeptBackupScenarios
         var silos = await place.StartAsync("p");
         var link = await MarkAsync(silos, "first");
         place.Sink.Archived.Add(link.Base);
-        await silos.UntilAsync(() => NotesOf(silos).Check?.Turn?.Failures > 1);
+        await silos.UntilAsync(() => NotesOf(silos).Check?.Claim?.Failures > 1);
         await silos.UntilCheckAsync(0, Check, HealthStatus.Degraded, $"{Part} is archived");
         var listed = await place.Sink.ListBackupsAsync();
         Assert.Empty(MarkSpan.Of(listed, NotesOf(silos)));
@@ -104,7 +104,7 @@ internal static class KeptBackupScenarios
         var listed = (await place.Sink.ListBackupsAsync()).Single(one => one.Name == first.Base);
         Assert.Contains("is archived", listed.Problem, StringComparison.Ordinal);
         Assert.True(place.Sink.Has(first.Name, Part));
-        Assert.Null(NotesOf(silos).Check!.Turn!.Failure);
+        Assert.Null(NotesOf(silos).Check!.Claim!.Failure);
     }
 
     [Scenario(Seeds = 1)]
@@ -218,7 +218,7 @@ internal static class KeptBackupScenarios
             Assert.Empty(NotesOf(silos).Faults);
         }
 
-        Assert.True(NotesOf(silos).Check!.Turn is { Failure: null });
+        Assert.True(NotesOf(silos).Check!.Claim is { Failure: null });
     }
 
     [Scenario(Seeds = 1)]
@@ -251,8 +251,8 @@ internal static class KeptBackupScenarios
 
         async Task NextCheckAsync()
         {
-            var last = NotesOf(silos).Check!.Turn!.Run;
-            await silos.UntilAsync(() => NotesOf(silos).Check!.Turn is { Ended: not null } turn && turn.Run != last);
+            var last = NotesOf(silos).Check!.Claim!.Run;
+            await silos.UntilAsync(() => NotesOf(silos).Check!.Claim is { Ended: not null } claim && claim.Run != last);
         }
     }
 
@@ -264,7 +264,7 @@ internal static class KeptBackupScenarios
         var link = await MarkAsync(silos, "first");
         place.Sink.Delay = static (access, _) =>
             access is SinkAccess.ListFiles ? Task.FromException(new SinkException()) : Task.CompletedTask;
-        await silos.UntilAsync(() => NotesOf(silos).Check?.Turn?.Failures > 1);
+        await silos.UntilAsync(() => NotesOf(silos).Check?.Claim?.Failures > 1);
         await silos.UntilCheckAsync(0, Check, HealthStatus.Degraded, "cannot be checked");
         place.Sink.Delay = null;
         await silos.UntilCheckAsync(0, Check, HealthStatus.Healthy);
@@ -281,7 +281,7 @@ internal static class KeptBackupScenarios
         var production = await place.StartAsync("p");
         await production.WriteAsync(0, 0, "money");
         var backup = await production.Service<IRaftBackups>(0).CreateAsync();
-        await production.UntilAsync(() => NotesOf(production).Turn is { Ended: not null });
+        await production.UntilAsync(() => NotesOf(production).Claim is { Ended: not null });
         var copy = await place.RestoreAsync("c", backup.Name);
         await world.WaitAsync(Seconds(100));
         await production.UntilCheckAsync(0, Check, HealthStatus.Degraded, $"The cluster {IdOf(copy)} of");

@@ -99,7 +99,7 @@ internal static class MarkScenarios
         var silos = await place.StartAsync("p", count: 3);
         var last = await MarkAsync(silos, "last");
         place.Sink.Hold = static (_, _) => new TaskCompletionSource().Task;
-        await silos.UntilAsync(() => NotesOf(silos).Chain!.Turn is { Ended: null });
+        await silos.UntilAsync(() => NotesOf(silos).Chain!.Claim is { Ended: null });
         await world.WaitAsync(Seconds(2));
         place.Sink.Lose(last.Name);
         await RefusedAsync(
@@ -247,9 +247,9 @@ internal static class MarkScenarios
         // The remains of a failed increment stay too.
         place.Sink.Hold = static (_, file) =>
             file == Part ? Task.FromException(new SinkException()) : Task.CompletedTask;
-        await silos.UntilAsync(() => NotesOf(silos).Chain!.Turn!.Failure is not null);
+        await silos.UntilAsync(() => NotesOf(silos).Chain!.Claim!.Failure is not null);
         place.Sink.Hold = null;
-        await silos.UntilAsync(() => NotesOf(silos).Chain!.Turn!.Failure is null);
+        await silos.UntilAsync(() => NotesOf(silos).Chain!.Claim!.Failure is null);
 
         await world.WaitAsync(Seconds(120));
         await silos.UntilCheckAsync(0, "raft-backup", HealthStatus.Healthy, "Old backups are not deleted");
@@ -275,6 +275,6 @@ internal static class MarkScenarios
         // After a backup by hand, the schedule does not wait out its pause.
         place.Sink.Hold = null;
         await silos.Service<IRaftBackups>(0).CreateAsync();
-        await silos.UntilAsync(() => NotesOf(silos).Turn is { Ended: not null, Failure: null });
+        await silos.UntilAsync(() => NotesOf(silos).Claim is { Ended: not null, Failure: null });
     }
 }

@@ -15,16 +15,16 @@ internal static class ScheduleScenarios
         var (watch, clock) = (new IncrementWatch(silos.Cluster), silos[0].Process.Clock);
         await watch.NextAsync();
         await silos.UntilAsync(() =>
-            watch.Chain.Turn is { Ended: not null } && NotesOf(silos).Turn is { Ended: not null }
+            watch.Chain.Claim is { Ended: not null } && NotesOf(silos).Claim is { Ended: not null }
         );
 
         var (hold, future) = (new TaskCompletionSource(), clock.GetUtcNow().AddHours(1));
         silos.Cluster.Sink.Delay = (_, _) => hold.Task;
         clock.Error = TimeSpan.FromDays(1);
-        await silos.UntilAsync(() => watch.Chain.Turn!.Period > future && NotesOf(silos).Turn!.Period > future);
+        await silos.UntilAsync(() => watch.Chain.Claim!.Period > future && NotesOf(silos).Claim!.Period > future);
         clock.Error = default;
         hold.SetResult();
-        await silos.UntilAsync(() => watch.Chain.Turn!.Period < future && NotesOf(silos).Turn!.Period < future);
+        await silos.UntilAsync(() => watch.Chain.Claim!.Period < future && NotesOf(silos).Claim!.Period < future);
         await watch.NextAsync();
     }
 
@@ -47,7 +47,7 @@ internal static class ScheduleScenarios
 
         // The others continue when the silo with that clock is gone.
         silos.Cluster.Sink.Delay = null;
-        await silos.UntilAsync(() => NotesOf(silos) is { LastGood.Silo: "s2", Turn.Ended: not null });
+        await silos.UntilAsync(() => NotesOf(silos) is { LastGood.Silo: "s2", Claim.Ended: not null });
         await silos.StopAsync(1);
         await silos.UntilAsync(() => NotesOf(silos).LastGood!.Silo != "s2");
     }
@@ -88,13 +88,13 @@ internal static class ScheduleScenarios
         var (watch, sink) = (new IncrementWatch(silos.Cluster), silos.Cluster.Sink);
         await watch.NextAsync();
 
-        // An increment fails, so the silo with the next turn looks for its remains. That listing is slow.
+        // An increment fails, so the silo with the next claim looks for its remains. That listing is slow.
         var (listing, writing) = (new Halt(world), new Halt(world));
         sink.Hold = static (_, _) => Task.FromException(new SinkException());
         sink.Delay = (access, _) => listing.PassAsync(access is SinkAccess.List);
         await silos.UntilAsync(() => listing.IsReached);
 
-        var (former, lost) = (silos.Cluster[listing.Process!.Name].Silo!, watch.Chain.Turn!.Run);
+        var (former, lost) = (silos.Cluster[listing.Process!.Name].Silo!, watch.Chain.Claim!.Run);
         sink.Hold = (_, file) => writing.PassAsync(file == BackupManifest.Complete);
         await former.Process.CallAsync(() => TakeTurnAwayAsync(former, world.Running.NewGuid()));
         await silos.UntilAsync(() => writing.IsReached);
@@ -109,16 +109,16 @@ internal static class ScheduleScenarios
         await silos.UntilAsync(() => watch.Chain.Last!.Name == begun);
     }
 
-    // Stands for a silo that is declared dead and does not learn of it: the others find that the turn is not being run.
+    // Stands for a silo that is declared dead and does not learn of it: the others find that the claim is not being run.
     private static Task TakeTurnAwayAsync(SimSilo silo, Guid run) =>
         silo
             .Services.GetRequiredService<BackupLedger>()
             .ChangeAsync(
                 notes =>
-                    notes.Chain!.Turn is { Ended: null } turn && turn.Silo == silo.Name
+                    notes.Chain!.Claim is { Ended: null } claim && claim.Silo == silo.Name
                         ? notes with
                         {
-                            Chain = notes.Chain with { Turn = turn with { Run = run } },
+                            Chain = notes.Chain with { Claim = claim with { Run = run } },
                         }
                         : notes,
                 default

@@ -35,7 +35,7 @@ public sealed class BackupScheduleTests
         bool isDue
     )
     {
-        var last = new BackupTurn(Two, "s1", Guid.NewGuid(), Ended: Two, failure);
+        var last = new BackupClaim(Two, "s1", Guid.NewGuid(), Ended: Two, failure);
         Assert.Equal(isDue, BackupSchedule.IsDue(last, silo, Two.AddSeconds(seconds), _daily));
     }
 
@@ -115,7 +115,7 @@ public sealed class BackupScheduleTests
     public void A_backup_is_overdue_after_two_intervals_or_when_the_first_has_failed()
     {
         var notes = BackupNotes.Parse(BackupNotes.None.With(Backup("b", 0), Two).Encode());
-        var failed = new BackupNotes(Turn: new(Two, "s1", Guid.NewGuid(), Two, "The disk is full."));
+        var failed = new BackupNotes(Claim: new(Two, "s1", Guid.NewGuid(), Two, "The disk is full."));
 
         Assert.False(BackupSchedule.Judge(notes, Two.AddDays(2), default, _daily).IsOverdue);
         Assert.True(BackupSchedule.Judge(notes, Two.AddDays(2).AddSeconds(1), default, _daily).IsOverdue);

@@ -33,7 +33,7 @@ public sealed class IncrementScheduleTests
         var chain = new ChainNotes(2, 1)
         {
             Last = Link("full", 0, 1),
-            Turn = new(Start, last, default, Start, failure),
+            Claim = new(Start, last, default, Start, failure),
         };
         Assert.Equal(isDue, IncrementSchedule.IsDue(chain, silo, Start.AddSeconds(seconds), Minute));
         Assert.False(IncrementSchedule.IsDue(chain.End(), silo, Start.AddSeconds(seconds), Minute));
@@ -51,7 +51,7 @@ public sealed class IncrementScheduleTests
                         .Range(0, 1000)
                         .First(seconds =>
                             IncrementSchedule.NeedsBase(
-                                new(Turn: new(Start, "s1", default, Start, null) { Extras = extras }),
+                                new(Claim: new(Start, "s1", default, Start, null) { Extras = extras }),
                                 "s1",
                                 Start.AddSeconds(seconds),
                                 Minute

@@ -44,7 +44,7 @@ internal sealed class BackupVerifier(
         )
         {
             var notes = silo.Ledger.Known;
-            if (notes.Check?.Turn?.Silo != silo.Name || notes.Check.Find(name) is not { } kept || !IsDue(kept))
+            if (notes.Check?.Claim?.Silo != silo.Name || notes.Check.Find(name) is not { } kept || !IsDue(kept))
             {
                 continue;
             }

@@ -16,7 +16,8 @@ internal sealed record CheckNotes : StoredNote
     public static CheckNotes None { get; } = new();
 
     /// <summary>The latest check.</summary>
-    public BackupTurn? Turn { get; init; }
+    [JsonPropertyName("turn")]
+    public BackupClaim? Claim { get; init; }
 
     /// <summary>
     /// When the first check began. Another cluster that has written since then ran at the same time as this one.

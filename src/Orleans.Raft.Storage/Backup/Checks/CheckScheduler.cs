@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// it in the <see cref="CheckNotes"/>, from which every silo reports it. The same listing shows whether another cluster
 /// writes to the place.
 /// </summary>
-internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : TurnScheduler(silo, peers)
+internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : ClaimScheduler(silo, peers)
 {
     private const int IncrementsPerCheck = 5;
 
@@ -20,8 +20,8 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : TurnS
 
     private readonly ChainInspector _inspector = new(silo.RequireSink(), silo.Keys);
 
-    // The latest turn and since when this silo has known it, and the duration of its own last check.
-    private (BackupTurn? Turn, long Since) _known = (null, silo.Time.GetTimestamp());
+    // The latest claim and since when this silo has known it, and the duration of its own last check.
+    private (BackupClaim? Claim, long Since) _known = (null, silo.Time.GetTimestamp());
     private TimeSpan _took;
 
     protected override TimeSpan Interval => IntervalOf(Silo.Options);
@@ -38,21 +38,21 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : TurnS
             .Min()!
             .Value;
 
-    protected override BackupTurn? TurnOf(BackupNotes notes) => notes.Check?.Turn;
+    protected override BackupClaim? ClaimOf(BackupNotes notes) => notes.Check?.Claim;
 
     protected override DateTimeOffset? LastMarkOf(BackupNotes notes) => null;
 
-    protected override BackupNotes Claim(BackupNotes notes, BackupTurn own) =>
+    protected override BackupNotes WithClaim(BackupNotes notes, BackupClaim own) =>
         notes.Of(Silo.Cluster, own.Period) with
         {
-            Check = notes.CheckOrNone with { Turn = own, Since = notes.Check?.Since ?? own.Period },
+            Check = notes.CheckOrNone with { Claim = own, Since = notes.Check?.Since ?? own.Period },
         };
 
     // The writer of the last backup goes first, because only it may have that in its directory.
     protected override bool IsDue(BackupNotes notes, DateTimeOffset now)
     {
-        var last = TurnOf(notes);
-        _known = last == _known.Turn ? _known : (last, Silo.Time.GetTimestamp());
+        var last = ClaimOf(notes);
+        _known = last == _known.Claim ? _known : (last, Silo.Time.GetTimestamp());
         var intervals =
             (notes.Chain?.Last?.Silo ?? notes.LastGood?.Silo) == Silo.Name ? 1
             : last?.Silo == Silo.Name ? 2
@@ -63,10 +63,10 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : TurnS
             && waited >= Spacing.After(_took);
     }
 
-    protected override BackupTurn After(BackupTurn? last, DateTimeOffset now) =>
+    protected override BackupClaim After(BackupClaim? last, DateTimeOffset now) =>
         new(now, Silo.Name, Platform.Current.NewGuid(), Ended: null, last?.Failure) { Failures = last?.Failures ?? 0 };
 
-    protected override async Task TakeAsync(BackupTurn own, CancellationToken stopping)
+    protected override async Task TakeAsync(BackupClaim own, CancellationToken stopping)
     {
         using var limit = new CancellationTokenSource(CheckLimit, Silo.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stopping, limit.Token);
@@ -86,10 +86,10 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : TurnS
         var ended = own.End(Silo.Time.GetUtcNow(), failure);
         var (after, _) = await Silo.Ledger.ChangeAsync(
             notes =>
-                notes.Check?.Turn == own && (change?.Invoke(notes) ?? notes) is var changed
+                notes.Check?.Claim == own && (change?.Invoke(notes) ?? notes) is var changed
                     ? changed with
                     {
-                        Check = changed.CheckOrNone with { Turn = ended },
+                        Check = changed.CheckOrNone with { Claim = ended },
                     }
                     : notes,
             stopping
@@ -111,7 +111,7 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : TurnS
 
         // The schedule notes its backups itself. Until it has, one with a manifest may still fail, and be deleted.
         RaftBackup[] own = [.. all.Where(one => one.Cluster == Silo.Cluster && one.Problem is null)];
-        var settled = own.Where(one => !one.IsScheduled || one.Time <= before.Turn?.Ended)
+        var settled = own.Where(one => !one.IsScheduled || one.Time <= before.Claim?.Ended)
             .Select(static one => one.Name);
         var (results, failure) = (new Dictionary<string, KeptBackup?>(), default(string));
         foreach (

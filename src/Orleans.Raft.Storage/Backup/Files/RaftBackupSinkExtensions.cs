@@ -183,7 +183,7 @@ public static class RaftBackupSinkExtensions
         CancellationToken cancellationToken
     )
     {
-        // The manifest twice, because the writer may store it meanwhile (docs/internals/safety.md#backup-turn).
+        // The manifest twice, because the writer may store it meanwhile (docs/internals/safety.md#backup-claim).
         string[] files =
         [
             BackupManifest.Complete,

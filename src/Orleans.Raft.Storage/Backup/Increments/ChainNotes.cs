@@ -20,8 +20,9 @@ internal sealed record ChainNotes(uint Round, uint Kept) : StoredNote
     /// <summary>While a scheduled full backup is being written: the round from which its first increment will need notes.</summary>
     public uint? Pinned { get; init; }
 
-    /// <summary>The latest increment's turn.</summary>
-    public BackupTurn? Turn { get; init; }
+    /// <summary>The latest increment's claim.</summary>
+    [JsonPropertyName("turn")]
+    public BackupClaim? Claim { get; init; }
 
     /// <summary>The newest mark of any chain. It outlasts the chain's end.</summary>
     public DateTimeOffset? Reached { get; init; }

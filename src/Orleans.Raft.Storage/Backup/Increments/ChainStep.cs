@@ -12,8 +12,8 @@ namespace Orleans.Raft.Storage.Backup;
 /// </summary>
 /// <param name="silo">This silo.</param>
 /// <param name="previous">The increment's predecessor; null for a full backup.</param>
-/// <param name="turn">The turn in which the backup is taken.</param>
-internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupTurn turn)
+/// <param name="claim">The claim in which the backup is taken.</param>
+internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupClaim claim)
 {
     // A full backup is worth more than its increments, so it then goes on without beginning a chain.
     private const int MaxFailures = 3;
@@ -122,7 +122,7 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupTurn
     {
         var stallLimit = IncrementSchedule.StallLimitOf(silo.Options);
         var (notes, _) = await silo.Ledger.ChangeAsync(
-            now => previous is null && now.Turn == turn ? now with { Chain = now.ChainOrNone.Pin(stallLimit) } : now,
+            now => previous is null && now.Claim == claim ? now with { Chain = now.ChainOrNone.Pin(stallLimit) } : now,
             cancellationToken
         );
 

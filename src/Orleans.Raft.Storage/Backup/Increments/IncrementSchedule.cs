@@ -37,7 +37,7 @@ internal static class IncrementSchedule
         // The writer of the last link goes first, because only it may have the chain in its directory. If it has just failed,
         // the others go first, since the cause may be its own.
         var (pause, period) = (Shorter(interval / 2, MaxPause), PeriodOf(now, interval));
-        return chain.Turn switch
+        return chain.Claim switch
         {
             { Ended: { } ended } when ended > now + interval + pause => true,
             { Ended: { } ended, Failure: not null } last => now - ended
@@ -57,7 +57,7 @@ internal static class IncrementSchedule
     /// period waits twice as long, so a cause that persists can't fill the sink.
     /// </summary>
     public static bool NeedsBase(BackupNotes notes, string silo, DateTimeOffset now, TimeSpan interval) =>
-        notes is { Chain: null or { Last: null }, Turn: { Ended: { } ended, Failure: null } last }
+        notes is { Chain: null or { Last: null }, Claim: { Ended: { } ended, Failure: null } last }
         && (now - ended).Duration()
             >= new Backoff(Shorter(interval, MaxPause) * (last.Silo == silo ? 1 : 1.5), TimeSpan.MaxValue).After(
                 last.Extras
@@ -76,7 +76,7 @@ internal static class IncrementSchedule
     /// <summary>Why increments are overdue, as sentences; null if they are not.</summary>
     public static string? WhyOverdue(ChainNotes chain, DateTimeOffset now, TimeSpan uptime, TimeSpan interval)
     {
-        var failure = chain.Turn?.Failure is { } reason ? $" The last one failed: {reason}" : "";
+        var failure = chain.Claim?.Failure is { } reason ? $" The last one failed: {reason}" : "";
         if (chain.Reached is not { } reached)
         {
             // The first full backup may take hours.

@@ -1,22 +1,22 @@
 namespace Orleans.Raft.Storage.Backup;
 
-/// <summary>Takes the increments. It has a turn of its own, so that they continue while a full backup is being written.</summary>
+/// <summary>Takes the increments. It has a claim of its own, so that they continue while a full backup is being written.</summary>
 internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, TimeSpan interval, ChainTally tally)
-    : TurnScheduler(silo, peers)
+    : ClaimScheduler(silo, peers)
 {
-    // Whether the turn before this silo's claim may have left files.
+    // Whether the claim before this silo's may have left files.
     private bool _followsFailure;
 
     protected override TimeSpan Interval => interval;
 
-    protected override BackupTurn? TurnOf(BackupNotes notes) => notes.Chain?.Turn;
+    protected override BackupClaim? ClaimOf(BackupNotes notes) => notes.Chain?.Claim;
 
     protected override DateTimeOffset? LastMarkOf(BackupNotes notes) => notes.Chain?.Last?.Time;
 
-    protected override BackupNotes Claim(BackupNotes notes, BackupTurn own) =>
+    protected override BackupNotes WithClaim(BackupNotes notes, BackupClaim own) =>
         notes with
         {
-            Chain = notes.ChainOrNone with { Turn = own },
+            Chain = notes.ChainOrNone with { Claim = own },
         };
 
     protected override bool IsDue(BackupNotes notes, DateTimeOffset now)
@@ -30,7 +30,7 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
         return IncrementSchedule.IsDue(notes.ChainOrNone, Silo.Name, now, interval);
     }
 
-    protected override BackupTurn After(BackupTurn? last, DateTimeOffset now)
+    protected override BackupClaim After(BackupClaim? last, DateTimeOffset now)
     {
         _followsFailure = last is { Ended: null } or { Failure: not null };
         return new(
@@ -42,17 +42,17 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
         );
     }
 
-    protected override async Task TakeAsync(BackupTurn own, CancellationToken stopping)
+    protected override async Task TakeAsync(BackupClaim own, CancellationToken stopping)
     {
         var previous = Silo.Ledger.Known.Chain?.Last;
         var (change, failure) = previous is null ? (null, own.Failure) : await TryAsync(previous, own, stopping);
         var ended = own with { Ended = Silo.Time.GetUtcNow(), Failure = failure };
         await Silo.Ledger.ChangeAsync(
             notes =>
-                notes.Chain is { } chain && chain.Turn == own
+                notes.Chain is { } chain && chain.Claim == own
                     ? notes with
                     {
-                        Chain = (change?.Invoke(chain) ?? chain) with { Turn = ended },
+                        Chain = (change?.Invoke(chain) ?? chain) with { Claim = ended },
                     }
                     : notes,
             stopping
@@ -61,7 +61,7 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
 
     private async Task<(Func<ChainNotes, ChainNotes>? Change, string? Failure)> TryAsync(
         ChainLink previous,
-        BackupTurn own,
+        BackupClaim own,
         CancellationToken stopping
     )
     {
@@ -98,7 +98,7 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
     private async Task<ChainLink> WriteAsync(
         string name,
         ChainLink previous,
-        BackupTurn own,
+        BackupClaim own,
         CancellationToken cancellationToken
     )
     {
@@ -159,14 +159,17 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
     private async Task DeleteRemainsAsync(
         IRaftBackupSink sink,
         RaftBackup full,
-        BackupTurn own,
+        BackupClaim own,
         CancellationToken cancellationToken
     )
     {
         var listing = await ChainListing.ReadAsync(sink, cancellationToken);
 
-        // If this silo has lost its turn, the listing may have the increment that its successor is writing.
-        if ((await Silo.Ledger.ReadAsync(cancellationToken)).Chain is not { Last: { } last } chain || chain.Turn != own)
+        // If this silo has lost its claim, the listing may have the increment that its successor is writing.
+        if (
+            (await Silo.Ledger.ReadAsync(cancellationToken)).Chain is not { Last: { } last } chain
+            || chain.Claim != own
+        )
         {
             return;
         }

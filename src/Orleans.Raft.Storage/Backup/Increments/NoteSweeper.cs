@@ -70,7 +70,7 @@ internal sealed class NoteSweeper(BackupSilo silo, BackupPeers peers)
         if (
             silo.Time.GetElapsedTime(_progress.Since) <= chain.StallLimit
             || (
-                notes is { Chain.Pinned: not null, Turn: { } full }
+                notes is { Chain.Pinned: not null, Claim: { } full }
                 && await peers.IsRunningAsync(full.Silo, full.Run) is not false
             )
         )

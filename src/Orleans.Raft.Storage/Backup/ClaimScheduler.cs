@@ -5,15 +5,15 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// Lets one silo at a time do scheduled work. It runs on every silo that has a schedule. When the work is due, the silos
-/// try to write a <see cref="BackupTurn"/> into the catalog, and the one that succeeds does it. A turn has no lease: another
+/// try to write a <see cref="BackupClaim"/> into the catalog, and the one that succeeds does it. A claim has no lease: another
 /// silo takes it over only if its owner says that it is not running it, or membership has declared the owner dead.
 /// </summary>
-internal abstract class TurnScheduler(BackupSilo silo, BackupPeers peers)
+internal abstract class ClaimScheduler(BackupSilo silo, BackupPeers peers)
 {
     private const int MaxFailureLength = 500;
 
-    // The latest turn, and since when this silo has known it.
-    private (BackupTurn? Turn, long Since) _seen;
+    // The latest claim, and since when this silo has known it.
+    private (BackupClaim? Claim, long Since) _seen;
 
     protected BackupSilo Silo => silo;
 
@@ -32,33 +32,33 @@ internal abstract class TurnScheduler(BackupSilo silo, BackupPeers peers)
             stopping
         );
 
-    /// <summary>What a turn says about a failure. The catalog has no room for a long text.</summary>
+    /// <summary>What a claim says about a failure. The catalog has no room for a long text.</summary>
     protected static string Shorten(Exception failure) =>
         failure.Message[..Math.Min(failure.Message.Length, MaxFailureLength)];
 
-    /// <summary>The latest turn for this work.</summary>
-    protected abstract BackupTurn? TurnOf(BackupNotes notes);
+    /// <summary>The latest claim for this work.</summary>
+    protected abstract BackupClaim? ClaimOf(BackupNotes notes);
 
     /// <summary>When this work has last succeeded.</summary>
     protected abstract DateTimeOffset? LastMarkOf(BackupNotes notes);
 
-    /// <summary>The notes with a turn that has just been claimed.</summary>
-    protected abstract BackupNotes Claim(BackupNotes notes, BackupTurn own);
+    /// <summary>The notes with a new claim.</summary>
+    protected abstract BackupNotes WithClaim(BackupNotes notes, BackupClaim own);
 
     /// <summary>Whether the work is due, provided that no silo is doing it.</summary>
     protected abstract bool IsDue(BackupNotes notes, DateTimeOffset now);
 
-    /// <summary>The turn that this silo claims after another one.</summary>
-    protected abstract BackupTurn After(BackupTurn? last, DateTimeOffset now);
+    /// <summary>The claim that this silo makes after another one.</summary>
+    protected abstract BackupClaim After(BackupClaim? last, DateTimeOffset now);
 
-    /// <summary>Does the work, and records its end in the turn.</summary>
-    protected abstract Task TakeAsync(BackupTurn own, CancellationToken stopping);
+    /// <summary>Does the work, and records its end in the claim.</summary>
+    protected abstract Task TakeAsync(BackupClaim own, CancellationToken stopping);
 
     private async Task RunOnceAsync(CancellationToken stopping)
     {
         var (known, now) = (silo.Ledger.Known, silo.Time.GetUtcNow());
-        var last = TurnOf(known);
-        _seen = last == _seen.Turn ? _seen : (last, silo.Time.GetTimestamp());
+        var last = ClaimOf(known);
+        _seen = last == _seen.Claim ? _seen : (last, silo.Time.GetTimestamp());
         if (
             silo.Opened.Catalog.Current is not { FeatureLevel: >= FeatureLevels.Backups }
             || silo.Ledger.WhyClosed is not null
@@ -73,9 +73,9 @@ internal abstract class TurnScheduler(BackupSilo silo, BackupPeers peers)
         await ClaimAndTakeAsync(last, stopping);
     }
 
-    // A turn has ended in the future, so one of two clocks is wrong. Its owner finds each turn of this silo outdated at
+    // A claim has ended in the future, so one of two clocks is wrong. Its owner finds each claim of this silo outdated at
     // once. If this silo did the same, their backups would displace all earlier ones. So it only fills gaps.
-    private bool MustWaitBehind(BackupTurn last, TimeSpan? sinceMark) =>
+    private bool MustWaitBehind(BackupClaim last, TimeSpan? sinceMark) =>
         last.Silo != silo.Name
         && !silo.IsGone(last.Silo)
         && (
@@ -85,19 +85,19 @@ internal abstract class TurnScheduler(BackupSilo silo, BackupPeers peers)
         );
 
     /// <summary>Does the work now, unless another silo claims it first.</summary>
-    /// <param name="last">The latest turn, which no silo is running.</param>
+    /// <param name="last">The latest claim, which no silo is running.</param>
     /// <param name="stopping">Ends the work.</param>
-    public async Task ClaimAndTakeAsync(BackupTurn? last, CancellationToken stopping)
+    public async Task ClaimAndTakeAsync(BackupClaim? last, CancellationToken stopping)
     {
         var own = After(last, silo.Time.GetUtcNow());
         silo.Runs[own.Run] = own.Run;
         try
         {
             var (claimed, _) = await silo.Ledger.ChangeAsync(
-                notes => TurnOf(notes) == last ? Claim(notes, own) : notes,
+                notes => ClaimOf(notes) == last ? WithClaim(notes, own) : notes,
                 stopping
             );
-            if (TurnOf(claimed) == own)
+            if (ClaimOf(claimed) == own)
             {
                 await TakeAsync(own, stopping);
             }
