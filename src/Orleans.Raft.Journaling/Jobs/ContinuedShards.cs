@@ -94,7 +94,7 @@ internal sealed partial class ContinuedShards(IServiceProvider services, ILocalD
 
     [LoggerMessage(
         1,
-        LogLevel.Information,
+        LogLevel.Warning,
         "The durable jobs from {Start} on get a new journal, because no earlier one could be opened"
     )]
     private static partial void LogNotContinued(ILogger logger, Exception exception, DateTimeOffset start);
