@@ -20,6 +20,7 @@ internal sealed partial class TombstonePurger(
 ) : ILifecycleParticipant<ISiloLifecycle>
 {
     private static readonly TimeSpan LongestInterval = TimeSpan.FromSeconds(150);
+    private static readonly TimeSpan UrgentAge = TimeSpan.FromHours(1);
 
     private readonly BackgroundWork _work = new(raft.Time);
 
@@ -47,6 +48,7 @@ internal sealed partial class TombstonePurger(
         }
 
         Pacer.EnterBackground();
+        var passBegan = raft.Time.GetTimestamp();
         var turns = new Queue<Replica>(raft.Leaders.Where(one => one.Group.Name == provider));
         while (turns.TryDequeue(out var replica))
         {
@@ -54,9 +56,12 @@ internal sealed partial class TombstonePurger(
             if (replica.IsLeader && await TryStepAsync(replica, retention, stopping))
             {
                 turns.Enqueue(replica);
-                await raft.Opened.Pacer.RestAsync(raft.Time.GetElapsedTime(began), stopping);
+                await raft.Opened.Pacer.RestAsync(raft.Time.GetElapsedTime(began), weight: 1, IsLate, stopping);
             }
         }
+
+        // Under a lasting load, states could otherwise be cleared faster than they are purged.
+        bool IsLate() => raft.Time.GetElapsedTime(passBegan) > UrgentAge;
     }
 
     // True if the pass has further steps.
