@@ -124,21 +124,47 @@ internal static class RestoreScenarios
     }
 
     [Scenario(Seeds = 1)]
-    public static async Task An_overtaken_restore_revives_no_state(World world)
+    public static async Task An_overtaken_restore_begins_no_further_chunk(World world)
     {
         var files = await BackUpAsync(world);
+        using var silos = await StartAsync(world, count: 1, static options => options.DeleteStateOnClear = true);
+        var (restore, halt) = await RestoreUntilWritingAsync(silos, 0, files);
+        RunsOf(silos[0]).Clear();
+        await silos.Service<IRaftBackups>(0).RestoreAsync(Backup, files);
+        await silos.ClearAsync(0, 0);
+        halt.Release();
+        await RequireRefusedAsync(() => restore, "Another restore has begun");
+        Assert.False((await silos.ReadAsync(0, 0)).RecordExists);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task An_overtaken_restore_revives_no_state(World world)
+    {
         foreach (var isPurged in (bool[])[false, true])
         {
-            using var silos = await StartAsync(world, count: 1, retention: Seconds(isPurged ? 1 : 3600));
-            var (restore, halt) = await RestoreUntilWritingAsync(silos, 0, files);
-            RunsOf(silos[0]).Clear();
-            await silos.Service<IRaftBackups>(0).RestoreAsync(Backup, files);
+            var retention = Seconds(isPurged ? 1 : 3600);
+            using var silos = await StartAsync(world, count: 1, options => options.ClearedStateRetention = retention);
+            var (silo, approvals) = (silos[0], 0);
+            var catalog = silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage);
+            await silos.WriteAsync(0, 0, "old");
+            var saved = await silo.Process.CallAsync(() => catalog.ExportAsync().ToListAsync().AsTask());
             await silos.ClearAsync(0, 0);
             await (isPurged ? PurgeScenarios.PurgeAsync(silos.Cluster) : Task.CompletedTask);
             await silos.WriteAsync(0, 1, "new");
-            halt.Release();
-            await RequireRefusedAsync(() => restore, "Another restore has begun");
+
+            await RequireRefusedAsync(() => silo.Process.CallAsync(RestoreAsync), "Another restore has begun");
             await silos.AssertHasAsync(0, 1, "new");
+
+            // The run is overtaken after its preparation and its only chunk were approved.
+            Task RestoreAsync() =>
+                silo.Services.GetRequiredService<BackupSilo>()
+                    .Families.First(static one => one.Name == SiloServices.Storage)
+                    .RestoreAsync(
+                        saved.ToAsyncEnumerable(),
+                        static _ => Task.CompletedTask,
+                        _ => ++approvals <= 2 ? Task.CompletedTask : throw RestoreRun.Superseded(),
+                        default
+                    );
         }
     }
 
@@ -146,7 +172,7 @@ internal static class RestoreScenarios
     public static async Task A_restore_fills_a_cluster_whose_states_were_cleared_and_purged(World world)
     {
         var files = await BackUpAsync(world);
-        using var silos = await StartAsync(world, count: 1, retention: Seconds(1));
+        using var silos = await StartAsync(world, count: 1, options => options.ClearedStateRetention = Seconds(1));
         await silos.WriteAsync(0, 0, "new");
         await silos.ClearAsync(0, 0);
         await PurgeScenarios.PurgeAsync(silos.Cluster);
@@ -262,13 +288,15 @@ internal static class RestoreScenarios
         return source.Cluster.Sink;
     }
 
-    private static async Task<Scene> StartAsync(World world, int count, TimeSpan? retention = null)
+    private static async Task<Scene> StartAsync(World world, int count, Action<RaftGrainStorageOptions>? more = null)
     {
         var silos = new Scene(world, count, orleans =>
             orleans
                 .AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions options) =>
-                    (options.Groups, options.ClearedStateRetention) = (1, retention ?? options.ClearedStateRetention)
-                )
+                {
+                    options.Groups = 1;
+                    more?.Invoke(options);
+                })
                 .AddRaft(raft => raft.InitialSilos = Scene.Names(count))
                 .AddRaftJournalStorage(static journals => journals.Groups = 1)
                 .AddRaftStreams(

@@ -193,8 +193,8 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         {
             try
             {
-                // This silo may have been cut off while another run completed, and grains deleted these records.
-                await (deadline is null ? Task.CompletedTask : approve(null));
+                // Another run may have completed meanwhile, and grains may have deleted these records without a trace.
+                await approve(null);
                 await attempt();
                 return;
             }
