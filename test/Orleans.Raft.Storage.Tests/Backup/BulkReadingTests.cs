@@ -57,6 +57,19 @@ public sealed class BulkReadingTests
     }
 
     [Fact]
+    public async Task A_fetch_that_the_reader_has_passed_is_cancelled_and_not_awaited()
+    {
+        var store = new CountingSink(mayList: true, static place => [(byte)place]) { Hanging = Increments[1] };
+        var sink = new ReadAheadSink(store);
+        await using var first = await sink.OpenReadAsync(Increments[0], Part, default);
+        Assert.False(store.HangingToken.IsCancellationRequested);
+
+        await using var third = await sink.OpenReadAsync(Increments[2], Part, default).WaitAsync(Until.Limit);
+        Assert.Equal(2, third!.ReadByte());
+        Assert.True(store.HangingToken.IsCancellationRequested);
+    }
+
+    [Fact]
     public async Task Groups_take_turns_and_the_first_one_tells_the_share_that_is_done()
     {
         MarkedGroup[] groups =
@@ -96,9 +109,19 @@ public sealed class BulkReadingTests
     {
         public int Reads { get; set; }
 
+        public string? Hanging { get; init; }
+
+        public CancellationToken HangingToken { get; private set; }
+
         public Task<Stream?> OpenReadAsync(string backup, string file, CancellationToken cancellationToken)
         {
             Reads++;
+            if (backup == Hanging)
+            {
+                HangingToken = cancellationToken;
+                return new TaskCompletionSource<Stream?>().Task;
+            }
+
             var content = contentAt(Array.IndexOf(Increments, backup));
             return Task.FromResult<Stream?>(content is null ? null : new MemoryStream(content));
         }

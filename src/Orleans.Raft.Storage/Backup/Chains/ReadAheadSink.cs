@@ -5,7 +5,8 @@ namespace Orleans.Raft.Storage.Backup;
 /// A restore reads one file name at a time, in all increments from the newest to the oldest. So when a file of an
 /// increment is opened, this class fetches the same file of the increments before it into memory. Their names come from
 /// a listing, and are only a guess: the reader still asks for each file by the name that a manifest gives, and checks
-/// it. A fetched file is handed out once. One file is opened at a time.
+/// it. A fetched file is handed out once, and a fetch that the reader has passed is cancelled. One file is opened at
+/// a time.
 /// </remarks>
 internal sealed class ReadAheadSink(IRaftBackupSink sink) : IRaftBackupSink
 {
@@ -15,25 +16,28 @@ internal sealed class ReadAheadSink(IRaftBackupSink sink) : IRaftBackupSink
     /// <summary>A larger file is read when its turn comes. The wait for its first byte matters little.</summary>
     public const int MaxFileBytes = 1 << 20;
 
-    private readonly List<(string Backup, string File, Task<MemoryStream?> Content)> _ahead = [];
+    private readonly List<Fetch> _ahead = [];
     private ILookup<string, IncrementName>? _listed;
 
     public async Task<Stream?> OpenReadAsync(string backup, string file, CancellationToken cancellationToken)
     {
-        var own = _ahead.Find(one => (one.Backup, one.File) == (backup, file)).Content;
+        var own = _ahead.Find(one => (one.Backup, one.File) == (backup, file));
+        var fetched = own is null ? null : await own.Content.WaitAsync(cancellationToken);
         var next = await FindPredecessorsAsync(backup, cancellationToken);
         foreach (var passed in _ahead.FindAll(one => one.File != file || !next.Contains(one.Backup)))
         {
-            await passed.Content.WaitAsync(cancellationToken);
             _ahead.Remove(passed);
+            await passed.Stop.CancelAsync();
+            passed.Stop.Dispose();
         }
 
         foreach (var name in next.Except([.. _ahead.Select(static one => one.Backup)]))
         {
-            _ahead.Add((name, file, FetchAsync(name, file, cancellationToken)));
+            var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            _ahead.Add(new(name, file, FetchAsync(name, file, stop.Token), stop));
         }
 
-        return (own is null ? null : await own) ?? await sink.OpenReadAsync(backup, file, cancellationToken);
+        return fetched ?? await sink.OpenReadAsync(backup, file, cancellationToken);
     }
 
     public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
@@ -99,4 +103,6 @@ internal sealed class ReadAheadSink(IRaftBackupSink sink) : IRaftBackupSink
             return null;
         }
     }
+
+    private sealed record Fetch(string Backup, string File, Task<MemoryStream?> Content, CancellationTokenSource Stop);
 }
