@@ -28,6 +28,31 @@ internal sealed partial class TombstonePurger(
     public void Participate(ISiloLifecycle observer) =>
         _work.RunFrom(observer, $"{nameof(TombstonePurger)} {provider}", ServiceLifecycleStage.Active, RunAsync);
 
+    /// <summary>Takes a step in one group after the other, with rests, until none has further steps.</summary>
+    public static async Task RunStepsAsync<TGroup>(
+        IEnumerable<TGroup> groups,
+        Func<TGroup, Task<bool>> tryStep,
+        Pacer pacer,
+        TimeProvider time,
+        CancellationToken stopping
+    )
+    {
+        var passBegan = time.GetTimestamp();
+        var turns = new Queue<TGroup>(groups);
+        while (turns.TryDequeue(out var next))
+        {
+            var began = time.GetTimestamp();
+            if (await tryStep(next))
+            {
+                turns.Enqueue(next);
+                await pacer.RestAsync(time.GetElapsedTime(began), weight: 1, IsLate, stopping);
+            }
+        }
+
+        // Under a lasting load, states could otherwise be cleared faster than they are purged.
+        bool IsLate() => time.GetElapsedTime(passBegan) > UrgentAge;
+    }
+
     // While a move is declared, grains may have ETags of the other storage, and states may be fetched from there.
     private Task RunAsync() =>
         monitor.Get(provider) is { Move: null, ClearedStateRetention: var retention }
@@ -48,20 +73,13 @@ internal sealed partial class TombstonePurger(
         }
 
         Pacer.EnterBackground();
-        var passBegan = raft.Time.GetTimestamp();
-        var turns = new Queue<Replica>(raft.Leaders.Where(one => one.Group.Name == provider));
-        while (turns.TryDequeue(out var replica))
-        {
-            var began = raft.Time.GetTimestamp();
-            if (replica.IsLeader && await TryStepAsync(replica, retention, stopping))
-            {
-                turns.Enqueue(replica);
-                await raft.Opened.Pacer.RestAsync(raft.Time.GetElapsedTime(began), weight: 1, IsLate, stopping);
-            }
-        }
-
-        // Under a lasting load, states could otherwise be cleared faster than they are purged.
-        bool IsLate() => raft.Time.GetElapsedTime(passBegan) > UrgentAge;
+        await RunStepsAsync(
+            raft.Leaders.Where(one => one.Group.Name == provider),
+            async replica => replica.IsLeader && await TryStepAsync(replica, retention, stopping),
+            raft.Opened.Pacer,
+            raft.Time,
+            stopping
+        );
     }
 
     // True if the pass has further steps.
