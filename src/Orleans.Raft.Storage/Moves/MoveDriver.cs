@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
@@ -42,6 +43,13 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 
     /// <summary>The note whose work keeps failing on this silo; null if there is none.</summary>
     public MoveNote? Stuck => _stuck is { } note && Drives(note) ? note : null;
+
+    /// <summary>
+    /// Yields to callers after a state of the copy. One that was copied before counts less, because each pass begins at
+    /// the start of the listing, and must soon reach the state at which the last one has ended.
+    /// </summary>
+    public static Task RestAsync(Pacer pacer, StateVisit visit, TimeSpan took, CancellationToken cancellationToken) =>
+        pacer.RestAsync(took, ProviderMove.StateWeight / (visit.HadRecord ? 4 : 1), isUrgent: null, cancellationToken);
 
     public Task RunAsync(CancellationToken stopping) =>
         RoundLoop.RunAsync(Interval, move.Time, DriveAsync, Fail, stopping);
@@ -200,9 +208,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     {
         var began = move.Time.GetTimestamp();
         var visit = await move.Transfer.CopyBehindAsync(gate, id, type, cancellationToken);
-
-        // Each pass begins at the start of the listing, and must soon reach the state at which the last one has ended.
-        await (visit.HadRecord ? Task.CompletedTask : move.RestAsync(began, isUrgent: null, cancellationToken));
+        await RestAsync(move.Local.Opened.Pacer, visit, move.Time.GetElapsedTime(began), cancellationToken);
         return visit;
     }
 

@@ -29,6 +29,9 @@ namespace Orleans.Raft.Storage.Moves;
 /// </remarks>
 internal sealed class ProviderMove
 {
+    /// <summary>The weight of the work on one state for the pacer.</summary>
+    public const double StateWeight = 1.0 / MovePass.DefaultParallelism;
+
     /// <summary>Failures that have gone on for so long are reported in the verdict.</summary>
     public static readonly TimeSpan StuckLimit = TimeSpan.FromSeconds(10);
 
@@ -108,12 +111,7 @@ internal sealed class ProviderMove
 
     /// <summary>Yields to callers after the work on one state, which began at a timestamp.</summary>
     public Task RestAsync(long began, Func<bool>? isUrgent, CancellationToken cancellationToken) =>
-        Local.Opened.Pacer.RestAsync(
-            Time.GetElapsedTime(began),
-            1.0 / MovePass.DefaultParallelism,
-            isUrgent,
-            cancellationToken
-        );
+        Local.Opened.Pacer.RestAsync(Time.GetElapsedTime(began), StateWeight, isUrgent, cancellationToken);
 
     public void CountOpenCalls(int change) => Interlocked.Add(ref _openCalls, change);
 

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Wire;
 using Xunit;
@@ -28,5 +29,14 @@ public sealed class RestingWorkTests
             _time.Advance(steps == 0 ? TimeSpan.FromMinutes(firstStepMinutes) : TimeSpan.FromSeconds(1));
             return Task.FromResult(++steps < 3);
         }
+    }
+
+    [Fact]
+    public void A_copy_also_rests_after_states_that_were_copied_before()
+    {
+        var (visit, took) = (StateVisit.Absent with { HadRecord = true }, TimeSpan.FromMilliseconds(100));
+        _time.Advance(took);
+        Task[] rests = [.. Enumerable.Range(0, 64).Select(_ => MoveDriver.RestAsync(_pacer, visit, took, default))];
+        Assert.False(rests[^1].IsCompleted);
     }
 }
