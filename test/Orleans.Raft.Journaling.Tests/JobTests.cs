@@ -154,9 +154,9 @@ public sealed class JobTests
             Assert.Empty(ContinuedShards.FindDifferences(silo.Services));
             var day = new DateTimeOffset(clock.GetUtcNow().Date, TimeSpan.Zero).AddDays(2);
             var (old, large, shorter) = (
-                await LeaveAsync(RequestOf("old", day), hours: 24),
-                await LeaveAsync(RequestOf("large", day.AddDays(10), new string('1', 70_000)), hours: 24),
-                await LeaveAsync(RequestOf("shorter", day.AddDays(11)), hours: 1)
+                await LeaveAsync(silo, RequestOf("old", day), hours: 24),
+                await LeaveAsync(silo, RequestOf("large", day.AddDays(10), new string('1', 70_000)), hours: 24),
+                await LeaveAsync(silo, RequestOf("shorter", day.AddDays(11)), hours: 1)
             );
 
             var added = await Task.WhenAll(ScheduleAsync("new", day), ScheduleAsync("cancelled", day.AddHours(5)));
@@ -180,35 +180,48 @@ public sealed class JobTests
             await silo.DisposeAsync();
         }
 
-        static ScheduleJobRequest RequestOf(string key, DateTimeOffset due, string name = "1") =>
-            new()
-            {
-                Target = GrainId.Create("ledger", key),
-                JobName = name,
-                DueTime = due,
-            };
-
         Task<DurableJob> ScheduleAsync(string key, DateTimeOffset due) =>
             JobsOf(silo).ScheduleJobAsync(RequestOf(key, due), None);
 
         async Task<bool> HasRunAsync(string key) =>
             await silo.Services.GetRequiredService<IGrainFactory>().GetGrain<ILedgerGrain>(key).DescribeAsync()
             == "1;1;1";
+    }
 
-        // What a silo does between its start and its stop.
-        async Task<DurableJob> LeaveAsync(ScheduleJobRequest request, int hours)
+    [Fact]
+    public async Task A_silo_continues_the_journal_of_a_crashed_silo_and_gives_back_one_that_it_cannot_read()
+    {
+        var silo = NewSilo();
+        await silo.InitializeAsync();
+        try
         {
-            var (manager, start) = (silo.Services.GetRequiredService<JobShardManager>(), request.DueTime);
-            var left = await manager.CreateShardAsync(
-                start,
-                start.AddHours(hours),
-                new Dictionary<string, string>(),
-                None
-            );
-            var job = await left.TryScheduleJobAsync(request, None);
-            await manager.UnregisterShardAsync(left, None);
-            return job!;
+            var day = new DateTimeOffset(TimeProvider.System.GetUtcNow().Date, TimeSpan.Zero).AddDays(3);
+            var request = RequestOf("a", day);
+            var crashed = await LeaveAsync(silo, request, hours: 24);
+
+            // An earlier start at this address, after which one more adoption would be too many.
+            var self = silo.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+            var owned = new Dictionary<string, string>
+            {
+                ["DurableJobsOwner"] = SiloAddress.New(self.Endpoint, self.Generation - 1).ToParsableString(),
+                ["DurableJobsAdoptedCount"] = "100",
+            };
+            await JournalOf(crashed).UpdateMetadataAsync(owned);
+            Assert.Equal(crashed.ShardId, (await JobsOf(silo).ScheduleJobAsync(request, None)).ShardId);
+            Assert.True(await JobsOf(silo).CancelAsync(crashed, None));
+
+            request = RequestOf("a", day.AddDays(1));
+            var damaged = await LeaveAsync(silo, request, hours: 24);
+            await JournalOf(damaged).ReplaceAsync(JournalSilo.Bytes("no journal\n"), None);
+            Assert.NotEqual(damaged.ShardId, (await JobsOf(silo).ScheduleJobAsync(request, None)).ShardId);
+            Assert.Null(JobShards.OwnerOf((await JournalOf(damaged).GetMetadataAsync(None))!.Properties));
         }
+        finally
+        {
+            await silo.DisposeAsync();
+        }
+
+        IJournalStorage JournalOf(DurableJob job) => silo.Open(JobShards.IdOf(job.ShardId).Value);
     }
 
     [Fact]
@@ -224,6 +237,29 @@ public sealed class JobTests
         var unplaced = new OperationCanceledException("Message expired before placement could complete for grain a.");
         Assert.NotNull(options.ShouldRetry(new Attempt(50), unplaced));
         Assert.Null(options.ShouldRetry(new Attempt(5), new OperationCanceledException()));
+    }
+
+    private static ScheduleJobRequest RequestOf(string key, DateTimeOffset due, string name = "1") =>
+        new()
+        {
+            Target = GrainId.Create("ledger", key),
+            JobName = name,
+            DueTime = due,
+        };
+
+    // What a silo does between its start and its stop.
+    private static async Task<DurableJob> LeaveAsync(JournalSilo silo, ScheduleJobRequest request, int hours)
+    {
+        var (manager, start) = (silo.Services.GetRequiredService<JobShardManager>(), request.DueTime);
+        var left = await manager.CreateShardAsync(
+            start,
+            start.AddHours(hours),
+            new Dictionary<string, string>(),
+            None
+        );
+        var job = await left.TryScheduleJobAsync(request, None);
+        await manager.UnregisterShardAsync(left, None);
+        return job!;
     }
 
     private static JournalSilo NewSilo(TimeSpan? checkInterval = null, TimeProvider? clock = null) =>

@@ -134,7 +134,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
 
             var start = JobShards.StartOf(metadata);
             if (
-                JobShards.OwnerOf(metadata) is not { } owner
+                JobShards.OwnerOf(metadata.Properties) is not { } owner
                 || _membership.CurrentSnapshot.GetSiloStatus(owner) != SiloStatus.Active
             )
             {
@@ -143,7 +143,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
                 {
                     CheckShardsSoon();
                 }
-                else if (await Far.TryOpenAsync(_storage!.Jobs, job!.ShardId, start).WaitAsync(cancellationToken))
+                else if (await Far.TryOpenAsync(_storage!, job!.ShardId, start).WaitAsync(cancellationToken))
                 {
                     continue;
                 }

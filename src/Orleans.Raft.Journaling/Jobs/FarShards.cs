@@ -23,6 +23,7 @@ internal sealed class FarShards(IServiceProvider services, ILocalDurableJobManag
     private readonly TimeProvider _time = services.GetKeyedService<TimeProvider>(
         DurableJobTimeProviderNames.DurableJobs
     ) ?? Platform.Current.Time;
+    private readonly SiloAddress _self = services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
     private readonly ConcurrentQueue<IJobShard> _opened = new();
 
     // A shard is never opened and released at the same time.
@@ -48,28 +49,28 @@ internal sealed class FarShards(IServiceProvider services, ILocalDurableJobManag
     /// <summary>Whether that remains so for longer than opening or releasing the shard takes.</summary>
     public bool StaysFar(DateTimeOffset start) => IsFar(start) && IsFar(start.AddHours(-1));
 
-    /// <summary>Opens a shard for further jobs, and never releases it. Null if any silo has it already.</summary>
-    public async Task<IJobShard?> TryReopenAsync(JobShards jobs, string name, DateTimeOffset start)
+    /// <summary>Opens a shard for further jobs, until the silo stops. Null if any silo has it already.</summary>
+    public async Task<IJobShard?> TryReopenAsync(RaftJournalStorage storage, string name, DateTimeOffset start)
     {
         IJobShard? reopened = null;
         JobShards.Reopens.Value = true;
-        await InTurnAsync(name, () => ClaimAsync(jobs, name, start, claimed => reopened = claimed));
+        await InTurnAsync(name, () => ClaimAsync(storage, name, start, claimed => reopened = claimed));
         return reopened;
     }
 
     /// <summary>Opens a shard; false if another silo has it. This cannot be cancelled, or a claim could stay unserved.</summary>
-    public async Task<bool> TryOpenAsync(JobShards jobs, string name, DateTimeOffset start)
+    public async Task<bool> TryOpenAsync(RaftJournalStorage storage, string name, DateTimeOffset start)
     {
         // A shard that Orleans may soon run is left to it.
         for (var releases = 0; releases < 2 && _opened.Count >= Limit && _opened.TryDequeue(out var oldest); releases++)
         {
             if (StaysFar(oldest.StartTime))
             {
-                await InTurnAsync(oldest.Id, () => ReleaseAsync(jobs, oldest));
+                await InTurnAsync(oldest.Id, () => ReleaseAsync(storage, oldest));
             }
         }
 
-        await InTurnAsync(name, () => ClaimAsync(jobs, name, start, _opened.Enqueue));
+        await InTurnAsync(name, () => ClaimAsync(storage, name, start, _opened.Enqueue));
         return Cache!.ContainsKey(name);
     }
 
@@ -87,17 +88,19 @@ internal sealed class FarShards(IServiceProvider services, ILocalDurableJobManag
         }
     }
 
-    private async Task ClaimAsync(JobShards jobs, string name, DateTimeOffset start, Action<IJobShard> onOpened)
+    private async Task ClaimAsync(
+        RaftJournalStorage storage,
+        string name,
+        DateTimeOffset start,
+        Action<IJobShard> onOpened
+    )
     {
         JobShards.OnlyListed.Value = JobShards.IdOf(name).Value;
 
         // A claim can lose against an earlier attempt of its own, whose outcome was unknown.
         for (var looks = 0; looks < 2 && !Cache!.ContainsKey(name); looks++)
         {
-            var claimed = await jobs.RepeatAsync(
-                () => _shards.AssignJobShardsAsync(start, int.MaxValue, CancellationToken.None),
-                CancellationToken.None
-            );
+            var claimed = await AssignAsync(storage, name, start);
             foreach (var added in claimed.Where(one => Cache.TryAdd(one.Id, one)))
             {
                 onOpened(added);
@@ -105,7 +108,29 @@ internal sealed class FarShards(IServiceProvider services, ILocalDurableJobManag
         }
     }
 
-    private async Task ReleaseAsync(JobShards jobs, IJobShard opened)
+    private async Task<IEnumerable<IJobShard>> AssignAsync(
+        RaftJournalStorage storage,
+        string name,
+        DateTimeOffset start
+    )
+    {
+        try
+        {
+            return await storage.Jobs.RepeatAsync(
+                () => _shards.AssignJobShardsAsync(start, int.MaxValue, CancellationToken.None),
+                CancellationToken.None
+            );
+        }
+        catch (Exception) when (StaysFar(start) && !Cache!.ContainsKey(name))
+        {
+            // Orleans claims a shard before it reads it. Another silo may be able to read this one.
+            var journal = storage.CreateStorage(JobShards.IdOf(name));
+            await JobShards.TryDisownAsync(journal, owner => owner.Equals(_self), CancellationToken.None);
+            throw;
+        }
+    }
+
+    private async Task ReleaseAsync(RaftJournalStorage storage, IJobShard opened)
     {
         if (!Cache!.TryRemove(KeyValuePair.Create(opened.Id, opened)))
         {
@@ -121,7 +146,7 @@ internal sealed class FarShards(IServiceProvider services, ILocalDurableJobManag
         catch (Exception exception) when (exception is OrleansException or InvalidOperationException)
         {
             // It may still name this silo as its owner, and must then be served here.
-            await ClaimAsync(jobs, opened.Id, opened.StartTime, _opened.Enqueue);
+            await ClaimAsync(storage, opened.Id, opened.StartTime, _opened.Enqueue);
         }
     }
 }

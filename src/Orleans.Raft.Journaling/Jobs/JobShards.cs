@@ -61,9 +61,9 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
     public static string PrefixOf(DateTimeOffset start) =>
         Prefix + start.UtcDateTime.ToString("yyyyMMdd'T'HHmmssfffffff'Z'", CultureInfo.InvariantCulture);
 
-    /// <summary>Whether a shard has some end, and was given up in an orderly way. A claim then counts as no adoption.</summary>
-    public static bool IsReleased(IReadOnlyDictionary<string, string> properties, DateTimeOffset end) =>
-        !properties.ContainsKey(OwnerProperty)
+    /// <summary>Whether a shard has some end, and its jobs will run.</summary>
+    public static bool RunsUntil(IReadOnlyDictionary<string, string> properties, DateTimeOffset end) =>
+        !properties.ContainsKey(PoisonedProperty)
         && properties.GetValueOrDefault("DurableJobsMaxDueTime") == end.ToString("O", CultureInfo.InvariantCulture);
 
     /// <summary>The head with which an update of properties is answered.</summary>
@@ -78,10 +78,30 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
     }
 
     /// <summary>The silo that owns a shard; null if none does.</summary>
-    public static SiloAddress? OwnerOf(IJournalMetadata journal) =>
-        journal.Properties.GetValueOrDefault(OwnerProperty) is { Length: > 0 } owner
+    public static SiloAddress? OwnerOf(IReadOnlyDictionary<string, string> properties) =>
+        properties.GetValueOrDefault(OwnerProperty) is { Length: > 0 } owner
             ? SiloAddress.FromParsableString(owner)
             : null;
+
+    /// <summary>Removes a shard's owner if that meets a condition. True if the shard then has none.</summary>
+    public static async Task<bool> TryDisownAsync(
+        IJournalStorage journal,
+        Func<SiloAddress, bool> condition,
+        CancellationToken cancellationToken
+    )
+    {
+        // This read also brings the membership up to the version at which the shard got its owner.
+        if (await journal.GetMetadataAsync(cancellationToken) is not { } found)
+        {
+            return false;
+        }
+
+        return OwnerOf(found.Properties) is not { } owner
+            || (
+                condition(owner)
+                && await journal.UpdateMetadataAsync(null, [OwnerProperty], found.ETag, cancellationToken) is not null
+            );
+    }
 
     /// <summary>The earliest due time that a shard takes.</summary>
     public static DateTimeOffset StartOf(IJournalMetadata journal) =>
