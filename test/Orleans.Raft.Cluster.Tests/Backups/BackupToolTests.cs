@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Hosting;
+using Orleans.Raft.Admin;
 using Orleans.Raft.Cluster.Tests.Admin;
 using Orleans.Raft.Tool;
 using Xunit;
@@ -30,6 +31,7 @@ public sealed class BackupToolTests
             AssertPrivate([laptop, .. Directory.GetFileSystemEntries(laptop, "*", SearchOption.AllDirectories)]);
             await old.ExpectAsync($"restore {laptop}/direct --yes", 1, "empty cluster");
             await old.ExpectAsync("status --wait 60");
+            await ShowTheTimeLeftAsync(old);
         }
 
         await using var fresh = new AdminScene(silos: 2, founders: 2, groups: 3);
@@ -67,6 +69,19 @@ public sealed class BackupToolTests
         Assert.All(paths, path =>
             Assert.True(OperatingSystem.IsWindows() || ((int)File.GetUnixFileMode(path) & 0b111_111) == 0, path)
         );
+
+    // Backups and restores report to their job in this way. Real ones of this size may end before they have a rate.
+    private static async Task ShowTheTimeLeftAsync(AdminScene scene)
+    {
+        var seen = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var job = AdminSilo.Of(scene.Silos[0]).Jobs.Start("backup", "Back up", "test", _ => seen.Task);
+        job.Report(new RaftBackupProgress(1, 4, "Saving.") { TimeLeft = TimeSpan.FromSeconds(90) });
+
+        using var output = new WatchedOutput("[1/4]", seen);
+        string[] watch = ["job", "watch", job.View.Id, "--url", scene.Url(0), "--token", AdminScene.Token];
+        Assert.Equal(0, await CommandLine.RunAsync(watch, TextReader.Null, output, output).WaitAsync(Until.Limit));
+        Assert.Contains("[1/4] Saving. About 1 min 30 s left.", output.ToString(), StringComparison.Ordinal);
+    }
 
     // More than a web server accepts in one request by default.
     private static async Task FillAsync(AdminScene scene)
@@ -117,5 +132,17 @@ public sealed class BackupToolTests
         Assert.Equal("s1", Assert.Single(Assert.Single(left.Items("backups")).Items("storedOn")).ToString());
         await scene.ExpectAsync("backup delete nightly --yes", 0, "deleted");
         await scene.ExpectAsync("backup list", 0, "The cluster has no backup");
+    }
+
+    private sealed class WatchedOutput(string text, TaskCompletionSource seen) : StringWriter
+    {
+        public override void WriteLine(string? value)
+        {
+            base.WriteLine(value);
+            if (value?.Contains(text, StringComparison.Ordinal) is true)
+            {
+                seen.TrySetResult();
+            }
+        }
     }
 }

@@ -56,12 +56,13 @@ internal static class LargeRestoreScenarios
         using var silos = await StartAsync(world, count: 3);
         await InterruptAsync(silos, files);
         var noted = BackupPlace.NotesOf(silos).Restore!.Checkpoint!.Records;
-        var first = 0L;
-        var restore = RestoreAsync(silos, 2, files, done =>
+        var (first, hasEstimate) = (0L, false);
+        var restore = RestoreAsync(silos, 2, files, report =>
         {
+            hasEstimate |= report.TimeLeft > TimeSpan.Zero;
             if (first == 0)
             {
-                first = done;
+                first = report.Done;
                 world.Outside.After(TimeSpan.Zero, silos.Cluster.Machines[0].Kill);
                 world.Outside.After(TimeSpan.Zero, silos.Cluster.Machines[1].Kill);
             }
@@ -72,6 +73,7 @@ internal static class LargeRestoreScenarios
 
         Assert.Equal(States, (await restore).Parts.Sum(static part => part.Records));
         Assert.InRange(first, noted + 1, States);
+        Assert.True(hasEstimate);
         await silos.AssertHasAsync(0, States, Text);
     }
 
@@ -98,7 +100,12 @@ internal static class LargeRestoreScenarios
     private static Task<IOException> InterruptAsync(Scene silos, SimSink files) =>
         Assert.ThrowsAsync<IOException>(() => RestoreAsync(silos, 0, files, static _ => throw new IOException()));
 
-    private static Task<RaftBackup> RestoreAsync(Scene silos, int silo, SimSink files, Action<long> onWritten) =>
+    private static Task<RaftBackup> RestoreAsync(
+        Scene silos,
+        int silo,
+        SimSink files,
+        Action<RaftBackupProgress> onWritten
+    ) =>
         silos.Service<IRaftBackups>(silo).RestoreAsync(Backup, files, progress: new Written(onWritten));
 
     private static async Task<SimSink> BackUpAsync(World world)
@@ -136,13 +143,13 @@ internal static class LargeRestoreScenarios
         return silos;
     }
 
-    private sealed class Written(Action<long> onWritten) : IProgress<RaftBackupProgress>
+    private sealed class Written(Action<RaftBackupProgress> onWritten) : IProgress<RaftBackupProgress>
     {
         public void Report(RaftBackupProgress value)
         {
             if (value.Message.StartsWith("Restoring", StringComparison.Ordinal))
             {
-                onWritten(value.Done);
+                onWritten(value);
             }
         }
     }
