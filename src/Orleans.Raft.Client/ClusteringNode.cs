@@ -220,7 +220,7 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
                 ? $"{Name} is not one of the voters {string.Join(", ", _settings.Voters.Keys)}, and does not vote (a "
                     + "voter's name is its SiloOptions.SiloName). "
                     + (_settings.Voters.ContainsKey("0") ? ListHint : "")
-            : _voter?.Trouble is { Length: > 0 } trouble ? $"{Name}: {trouble}. "
+            : _voter?.Finding is { Length: > 0 } finding ? $"{Name}: {finding}. "
             : "";
         var voters = Table?.Voters.Values.ToLookup(static voter => voter.Name, StringComparer.OrdinalIgnoreCase);
 
@@ -242,8 +242,8 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
 
         var away = links.FindAll(static link => link.Peer is null);
         return away.Count == 0
-            ? $"{own}All voters are connected; last answer: {Client.Trouble}"
-            : $"{own}Not connected: {string.Join(", ", away.Select(static link => $"{link.Name} ({link.Trouble})"))}."
+            ? $"{own}All voters are connected; last answer: {Client.Failure}"
+            : $"{own}Not connected: {string.Join(", ", away.Select(static link => $"{link.Name} ({link.Failure})"))}."
                 + (
                     away.Exists(static link => link.Refusal is null && link.Rejection is null)
                         ? " Start these, or check their addresses in Voters."
@@ -361,7 +361,7 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
     private List<ITableServer> Servers()
     {
         var servers = new List<ITableServer>();
-        if (_voter is { IsSpare: false, Trouble.Length: 0 } voter)
+        if (_voter is { IsSpare: false, Finding.Length: 0 } voter)
         {
             servers.Add(voter);
         }

@@ -10,7 +10,7 @@ internal interface ILocalVoter : ITableServer, IAsyncDisposable
     PeerIdentity Self { get; }
 
     /// <summary>Why the voter takes no part in the group; empty while it does, or is a spare.</summary>
-    string Trouble { get; }
+    string Finding { get; }
 
     /// <summary>What is wrong with the files of its directory; null while nothing is known to be.</summary>
     string? Damage { get; }

@@ -24,7 +24,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
     private volatile string _preferred = "";
 
     /// <summary>Why the last attempt failed.</summary>
-    public string Trouble { get; private set; } = "";
+    public string Failure { get; private set; } = "";
 
     /// <summary>Reads the table.</summary>
     /// <param name="isLinearizable">False where an older table will do, as for gateways.</param>
@@ -128,7 +128,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
 
             // A voter is busy for a moment during an election, and for good while it is cut off from the others.
             _preferred = answer.Status is AnswerStatus.Busy && attempt <= StrictAttempts ? _preferred : "";
-            Trouble = $"{server?.Name}: {answer}";
+            Failure = $"{server?.Name}: {answer}";
             await (onRetry?.Invoke(answer) ?? Task.CompletedTask).ConfigureAwait(false);
             await Task.Delay(Pauses.After(pauses++), time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -183,5 +183,5 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
     private static Answer Lost(string why) => Answer.NotReady(why) with { IsRepeated = true };
 
     private TableUnavailableException Late(FrameKind kind) =>
-        new($"The clustering group has not answered {kind} in time. Last: {Trouble}");
+        new($"The clustering group has not answered {kind} in time. Last: {Failure}");
 }

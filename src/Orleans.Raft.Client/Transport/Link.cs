@@ -57,7 +57,7 @@ internal sealed partial class Link(
     public bool IsHeard => Current is { IsHeard: true };
 
     /// <summary>Why the voter could not be reached the last time; empty while the link is connected.</summary>
-    public string Trouble { get; private set; } = "not dialed yet";
+    public string Failure { get; private set; } = "not dialed yet";
 
     /// <summary>How the lists of voters of both ends differ before the bootstrap; null where they don't.</summary>
     public string? Difference => Describe(TransportFailure.OtherVoters);
@@ -177,9 +177,9 @@ internal sealed partial class Link(
     /// </summary>
     private async Task<bool> ConnectAnyAsync()
     {
-        var troubles = new List<string>();
+        var reasons = new List<string>();
         var failures = new List<Exception>();
-        var (isTrouble, isUnanswered) = (false, false);
+        var (isLasting, isUnanswered) = (false, false);
         string[] first = Interlocked.Exchange(ref _nextAddress, null) is { } next ? [next] : [];
         foreach (var address in first.Union(addresses(Name)))
         {
@@ -187,7 +187,7 @@ internal sealed partial class Link(
             {
                 _acceptedAt = null;
                 await ConnectAsync(address).ConfigureAwait(false);
-                troubles.Add($"{address}: the connection was closed.");
+                reasons.Add($"{address}: the connection was closed.");
             }
             catch (Exception) when (_stopping.IsCancellationRequested)
             {
@@ -198,9 +198,9 @@ internal sealed partial class Link(
             {
                 // Catches every exception: the user's own code checks certificates, and an exception that left the loop
                 // would silently end the link for good.
-                troubles.Add($"{address}: {failure.Message}");
+                reasons.Add($"{address}: {failure.Message}");
                 failures.Add(failure);
-                isTrouble |= failure is not SocketException && Current is null;
+                isLasting |= failure is not SocketException && Current is null;
                 isUnanswered |= _acceptedAt is { } at && time.GetElapsedTime(at) >= TransportLimits.HandshakeTime / 2;
             }
 
@@ -215,30 +215,30 @@ internal sealed partial class Link(
         _isUnanswered = isUnanswered && !stood;
         _failures = [.. failures.OfType<TransportException>()];
         Fail(
-            troubles.Count == 0 ? $"No address of voter {Name} is known." : string.Join("; ", troubles),
-            isTrouble || troubles.Count == 0
+            reasons.Count == 0 ? $"No address of voter {Name} is known." : string.Join("; ", reasons),
+            isLasting || reasons.Count == 0
         );
         return stood;
     }
 
-    private void Fail(string trouble, bool isTrouble = false)
+    private void Fail(string reason, bool isLasting = false)
     {
-        Trouble = trouble;
+        Failure = reason;
         if (_connecting.Task.IsCompleted)
         {
             _connecting = NewAttempt();
         }
 
-        _connecting.TrySetException(new TransportException($"Voter {Name} cannot be reached: {trouble}"));
+        _connecting.TrySetException(new TransportException($"Voter {Name} cannot be reached: {reason}"));
 
         // Logs anew when a voter that was away now answers, but fails the handshake.
-        var what = isTrouble ? "trouble" : "away";
+        var what = isLasting ? "lasting" : "away";
         if (
             !_stopping.IsCancellationRequested
-            && _startLogs.HasNews(what, isTrouble, time.GetElapsedTime(_createdAt), out var isWarning)
+            && _startLogs.HasNews(what, isLasting, time.GetElapsedTime(_createdAt), out var isWarning)
         )
         {
-            LogUnreachable(isWarning ? LogLevel.Warning : LogLevel.Information, Name, trouble);
+            LogUnreachable(isWarning ? LogLevel.Warning : LogLevel.Information, Name, reason);
         }
     }
 
@@ -267,7 +267,7 @@ internal sealed partial class Link(
             .RunAsync(token => ShakeHandsAsync(frames, token))
             .ConfigureAwait(false);
         var connection = new ClientConnection(frames, peer, time) { OnAddresses = OnAddresses };
-        (Trouble, _failures, _isUnanswered) = ("", [], false);
+        (Failure, _failures, _isUnanswered) = ("", [], false);
         _connecting.TrySetResult(connection);
         _startLogs.End();
         LogConnected(peer.ToString(), address == $"{remote}" ? address : $"{address} ({remote})");

@@ -37,22 +37,22 @@ internal sealed class ClusteringHealthCheck(ClusteringNode node) : IHealthCheck
         }
 
         // Also if the spare waits for a vote: that needs the rolling restart to go on, which may wait for this check.
-        if (voter is { IsSpare: true, Trouble.Length: 0 })
+        if (voter is { IsSpare: true, Finding.Length: 0 })
         {
             return Task.FromResult(HealthCheckResult.Healthy($"{node.Name} is a spare for the clustering voters."));
         }
 
-        var trouble =
-            voter.Trouble.Length > 0 ? voter.Trouble
+        var finding =
+            voter.Finding.Length > 0 ? voter.Finding
             : voter.HasLeader ? ""
             : "it knows no leader. It has no vote yet, or no majority of the voters answers it, or another one took its "
                 + "place while it was away";
         return Task.FromResult(
-            trouble.Length == 0
+            finding.Length == 0
                 ? HealthCheckResult.Healthy($"The clustering voter {node.Name} takes part.")
                 : new HealthCheckResult(
                     context.Registration.FailureStatus,
-                    $"The clustering voter {node.Name} does not vote: {trouble.TrimEnd('.')}. {Remedies.VoterIdle(node.Name)}"
+                    $"The clustering voter {node.Name} does not vote: {finding.TrimEnd('.')}. {Remedies.VoterIdle(node.Name)}"
                 )
         );
     }

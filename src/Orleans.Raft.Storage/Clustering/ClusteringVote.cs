@@ -20,7 +20,7 @@ internal sealed class ClusteringVote(ClusteringNode node) : IClusteringVote, IHe
 
     /// <inheritdoc/>
     public IEnumerable<Finding> Find() =>
-        node.Voter is { Trouble: { Length: > 0 } cause }
+        node.Voter is { Finding: { Length: > 0 } cause }
             ? [Finding.Degraded($"The voter {node.Name} does not vote: {cause}", Remedies.VoterIdle(node.Name))]
             : [];
 
@@ -55,7 +55,7 @@ internal sealed class ClusteringVote(ClusteringNode node) : IClusteringVote, IHe
         {
             Name = node.Name,
             Voters = { node.Table?.Voters.Values.Select(static voter => voter.Name) ?? [] },
-            IsWorking = node.Voter is { HasLeader: true, Trouble.Length: 0, Damage: null },
+            IsWorking = node.Voter is { HasLeader: true, Finding.Length: 0, Damage: null },
             Directory = node.Data?.Directory ?? "",
             Serves = node.Data?.Serves() is true,
             HasNoData = node.Data?.HasData() is false,

@@ -100,7 +100,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         Replica is null && _silo.Progress.IsSettled && Placement?.StayingOn(_siloSettings.Silo) is null;
 
     /// <summary>Why it takes no part; empty while it does, or is a spare.</summary>
-    public string Trouble =>
+    public string Finding =>
         _silo.Progress is { Refusal: null, Restoring: { } restoring } ? restoring
         : Replica is { Fault: { } fault } ? $"Voter {Name} of the clustering group has stopped: {fault}"
         : _silo.Progress.Refusal is { } refusal ? refusal
@@ -497,7 +497,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         _voters.OnHeard(request.Name);
         if (await _silo.Peers.AskBootstrapAsync(newcomer).ConfigureAwait(false) is not { } answer)
         {
-            return Answer.Busy(ReplacementWait.DescribeSilence(request.Name, _voters.LinkTo(newcomer)?.Trouble));
+            return Answer.Busy(ReplacementWait.DescribeSilence(request.Name, _voters.LinkTo(newcomer)?.Failure));
         }
 
         var store = answer.Store.ToIdentity();

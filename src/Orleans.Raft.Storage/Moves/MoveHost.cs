@@ -110,14 +110,14 @@ internal sealed class MoveHost
             await Move.Held.LoadAsync().WaitAsync(MovePeers.Timeout, Move.Time);
         }
 
-        RaftMoveProblem[] trouble = Move.Watch.Trouble is var (cause, _, advice)
+        RaftMoveProblem[] finding = Move.Watch.Finding is var (cause, _, advice)
             ? [new(null, $"The move is stuck, because {cause}. {advice}")]
             : [];
         RaftMoveProblem[] failure = _driver.Failure is { } reason ? [new(null, reason)] : [];
         return new(
             Move.Declared.IsOutward,
             _driver.Copy,
-            [.. trouble, .. failure, .. _mirror.Problems],
+            [.. finding, .. failure, .. _mirror.Problems],
             Move.Inserts.Awaited
         );
     }
@@ -126,7 +126,7 @@ internal sealed class MoveHost
     private IEnumerable<Finding> Report()
     {
         var (provider, other) = ($"'{Move.Provider}'", $"'{Move.Other.Name}'");
-        if (Move.Watch.Trouble is var (cause, failsCalls, _))
+        if (Move.Watch.Finding is var (cause, failsCalls, _))
         {
             var text = $"The move of {provider} is stuck, because {cause}.";
             yield return failsCalls

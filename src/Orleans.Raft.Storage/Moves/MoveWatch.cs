@@ -22,7 +22,7 @@ internal sealed partial class MoveWatch(ProviderMove move)
     private bool _isRecorded;
 
     /// <summary>What is wrong with the other storage, whether calls fail for it, and what to do; null if nothing is.</summary>
-    public (string Cause, bool FailsCalls, string Advice)? Trouble =>
+    public (string Cause, bool FailsCalls, string Advice)? Finding =>
         (move.Note, $"'{move.Other.Name}'") switch
         {
             ({ Phase: RaftMovePhase.Moving, IsResumed: true }, var other) => (

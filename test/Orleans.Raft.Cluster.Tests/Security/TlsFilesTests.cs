@@ -120,11 +120,11 @@ public sealed class TlsFilesTests : IDisposable
         var renewed = Root.Issue("renewed");
         Write(renewed.Chain, Silo.KeyPem, Root.Pem);
         Pass(1);
-        Assert.Null(files.Trouble);
+        Assert.Null(files.Finding);
         Pass(5);
-        Assert.Contains("does not match", files.Trouble, StringComparison.Ordinal);
+        Assert.Contains("does not match", files.Finding, StringComparison.Ordinal);
         Assert.Single(CertificateFindings.WhyNotStop([ReportOf("s1", files)], "s1"));
-        Assert.Contains(files.Trouble!, Assert.Single(_lines.Lines), StringComparison.Ordinal);
+        Assert.Contains(files.Finding!, Assert.Single(_lines.Lines), StringComparison.Ordinal);
         Assert.Equal("CN=silo", files.Server.ServerCertificateContext!.TargetCertificate.Subject);
         Assert.Equal("certificate-files", Assert.Single(CertificateFindings.Of([ReportOf("s1", files)])).Kind);
 
@@ -134,7 +134,7 @@ public sealed class TlsFilesTests : IDisposable
         Pass(1);
         Assert.Equal("CN=renewed", files.Server.ServerCertificateContext.TargetCertificate.Subject);
         Assert.Equal("CN=renewed", files.Client.ClientCertificateContext!.TargetCertificate.Subject);
-        Assert.Null(files.Trouble);
+        Assert.Null(files.Finding);
     }
 
     [Fact]

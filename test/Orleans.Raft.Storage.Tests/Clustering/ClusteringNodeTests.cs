@@ -35,7 +35,7 @@ public sealed class ClusteringNodeTests
         cluster.ClusterId = "other";
         var node = await cluster.StartAsync("s1");
         await Until.TrueAsync(
-            () => node.Voter!.Trouble.Contains("ClusterId must not change", StringComparison.Ordinal),
+            () => node.Voter!.Finding.Contains("ClusterId must not change", StringComparison.Ordinal),
             "s1 names the reason"
         );
         var refusal = await Assert.ThrowsAsync<Runtime.OrleansConfigurationException>(() =>

@@ -22,8 +22,8 @@ internal sealed partial class ReplacementWait(ClusteringNode node, string voter,
     private long? _silentSince;
 
     /// <summary>The leader's answer while the newcomer does not answer. Leaders of all releases begin it alike.</summary>
-    public static string DescribeSilence(string newcomer, string? trouble) =>
-        $"{Silence(newcomer)}. It must run, and be named in its own Voters with the address that is dialed. {trouble}";
+    public static string DescribeSilence(string newcomer, string? failure) =>
+        $"{Silence(newcomer)}. It must run, and be named in its own Voters with the address that is dialed. {failure}";
 
     /// <summary>Logs what the replacement waits for.</summary>
     public void Log() => LogWaiting(logger, voter, newcomer, _reason);

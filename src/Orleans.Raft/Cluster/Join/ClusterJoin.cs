@@ -82,7 +82,7 @@ internal sealed partial class ClusterJoin(
                 outcome.WaitsFor
                 + (string.IsNullOrEmpty(outcome.Cause) ? "" : $". Cause: {outcome.Cause.TrimEnd('.')}");
             progress.WaitsFor = reason;
-            if (lines.HasNews(outcome.WaitsFor!, isTrouble: false, settings.Clock.Now, out var isWarning))
+            if (lines.HasNews(outcome.WaitsFor!, isLasting: false, settings.Clock.Now, out var isWarning))
             {
                 var level = isWarning ? LogLevel.Warning : LogLevel.Information;
                 LogWaits(level, settings.Silo, reason);

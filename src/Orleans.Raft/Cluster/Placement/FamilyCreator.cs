@@ -92,7 +92,7 @@ internal sealed partial class FamilyCreator(
     {
         progress.WaitsFor = $"the groups {family} are not made yet: {reason}";
         var lines = _lines.TryGetValue(family, out var found) ? found : _lines[family] = new StartLogPolicy();
-        if (lines.HasNews(reason, isTrouble: false, settings.Clock.Now, out var isWarning))
+        if (lines.HasNews(reason, isLasting: false, settings.Clock.Now, out var isWarning))
         {
             LogWaits(
                 settings.Logger,

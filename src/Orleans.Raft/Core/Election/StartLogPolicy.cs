@@ -19,14 +19,14 @@ internal sealed class StartLogPolicy
     /// True when there is something new to log; the same reason is logged once more when it becomes a warning.
     /// </summary>
     /// <param name="what">What is waited for.</param>
-    /// <param name="isTrouble">True for a problem that will not go away by itself.</param>
+    /// <param name="isLasting">True for a problem that will not go away by itself.</param>
     /// <param name="now">Monotonic time.</param>
-    /// <param name="isWarning">True when the wait has reached <see cref="Limit"/>, or <paramref name="isTrouble"/> is
+    /// <param name="isWarning">True when the wait has reached <see cref="Limit"/>, or <paramref name="isLasting"/> is
     /// set.</param>
-    public bool HasNews(string what, bool isTrouble, TimeSpan now, out bool isWarning)
+    public bool HasNews(string what, bool isLasting, TimeSpan now, out bool isWarning)
     {
         _since ??= now;
-        isWarning = isTrouble || now - _since >= Limit;
+        isWarning = isLasting || now - _since >= Limit;
         if (string.Equals(what, _said, StringComparison.Ordinal) && (_hasWarned || !isWarning))
         {
             return false;

@@ -30,7 +30,7 @@ internal sealed partial class TlsFiles : IDisposable
     private readonly ILogger _logger;
     private readonly ITimer? _timer;
     private volatile TlsIdentity? _current;
-    private volatile string? _trouble;
+    private volatile string? _finding;
     private int _isReading;
 
     // Hashes of the files in use, and of those that were read last; or why those could not be read.
@@ -85,7 +85,7 @@ internal sealed partial class TlsFiles : IDisposable
     public TlsIdentity? Current => _current;
 
     /// <summary>Why the files as they are now are not used; null if they are.</summary>
-    public string? Trouble => _trouble;
+    public string? Finding => _finding;
 
     /// <summary>For the clustering port. Its properties follow the files, and each handshake copies them.</summary>
     public ClusteringPortTls Server { get; }
@@ -167,15 +167,15 @@ internal sealed partial class TlsFiles : IDisposable
                 Use(files);
             }
 
-            _trouble = hash == _used ? null : _trouble;
+            _finding = hash == _used ? null : _finding;
         }
         catch (Exception failure)
         {
             // Catches every exception: one that left a timer's callback would end the process.
             _seen = hash ?? failure.Message;
-            if (_seen == before && _trouble != failure.Message)
+            if (_seen == before && _finding != failure.Message)
             {
-                LogNotUsed(_trouble = failure.Message);
+                LogNotUsed(_finding = failure.Message);
             }
         }
         finally

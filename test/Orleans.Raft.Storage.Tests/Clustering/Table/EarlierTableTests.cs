@@ -177,7 +177,7 @@ public sealed class EarlierTableTests
 
         await cluster.StartAsync("s1");
         await cluster.SeesAsync("s1", static table => table.Voters.Keys.SequenceEqual([1]), "the newcomer has left");
-        Assert.Equal("", cluster["s1"].Voter!.Trouble);
+        Assert.Equal("", cluster["s1"].Voter!.Finding);
     }
 
     [Fact]
@@ -197,7 +197,7 @@ public sealed class EarlierTableTests
 
         await cluster.StartAllAsync();
         await Until.TrueAsync(
-            () => cluster["s3"].Voter!.Trouble.Contains("empty the directory", StringComparison.Ordinal),
+            () => cluster["s3"].Voter!.Finding.Contains("empty the directory", StringComparison.Ordinal),
             "the newcomer says what to do"
         );
         await cluster.StopAsync("s3");
@@ -301,7 +301,7 @@ public sealed class EarlierTableTests
         Assert.Equal([EarlierTable.LogGroup, EarlierTable.StateGroup], store.Groups);
 
         static Task SaysAsync(Link link, string text) =>
-            Until.TrueAsync(() => link.Trouble.Contains(text, StringComparison.Ordinal), $"the link says '{text}'");
+            Until.TrueAsync(() => link.Failure.Contains(text, StringComparison.Ordinal), $"the link says '{text}'");
     }
 
     [Fact]

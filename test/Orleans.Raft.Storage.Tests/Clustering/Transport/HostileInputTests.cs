@@ -76,7 +76,7 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
         }
 
         Assert.InRange(refused, Inputs / 4, Inputs);
-        Assert.Equal("", voter.Trouble);
+        Assert.Equal("", voter.Finding);
         await ReadAsync();
         var grown = GC.GetTotalMemory(true) - before;
         output.WriteLine($"{refused} of {Inputs} were refused; memory grew by {grown} bytes");

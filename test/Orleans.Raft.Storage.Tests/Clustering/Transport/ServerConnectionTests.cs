@@ -66,7 +66,7 @@ public sealed class ServerConnectionTests
                 await Until.TrueAsync(
                     () =>
                         link.Peer is not null
-                        || link.Trouble.Contains(server.Port.ToString(), StringComparison.Ordinal),
+                        || link.Failure.Contains(server.Port.ToString(), StringComparison.Ordinal),
                     "the silo is let in or not"
                 );
                 Assert.NotNull(link.Peer);

@@ -57,7 +57,7 @@ public sealed class TlsFailureTests(ITestOutputHelper output) : IDisposable
         await using (server)
         {
             await Until.TrueAsync(() => link.IsUnanswered, "the first handshake is under way");
-            await AdvanceUntilAsync(() => link.Trouble.Contains("took longer than 5 s", StringComparison.Ordinal));
+            await AdvanceUntilAsync(() => link.Failure.Contains("took longer than 5 s", StringComparison.Ordinal));
             Assert.True(link.IsUnanswered);
         }
 
@@ -71,7 +71,7 @@ public sealed class TlsFailureTests(ITestOutputHelper output) : IDisposable
                     _time.Advance(was ? TimeSpan.Zero : TimeSpan.FromSeconds(0.5));
                     return was;
                 },
-                () => link.Trouble
+                () => link.Failure
             );
     }
 
@@ -110,7 +110,7 @@ public sealed class TlsFailureTests(ITestOutputHelper output) : IDisposable
         await Assert.ThrowsAsync<TransportException>(() =>
             refusing.AskAsync(FrameKind.Read, default, CancellationToken.None)
         );
-        Assert.Contains("the cause", refusing.Trouble, StringComparison.Ordinal);
+        Assert.Contains("the cause", refusing.Failure, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -76,7 +76,7 @@ public sealed class DamagedVoterTests(ITestOutputHelper output) : IDisposable
 
         var voter = (await cluster.StartAsync("s1", OnlyFirst(cluster))).Voter!;
         await Until.TrueAsync(
-            () => voter.Self.Incarnation != Guid.Empty || voter.Trouble.Contains("no silo of its cluster answers"),
+            () => voter.Self.Incarnation != Guid.Empty || voter.Finding.Contains("no silo of its cluster answers"),
             "s1 has looked for its table"
         );
         Assert.Equal(Guid.Empty, voter.Self.Incarnation);

@@ -96,7 +96,7 @@ public sealed class MovingVoteTests(ITestOutputHelper output) : IAsyncLifetime
         await StartAsync("123", list: "1234");
         await Until.TrueAsync(
             () =>
-                _cluster["s1"].Voter!.Trouble.Contains("s4 does not answer", StringComparison.Ordinal)
+                _cluster["s1"].Voter!.Finding.Contains("s4 does not answer", StringComparison.Ordinal)
                 || _cluster["s1"].Table is not null,
             "s1 has asked the others"
         );

@@ -51,7 +51,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Stores.Wipe("s1");
         await _cluster.StartAsync("s1");
         await Until.TrueAsync(
-            () => _cluster["s1"].Voter!.Trouble.Contains("ReplacementDelay", StringComparison.Ordinal),
+            () => _cluster["s1"].Voter!.Finding.Contains("ReplacementDelay", StringComparison.Ordinal),
             "s1 says what is to be done"
         );
         await ReplaceAsync("s2", "s1", "s1");
@@ -148,7 +148,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Stores.Wipe("s1");
         await _cluster.StartAsync("s1");
         await Until.TrueAsync(
-            () => _cluster["s1"].Voter!.Trouble.Contains("127.0.0.1:2@2", StringComparison.Ordinal),
+            () => _cluster["s1"].Voter!.Finding.Contains("127.0.0.1:2@2", StringComparison.Ordinal),
             "s1 says who has its name"
         );
         Assert.Equal([1, 2, 3], (await VotersAsync("s3")).Select(voter => voter.Replica));

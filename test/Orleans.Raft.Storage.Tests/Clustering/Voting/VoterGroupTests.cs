@@ -42,11 +42,11 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.StartAsync("s1");
         await _cluster.StartAsync("s2");
         await Until.TrueAsync(
-            () => _cluster["s2"].Voter!.Trouble.Contains("s3 does not answer", StringComparison.Ordinal),
+            () => _cluster["s2"].Voter!.Finding.Contains("s3 does not answer", StringComparison.Ordinal),
             "s2 says that s3 is missing"
         );
         await Until.TrueAsync(
-            () => _cluster["s1"].Voter!.Trouble.Contains("s3 does not answer", StringComparison.Ordinal),
+            () => _cluster["s1"].Voter!.Finding.Contains("s3 does not answer", StringComparison.Ordinal),
             "s1 says so, too"
         );
         Assert.Null(_cluster["s1"].Voter!.Table);
@@ -148,7 +148,7 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Stores.Wipe("s2");
         await _cluster.StartAsync("s2");
         await Until.TrueAsync(
-            () => _cluster["s2"].Voter!.Trouble.Contains("the directory is new", StringComparison.Ordinal),
+            () => _cluster["s2"].Voter!.Finding.Contains("the directory is new", StringComparison.Ordinal),
             "s2 is recognized"
         );
         Assert.Equal(["127.0.0.1:1@1"], (await ReadAsync("s2")).Rows.Keys);
@@ -181,16 +181,16 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.StartAsync("s1");
         await _cluster.StartAsync("s2");
         await Until.TrueAsync(
-            () => _cluster["s1"].Voter!.Trouble.Contains("s3 does not answer", StringComparison.Ordinal),
+            () => _cluster["s1"].Voter!.Finding.Contains("s3 does not answer", StringComparison.Ordinal),
             "s1 waits for s3"
         );
         await _cluster.StartAsync("s3");
         await Until.TrueAsync(
-            () => _cluster["s1"].Voter!.Trouble.Contains("A majority of the voters", StringComparison.Ordinal),
+            () => _cluster["s1"].Voter!.Finding.Contains("A majority of the voters", StringComparison.Ordinal),
             "s1 is recognized"
         );
         await Until.TrueAsync(
-            () => _cluster["s2"].Voter!.Trouble.Contains("A majority of the voters", StringComparison.Ordinal),
+            () => _cluster["s2"].Voter!.Finding.Contains("A majority of the voters", StringComparison.Ordinal),
             "s2 is recognized"
         );
         await _cluster.SeesAsync("s3", static view => view.Rows.ContainsKey("127.0.0.1:1@1"), "s3 has kept the row");
@@ -334,7 +334,7 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
 
         await Task.WhenAll(_cluster.StartAsync("s1"), _cluster.StartAsync("s2"));
         await Until.TrueAsync(
-            () => _cluster["s1"].Voter!.Trouble.Contains("A majority of the voters", StringComparison.Ordinal),
+            () => _cluster["s1"].Voter!.Finding.Contains("A majority of the voters", StringComparison.Ordinal),
             "s1 waits for the majority that is lost"
         );
         Assert.Null(_cluster["s1"].Voter!.Table);

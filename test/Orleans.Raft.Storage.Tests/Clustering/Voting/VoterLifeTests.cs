@@ -46,7 +46,7 @@ public sealed class VoterLifeTests(ITestOutputHelper output) : IAsyncLifetime
             "it is not let in"
         );
         await Until.TrueAsync(
-            () => _cluster["s3"].Voter!.Trouble.Contains("restored or copied", StringComparison.Ordinal),
+            () => _cluster["s3"].Voter!.Finding.Contains("restored or copied", StringComparison.Ordinal),
             "it notices itself"
         );
     }
@@ -73,10 +73,10 @@ public sealed class VoterLifeTests(ITestOutputHelper output) : IAsyncLifetime
         );
         link.Start();
         await Until.TrueAsync(
-            () => link.Trouble.Contains("still answers at its address", StringComparison.Ordinal),
+            () => link.Failure.Contains("still answers at its address", StringComparison.Ordinal),
             "the copy is refused"
         );
-        Assert.Equal("", _cluster[follower].Voter!.Trouble);
+        Assert.Equal("", _cluster[follower].Voter!.Finding);
         await using var again = new Link(
             leader,
             new Handshake("test", "secret", () => original),
@@ -97,7 +97,7 @@ public sealed class VoterLifeTests(ITestOutputHelper output) : IAsyncLifetime
         await PutBackAsync("s3", introduced: 0, opened: 5);
         var copy = (Voter)(await _cluster.StartAsync("s3")).Voter!;
         await Until.TrueAsync(
-            () => copy.Trouble.Contains("an earlier copy", StringComparison.Ordinal),
+            () => copy.Finding.Contains("an earlier copy", StringComparison.Ordinal),
             "it is refused"
         );
         await copy.Announcing.WaitAsync(Until.Limit);
