@@ -155,6 +155,11 @@ internal static class RestoreScenarios
             await RequireRefusedAsync(() => silo.Process.CallAsync(RestoreAsync), "Another restore has begun");
             await silos.AssertHasAsync(0, 1, "new");
 
+            approvals = 0;
+            await silos.WriteAsync(0, 0, "new");
+            await RequireRefusedAsync(() => silo.Process.CallAsync(RestoreAsync), "Another restore has begun");
+            await silos.AssertHasAsync(0, 2, "new");
+
             // The run is overtaken after its preparation and its only chunk were approved.
             Task RestoreAsync() =>
                 silo.Services.GetRequiredService<BackupSilo>()
