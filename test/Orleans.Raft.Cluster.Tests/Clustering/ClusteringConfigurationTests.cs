@@ -104,6 +104,7 @@ public sealed class ClusteringConfigurationTests : IDisposable
         silo.Services.GetRequiredService<SlowToDispose>();
         silo.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => starting);
+        await FailedStart.StopDirectoryAsync(silo);
         warnings.Lines.Clear();
         await ((IAsyncDisposable)silo).DisposeAsync();
         Assert.Empty(warnings.Lines);
