@@ -7,7 +7,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Admin;
 
 /// <summary>The tool against running silos.</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class OperatorTests
 {
     [Fact]

@@ -8,7 +8,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Admin;
 
 /// <summary>The tool against silos that hold the membership table: one voter and two spares.</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class VoterCommandTests : IAsyncLifetime, IDisposable
 {
     private readonly TemporaryDirectory _directory = new();

@@ -13,7 +13,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Advice;
 
 /// <summary>Follows the advice that is printed while no replica can be placed.</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class PlacementAdviceTests
 {
     [Fact]

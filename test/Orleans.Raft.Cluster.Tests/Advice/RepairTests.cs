@@ -12,7 +12,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Advice;
 
 /// <summary>An operator who follows the status where the autopilot does not help. The health check must say the same.</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class RepairTests
 {
     [Fact]

@@ -11,7 +11,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Failure;
 
 /// <summary>The application's grain call filters see Raft's calls between silos, too.</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class CallFilterTests
 {
     private const string Cause = "UnauthorizedAccessException: No tenant.";

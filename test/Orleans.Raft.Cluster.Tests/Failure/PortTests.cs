@@ -9,7 +9,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Failure;
 
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class PortTests
 {
     private readonly int[] _ports = SiloSet.FreePorts(2);

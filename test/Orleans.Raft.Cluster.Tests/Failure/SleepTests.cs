@@ -6,7 +6,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Failure;
 
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class SleepTests
 {
     [Fact]

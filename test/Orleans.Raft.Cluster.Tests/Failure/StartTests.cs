@@ -5,7 +5,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Failure;
 
 /// <summary>Raft answers before Orleans does (docs/internals/safety.md#replicas-before-grains).</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class StartTests : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();

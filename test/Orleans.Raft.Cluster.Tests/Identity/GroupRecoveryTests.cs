@@ -11,6 +11,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 /// <summary>
 /// Five silos with three copies of each group, two of which are lost. The control group is on the founders s1 to s3.
 /// </summary>
+[Trait("Pace", "Light")]
 public sealed class GroupRecoveryTests : IDisposable
 {
     private const int Groups = 5;

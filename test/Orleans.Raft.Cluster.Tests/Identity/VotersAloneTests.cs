@@ -8,7 +8,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Identity;
 
 /// <summary>Silos that know each other by <c>RaftClusteringOptions.Voters</c> and nothing else.</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class VotersAloneTests : IDisposable
 {
     private readonly TemporaryDirectory _data = new();

@@ -9,7 +9,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Management;
 
 /// <summary>Holders beside workers that come and go, on real disks.</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class WorkerTests : IDisposable
 {
     private readonly TemporaryDirectory _data = new();

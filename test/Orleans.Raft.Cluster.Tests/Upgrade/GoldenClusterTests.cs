@@ -13,7 +13,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 /// table, states and reminders, and the backup files. <see cref="GoldenCluster"/> describes the data, and
 /// <c>eng/write-golden-data.sh</c> makes it. Each release adds a file, and no file is ever changed.
 /// </summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class GoldenClusterTests : IDisposable
 {
     private const string Nothing = "-";
