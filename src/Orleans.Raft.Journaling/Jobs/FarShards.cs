@@ -125,7 +125,10 @@ internal sealed class FarShards(IServiceProvider services, ILocalDurableJobManag
         {
             // Orleans claims a shard before it reads it. Another silo may be able to read this one.
             var journal = storage.CreateStorage(JobShards.IdOf(name));
-            await JobShards.TryDisownAsync(journal, owner => owner.Equals(_self), CancellationToken.None);
+            await storage.Jobs.RepeatAsync(
+                () => JobShards.TryDisownAsync(journal, owner => owner.Equals(_self), CancellationToken.None),
+                CancellationToken.None
+            );
             throw;
         }
     }
