@@ -31,7 +31,7 @@ internal sealed class Pacer(TimeProvider time, Func<int> restraint)
     // Work with short steps is not to starve behind work with long ones.
     private const int MostRestPerWork = 100;
 
-    private const int LargestStepBytes = 4 << 20;
+    private const int LargestStepBytes = 1 << 20;
 
     // A longer step has mostly waited, as for an election.
     private static readonly TimeSpan LongestStep = TimeSpan.FromMilliseconds(500);
@@ -54,7 +54,7 @@ internal sealed class Pacer(TimeProvider time, Func<int> restraint)
     public static double LeastShare => ShareAt(SiloLoad.MostRestraint);
 
     /// <summary>The most that a step should move. Rests alone would not help the calls that wait behind a step.</summary>
-    public int StepBytes => LargestStepBytes >> Math.Min(restraint(), OneAtATime);
+    public int StepBytes => LargestStepBytes >> (Math.Min(restraint(), OneAtATime) / 2);
 
     private TimeSpan Now => time.GetElapsedTime(_origin);
 
