@@ -8,7 +8,7 @@ namespace Orleans.Raft.Cluster;
 internal sealed record FamilySplitting(Func<int> ReadGroups, string? Refusal = null)
 {
     private const string WasBacked =
-        "the provider has had a backing storage, which may still keep payloads. To get more groups, move its states to "
+        "the provider has had a backing storage, which may still keep payloads. To get more groups, copy its states to "
         + "a new provider";
 
     private volatile bool _wasBacked;
