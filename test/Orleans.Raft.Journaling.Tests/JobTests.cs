@@ -251,12 +251,7 @@ public sealed class JobTests
     private static async Task<DurableJob> LeaveAsync(JournalSilo silo, ScheduleJobRequest request, int hours)
     {
         var (manager, start) = (silo.Services.GetRequiredService<JobShardManager>(), request.DueTime);
-        var left = await manager.CreateShardAsync(
-            start,
-            start.AddHours(hours),
-            new Dictionary<string, string>(),
-            None
-        );
+        var left = await manager.CreateShardAsync(start, start.AddHours(hours), new Dictionary<string, string>(), None);
         var job = await left.TryScheduleJobAsync(request, None);
         await manager.UnregisterShardAsync(left, None);
         return job!;

@@ -105,8 +105,7 @@ internal static class LargeRestoreScenarios
         int silo,
         SimSink files,
         Action<RaftBackupProgress> onWritten
-    ) =>
-        silos.Service<IRaftBackups>(silo).RestoreAsync(Backup, files, progress: new Written(onWritten));
+    ) => silos.Service<IRaftBackups>(silo).RestoreAsync(Backup, files, progress: new Written(onWritten));
 
     private static async Task<SimSink> BackUpAsync(World world)
     {

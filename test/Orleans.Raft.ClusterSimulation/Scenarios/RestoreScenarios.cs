@@ -162,7 +162,8 @@ internal static class RestoreScenarios
 
             // The run is overtaken after its preparation and its only chunk were approved.
             Task RestoreAsync() =>
-                silo.Services.GetRequiredService<BackupSilo>()
+                silo
+                    .Services.GetRequiredService<BackupSilo>()
                     .Families.First(static one => one.Name == SiloServices.Storage)
                     .RestoreAsync(
                         saved.ToAsyncEnumerable(),
@@ -295,8 +296,7 @@ internal static class RestoreScenarios
 
     private static async Task<Scene> StartAsync(World world, int count, Action<RaftGrainStorageOptions>? more = null)
     {
-        var silos = new Scene(world, count, orleans =>
-            orleans
+        var silos = new Scene(world, count, orleans => orleans
                 .AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions options) =>
                 {
                     options.Groups = 1;
@@ -308,8 +308,7 @@ internal static class RestoreScenarios
                     Streams,
                     static options => options.Groups = 1,
                     static stream => stream.ConfigureStreamPubSub(Orleans.Streams.StreamPubSubType.ImplicitOnly)
-                )
-        );
+                ));
         await silos.StartAsync([.. Enumerable.Range(0, count)]);
         await Health.AwaitAsync(silos.Cluster);
         return silos;
