@@ -84,16 +84,23 @@ if (roundTrips is null || roundTrips.Length > benchmark.MostRoundTrips)
     return 2;
 }
 
+var arguments = new BenchmarkArguments(rounds, seconds, data, rest);
+var name = arguments.Option("--section") ?? benchmark.Name;
+if (write && !Report.Has(name))
+{
+    Console.Error.WriteLine($"{Report.Page} has no section '{name}'. Add its two marks, or leave out --write.");
+    return 2;
+}
+
 Directory.CreateDirectory(data);
 try
 {
     using var links = roundTrips.Length > 0 ? await Links.StartAsync(data, roundTrips) : null;
-    var arguments = new BenchmarkArguments(rounds, seconds, data, rest);
     var section = await benchmark.RunAsync(arguments);
     Console.WriteLine(section);
     if (write)
     {
-        Report.Write(arguments.Option("--section") ?? benchmark.Name, section);
+        Report.Write(name, section);
     }
     return 0;
 }

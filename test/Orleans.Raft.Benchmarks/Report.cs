@@ -39,19 +39,16 @@ internal static class Report
                 + $"`-- {string.Join(' ', Environment.GetCommandLineArgs().Skip(1).Where(word => word != "--write"))}`."
         ) + Links.Describe();
 
-    /// <summary>Replaces the section, or appends it, and draws the charts again.</summary>
+    /// <summary>Whether the page has a section. It has none for the benchmarks that serve profiles.</summary>
+    public static bool Has(string name) => File.ReadLines(Page).Contains($"<!-- {name} -->");
+
+    /// <summary>Replaces the section, and draws the charts again.</summary>
     public static void Write(string name, string section)
     {
-        var (begin, end) = ($"<!-- {name} -->", $"<!-- end of {name} -->");
-        var text = File.ReadAllText(Page);
+        var (begin, text) = ($"<!-- {name} -->", File.ReadAllText(Page));
         var from = text.IndexOf(begin, StringComparison.Ordinal);
-        var to = text.IndexOf(end, StringComparison.Ordinal);
-        var block = $"{begin}\n{section.Trim()}\n{end}";
-        text =
-            from >= 0 && to > from
-                ? string.Concat(text.AsSpan(0, from), block, text.AsSpan(to + end.Length))
-                : $"{text.TrimEnd()}\n\n{block}\n";
-        File.WriteAllText(Page, text);
+        var to = text.IndexOf($"<!-- end of {name} -->", from, StringComparison.Ordinal);
+        File.WriteAllText(Page, $"{text[..from]}{begin}\n{section.Trim()}\n{text[to..]}");
         HeadlineCharts.Write(Page);
         Console.WriteLine($"Written to {Page}");
     }

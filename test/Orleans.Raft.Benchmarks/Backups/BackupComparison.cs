@@ -52,6 +52,23 @@ internal static class BackupComparison
         var again = await RestoreAsync(own, size.States, "after");
         var chainBefore = await RestoreAsync(other, ChainStates, "chain", "--delay", Delay);
         var chainAfter = await RestoreAsync(own, ChainStates, "chain", "--delay", Delay);
+        (string Work, double Before, double After)[] rows =
+        [
+            ("A restore", before.Restore, again.Restore),
+            ("A restore of an earlier release's backup", before.Restore, after.Restore),
+            ("A full backup", before.Backup, after.Backup),
+            ("A full backup that is read back", before.Backup + before.Verification, after.Backup + after.Verification),
+            (
+                $"A restore of {increments} increments from a store that answers after {Delay} ms",
+                chainBefore.Restore,
+                chainAfter.Restore
+            ),
+        ];
+        foreach (var (work, old, now) in rows)
+        {
+            Console.Error.WriteLine($"{work}: {old / now:N1} times as fast as the {old:N1} s of {revision}");
+        }
+
         return $"""
             ## Backups
 
@@ -60,21 +77,9 @@ internal static class BackupComparison
             ends when a query answers.
             The chain has {ChainStates:N0} states, of which each increment changes {ChangedStates}.
 
-            | Seconds | {revision} | This revision | Times as fast |
-            | --- | ---: | ---: | ---: |
-            {Row($"Restoring a backup of {revision}", before.Restore, after.Restore)}
-            {Row("Restoring each revision's own backup", before.Restore, again.Restore)}
-            {Row("A full backup", before.Backup, after.Backup)}
-            {Row(
-                "A full backup that is read back",
-                before.Backup + before.Verification,
-                after.Backup + after.Verification
-            )}
-            {Row(
-                $"Restoring {increments} increments from a store that answers after {Delay} ms",
-                chainBefore.Restore,
-                chainAfter.Restore
-            )}
+            | Work | Seconds |
+            | --- | ---: |
+            {string.Join('\n', rows.Select(static row => Row(row.Work, row.After)))}
 
             {Report.Machine()}
             """;
@@ -92,8 +97,8 @@ internal static class BackupComparison
         }
     }
 
-    private static string Row(string name, double before, double after) =>
-        string.Create(CultureInfo.InvariantCulture, $"| {name} | {before:N1} | {after:N1} | {before / after:N1} |");
+    private static string Row(string name, double seconds) =>
+        string.Create(CultureInfo.InvariantCulture, $"| {name} | {seconds:N1} |");
 
     private static GrainId GrainOf(int number) => GrainId.Create(State, Purchase.KeyOf(number));
 

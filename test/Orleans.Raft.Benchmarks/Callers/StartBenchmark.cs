@@ -9,21 +9,14 @@ namespace Orleans.Raft.Benchmarks.Callers;
 /// </summary>
 internal sealed class StartBenchmark : IBenchmark
 {
-    private const string Optimized = "TieredPGO=0,TC_QuickJit=0";
-
     private static readonly Setting Defaults = new("defaults", "The defaults", "");
 
     private static readonly Setting[] All =
     [
-        new("optimized", "Without `TieredPGO` and `TieredCompilationQuickJit`", Optimized),
-        new("pool", "The same with `DOTNET_HillClimbing_Disable=1`", $"{Optimized},HillClimbing_Disable=1"),
-        new(
-            "spin",
-            "The same with `DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0` too",
-            $"{Optimized},HillClimbing_Disable=1,ThreadPool_UnfairSemaphoreSpinLimit=0"
-        ),
-        new("placed", "The defaults with `UseRaftPlacement`", "", Documents.Placed),
-        new("groups", "The defaults with 6 groups", "", "raft-6"),
+        new("optimized", "Without `TieredPGO` and `TieredCompilationQuickJit`", "TieredPGO=0,TC_QuickJit=0"),
+        new("pool", "With `DOTNET_HillClimbing_Disable=1`", "HillClimbing_Disable=1"),
+        new("placed", "With `UseRaftPlacement`", "", Documents.Placed),
+        new("groups", "With 6 groups instead of 16", "", "raft-6"),
     ];
 
     public string Name => "start";
@@ -82,7 +75,7 @@ internal sealed class StartBenchmark : IBenchmark
 
         var cells = $"| {setting.Text} | {start:0} | {rates[0]:N0} | {rates.Average():N0} |";
         Console.Error.WriteLine($"{cells} {string.Join(' ', rates.Select(static rate => $"{rate:0}"))}");
-        await CallersBenchmark.WarmUpAsync(load, seconds: setting.Runtime is "" ? 40 : 10);
+        await CallersBenchmark.WarmUpAsync(load, seconds: setting.Name is "optimized" ? 10 : 40);
         return (load, cells);
     }
 

@@ -4,8 +4,7 @@ namespace Orleans.Raft.Benchmarks.Outages;
 
 /// <summary>
 /// What the loss of a silo costs a client's callers, beside Orleans with its membership and its states in a Redis that
-/// never fails. Each measurement has a new cluster. With <c>--write</c>, the page keeps the rows that were not
-/// measured.
+/// never fails. Each measurement has a new cluster.
 /// </summary>
 internal sealed class OutageBenchmark : IBenchmark
 {
@@ -65,37 +64,21 @@ internal sealed class OutageBenchmark : IBenchmark
             );
         }
 
-        if (Environment.GetCommandLineArgs().Contains("--write"))
+        if (
+            Environment.GetCommandLineArgs().Contains("--write")
+            && measured.GetValueOrDefault("silent") is ({ } usual, { } other)
+            && measured.TryGetValue("silent-6s", out var sooner)
+        )
         {
-            lines.AddRange(
-                File.ReadLines(Report.Page)
-                    .SkipWhile(static line => line != Head)
-                    .Skip(2)
-                    .TakeWhile(static line => line.StartsWith('|'))
+            OutageChart.Save(
+                ("Orleans on Redis", other),
+                ("Orleans.Raft", usual),
+                ("Orleans.Raft, EvictAfter 6 s", sooner.Raft)
             );
-            if (
-                measured.GetValueOrDefault("silent") is ({ } raft, { } redis)
-                && measured.TryGetValue("silent-6s", out var sooner)
-            )
-            {
-                OutageChart.Save(
-                    ("Orleans on Redis", redis),
-                    ("Orleans.Raft", raft),
-                    ("Orleans.Raft, EvictAfter 6 s", sooner.Raft)
-                );
-            }
         }
 
-        var rows = lines.DistinctBy(PlaceOf).OrderBy(PlaceOf);
-        return $"{Head}\n| --- | --- | --- | ---: | ---: |\n{string.Join('\n', rows)}\n\n"
-            + $"Measured at {Report.Release} on {Environment.ProcessorCount} cores and .NET {Environment.Version} "
-            + "with `-- outages`, one run for each cell.";
-    }
-
-    private static (int Row, string Victim) PlaceOf(string line)
-    {
-        var cells = line.Split('|', StringSplitOptions.TrimEntries);
-        return (Array.IndexOf(All, Find(cells[1])), cells[3]);
+        return $"{Head}\n| --- | --- | --- | ---: | ---: |\n{string.Join('\n', lines)}\n\n"
+            + $"Each cell is one run. {Report.Machine()}";
     }
 
     private static Row Find(string name) =>

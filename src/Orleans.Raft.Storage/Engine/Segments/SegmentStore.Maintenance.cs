@@ -167,7 +167,7 @@ internal sealed partial class SegmentStore
     }
 
     /// <summary>
-    /// Zero-filling saves each later fsync about 60 µs on the disks measured (docs/benchmarks.md, the two floors). Such
+    /// Zero-filling saves each later fsync about 60 µs on the disks measured (the benchmark <c>log</c>). Such
     /// a disk writes 64 KiB in that time, so with larger sync batches the zeros cost more than they save.
     /// </summary>
     private bool AreBatchesSmall()
