@@ -8,9 +8,7 @@ FROM mcr.microsoft.com/dotnet/sdk:10.0 AS build
 WORKDIR /source
 COPY . .
 # CHANGE: your silo's project. With --use-current-runtime, only this platform's RocksDB is included.
-# The two properties let a new silo reach its full rate sooner (docs/production.md, "The first minute").
-RUN dotnet publish samples/WebSilo --use-current-runtime --no-self-contained -o /out/app \
-    -p:TieredCompilationQuickJit=false -p:TieredPGO=false
+RUN dotnet publish samples/WebSilo --use-current-runtime --no-self-contained -o /out/app
 # CHANGE: outside this repository, install the tool from the folder with your packages instead:
 #   dotnet tool install Orleans.Raft.Tool --add-source FOLDER --tool-path /out/tool
 RUN dotnet publish src/Orleans.Raft.Tool --use-current-runtime --no-self-contained -o /out/tool \
@@ -26,8 +24,6 @@ USER $APP_UID
 VOLUME /data
 WORKDIR /app
 ENV PATH="/opt/orleans-raft:$PATH" ASPNETCORE_URLS="http://*:8080" ASPNETCORE_HTTP_PORTS=""
-# CHANGE: remove this line if most reads come from the disk (docs/production.md, "The thread pool").
-ENV DOTNET_HillClimbing_Disable=1
 # The application and its probes, the console and the metrics, calls between silos, and the membership table.
 EXPOSE 8080 8081 11111 11311
 # CHANGE: your silo's assembly. In this form of ENTRYPOINT, the silo gets the stop signal and hands its groups over.
