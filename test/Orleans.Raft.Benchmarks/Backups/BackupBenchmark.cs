@@ -66,7 +66,7 @@ internal sealed class BackupBenchmark : IBenchmark
         return string.Create(
             CultureInfo.InvariantCulture,
             $"""
-            ### Increments
+            ## Backups
 
             Three silos in one process have {size} in 16 groups. The backups are encrypted, go to a directory on the same
             disk, and are read back as the schedule does it. {Callers} callers write the states. That and the restore, which
