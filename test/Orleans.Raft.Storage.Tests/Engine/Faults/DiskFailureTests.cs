@@ -175,7 +175,9 @@ public sealed class DiskFailureTests(ITestOutputHelper output)
         await first;
         await second;
         Assert.Equal(2, log.Reader.LastIndex);
-        Assert.False(store.IsFull);
+
+        // The writer frees the bytes just after it has answered their writes.
+        Assert.True(SpinWait.SpinUntil(() => !store.IsFull, TimeSpan.FromSeconds(30)));
     }
 
     [Fact]
