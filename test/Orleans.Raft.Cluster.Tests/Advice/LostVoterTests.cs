@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text.RegularExpressions;
 using Orleans.Raft.Cluster.Tests.Deploy;
 using Orleans.Raft.Tool;
 using Xunit;
@@ -28,7 +29,12 @@ public sealed class LostVoterTests(ITestOutputHelper output)
 
         await silos[3].StopAsync();
         var problem = await first.FindAsync("voter-needs-new-silo");
-        Assert.Matches(@"s2 +voter +127.*\ns3 +voter \(down\)", (await first.RunAsync("voter list")).Output);
+
+        // The list goes by the connections, which may end after membership has the news.
+        await Until.AsyncTrue(
+            async () => (await first.RunAsync("voter list")).Output,
+            static list => Regex.IsMatch(list, @"s2 +voter +127.*\ns3 +voter \(down\)")
+        );
         Assert.Contains(
             "s3",
             await first.FollowAsync(await first.FindAsync("copies-lacking"), "autopilot plan"),
