@@ -128,7 +128,7 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
         }
 
         await BeginAsync(cancellationToken);
-        var answer = await Rows.ProposeAsync(new(JournalMachine.Update, _key, update.ToByteArray()), cancellationToken);
+        var answer = await UpdateAsync(update, cancellationToken);
         if (answer.Verdict is RowVerdict.Done && JobShards.SetsOwner(id, set))
         {
             // The former owner may still be repeating a write, which would give the new one a conflict.
@@ -151,6 +151,39 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
     {
         cancellationToken.ThrowIfCancellationRequested();
         return Rows.RequireOpenAsync(cancellationToken);
+    }
+
+    // Orleans opens a shard that names its silo without claiming it again, and so without the fence. A claim must
+    // therefore end with a result, and so must a release. The ETag lets only one copy apply.
+    private async Task<RowAnswer> UpdateAsync(JournalUpdate update, CancellationToken cancellationToken)
+    {
+        var command = new RowCommand(JournalMachine.Update, _key, update.ToByteArray());
+        var isInDoubt = false;
+        return JobShards.Contains(id) && update.HasEtag
+            ? await storage.Jobs.RepeatAsync(AttemptAsync, cancellationToken)
+            : await Rows.ProposeAsync(command, cancellationToken);
+
+        async Task<RowAnswer> AttemptAsync()
+        {
+            try
+            {
+                var answer = await Rows.ProposeAsync(command, cancellationToken);
+                if (answer.Verdict is RowVerdict.Done || !isInDoubt)
+                {
+                    return answer;
+                }
+
+                var found = await Rows.ReadAsync(RowKey.HashOf(_key), [KeyRange.OfKey(_key)], cancellationToken);
+                return found is [var row] && JournalProperties.Has(JournalHead.Parser.ParseFrom(row.Value.Span), update)
+                    ? RowAnswer.Of(RowVerdict.Done, row.Value.ToArray())
+                    : answer;
+            }
+            catch (OutcomeUnknownException)
+            {
+                isInDoubt = true;
+                throw;
+            }
+        }
     }
 
     // The head is the first row, and a part never changes. So a part that is missing was replaced after the head was read.

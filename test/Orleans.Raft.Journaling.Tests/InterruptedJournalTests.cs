@@ -104,6 +104,49 @@ public sealed class InterruptedJournalTests : IClassFixture<JournalSilo>
         Assert.Equal("a", await _silo.TextOfAsync(id.Value));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task An_unanswered_claim_of_jobs_fences_the_former_owner(bool hasArrived)
+    {
+        var id = $"jobs/shards/{Guid.NewGuid():N}";
+        var (former, next) = (_silo.Open(id), _storage.CreateStorage(new(id)));
+        await former.CreateIfNotExistsAsync();
+        var etag = (await next.GetMetadataAsync())!.ETag;
+        Func<Task>? lost = null;
+        _groups.Before = async (_, send) =>
+        {
+            (lost, _groups.Before) = (send, null);
+            await (hasArrived ? send() : Task.CompletedTask);
+            throw new OutcomeUnknownException("no answer");
+        };
+        var claim = await next.UpdateMetadataAsync(OwnedBy("next"), null, etag);
+        await ReadAsync(next);
+        await lost!();
+
+        Assert.Equal((await next.GetMetadataAsync())!.ETag, claim?.ETag);
+        await Assert.ThrowsAsync<Orleans.Storage.InconsistentStateException>(async () =>
+            await former.AppendAsync(Bytes("late"), None)
+        );
+        await next.AppendAsync(Bytes("a"), None);
+        Assert.Equal("a", await _silo.TextOfAsync(id));
+    }
+
+    [Fact]
+    public async Task An_unanswered_claim_of_jobs_that_has_lost_does_not_fence_the_winner()
+    {
+        var id = $"jobs/shards/{Guid.NewGuid():N}";
+        var (winner, loser) = (_silo.Open(id), _storage.CreateStorage(new(id)));
+        await winner.CreateIfNotExistsAsync();
+        var etag = (await loser.GetMetadataAsync())!.ETag;
+        await winner.UpdateMetadataAsync(OwnedBy("winner"), null, etag);
+        await ReadAsync(winner);
+
+        _groups.Before = (request, _) => request == 1 ? throw new OutcomeUnknownException("lost") : Task.CompletedTask;
+        Assert.Null(await loser.UpdateMetadataAsync(OwnedBy("loser"), null, etag));
+        await winner.AppendAsync(Bytes("a"), None);
+    }
+
     [Fact]
     public async Task A_large_write_that_is_interrupted_has_failed_for_certain_and_its_parts_are_swept_later()
     {
@@ -151,6 +194,8 @@ public sealed class InterruptedJournalTests : IClassFixture<JournalSilo>
         _groups.Before = (request, _) => request == 2 ? throw new RaftUnavailableException("down") : Task.CompletedTask;
         await Assert.ThrowsAsync<RaftUnavailableException>(async () => await _storage.ListAsync().ToListAsync());
     }
+
+    private static Dictionary<string, string> OwnedBy(string silo) => new() { ["DurableJobsOwner"] = silo };
 
     private IJournalStorage Open() => _storage.CreateStorage(new JournalId(_id));
 

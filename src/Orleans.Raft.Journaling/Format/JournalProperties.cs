@@ -37,6 +37,10 @@ internal static class JournalProperties
         return update.CalculateSize() <= JournalMachine.MaxPropertyBytes ? update : throw TooLarge();
     }
 
+    /// <summary>Whether a head has all changes of an update.</summary>
+    public static bool Has(JournalHead head, JournalUpdate update) =>
+        update.Set.All(head.Properties.Contains) && !head.Properties.Any(one => update.Remove.Contains(one.Name));
+
     /// <summary>The error for properties beyond the limit.</summary>
     public static ArgumentException TooLarge() =>
         new(
