@@ -1,9 +1,12 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Time.Testing;
 using Orleans.DurableJobs;
 using Orleans.Hosting;
 using Orleans.Journaling;
 using Orleans.Journaling.Json;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Rows;
 using Xunit;
 
 namespace Orleans.Raft.Journaling.Tests;
@@ -222,6 +225,52 @@ public sealed class JobTests
         }
 
         IJournalStorage JournalOf(DurableJob job) => silo.Open(JobShards.IdOf(job.ShardId).Value);
+    }
+
+    [Fact]
+    public async Task A_job_gets_a_new_journal_if_a_claim_takes_too_long_and_the_late_claim_is_served()
+    {
+        var silo = NewSilo();
+        await silo.InitializeAsync();
+        try
+        {
+            var day = new DateTimeOffset(TimeProvider.System.GetUtcNow().Date, TimeSpan.Zero).AddDays(3);
+            var old = await LeaveAsync(silo, RequestOf("a", day), hours: 24);
+            var self = silo.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+            var crashed = SiloAddress.New(self.Endpoint, self.Generation - 1).ToParsableString();
+            await silo.Open(JobShards.IdOf(old.ShardId).Value)
+                .UpdateMetadataAsync(new Dictionary<string, string> { ["DurableJobsOwner"] = crashed });
+
+            var (clock, release) = (new FakeTimeProvider(), new TaskCompletionSource());
+            var local = silo.Services.GetRequiredService<LocalRaft>();
+            var groups = new InterruptedJournalTests.WatchedGroups(local.Groups) { Before = HoldAsync };
+            var rows = new RowFamily(FamilySettings.Journals, groups, null);
+            var storage = new RaftJournalStorage("watched", rows, "json", clock, silo.Services);
+            var manager = silo.Services.GetRequiredService<AdoptingJobManager>();
+            var preparing = manager.Continued.PrepareAsync(storage, day);
+            await Until.TrueAsync(() => preparing.IsCompleted);
+            var added = await manager.ScheduleJobAsync(RequestOf("b", day), None);
+            Assert.NotEqual(old.ShardId, added.ShardId);
+
+            release.SetResult();
+            await Until.TrueAsync(() => manager.Far.Cache!.ContainsKey(old.ShardId));
+            Assert.True(await manager.CancelAsync(old, None));
+            Assert.Equal(added.ShardId, (await manager.ScheduleJobAsync(RequestOf("c", day), None)).ShardId);
+
+            // The listing and a read come before the removal of the crashed owner.
+            async Task HoldAsync(int request, Func<Task> _)
+            {
+                if (request == 3)
+                {
+                    clock.Advance(TimeSpan.FromSeconds(10));
+                    await release.Task;
+                }
+            }
+        }
+        finally
+        {
+            await silo.DisposeAsync();
+        }
     }
 
     [Fact]
