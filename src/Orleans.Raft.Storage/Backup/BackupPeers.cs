@@ -166,7 +166,7 @@ internal sealed class BackupPeers(BackupSilo silo)
 
     /// <summary>Deletes a backup from a silo's sink.</summary>
     public Task DeleteAsync(string other, string name) =>
-        RequireAsync(other, new BackupRequest { Kind = Kind.Delete, Backup = name });
+        RequireAsync(other, new BackupRequest { Kind = Kind.Delete, Backup = name }, CancellationToken.None);
 
     /// <summary>Answers another silo, or this one.</summary>
     public async Task<BackupAnswer> AnswerAsync(BackupRequest request)
@@ -372,9 +372,14 @@ internal sealed class BackupPeers(BackupSilo silo)
     private Task<PeerAnswer?> AskAsync(string other, BackupRequest request, TimeSpan? timeout = null) =>
         silo.Opened.Peers.AskAsync(other, new PeerRequest { Backup = request }, timeout);
 
-    private async Task<BackupAnswer> RequireAsync(string other, BackupRequest request)
+    private async Task<BackupAnswer> RequireAsync(
+        string other,
+        BackupRequest request,
+        CancellationToken cancellationToken
+    )
     {
-        var answer = await AskAsync(other, request, WorkTimeout);
+        // The request reports a failure as its answer, so it leaves no exception behind if the wait is cancelled.
+        var answer = await AskAsync(other, request, WorkTimeout).WaitAsync(cancellationToken);
         return answer?.Backup
             ?? throw new RaftUnavailableException(
                 $"The silo {other}, which has the backup '{request.Backup}', failed: {answer?.Failure.TrimEnd('.')}."
@@ -384,14 +389,14 @@ internal sealed class BackupPeers(BackupSilo silo)
     private sealed record Findings(List<BackupTrace> Traces);
 
     /// <summary>Another silo's sink, for reading one full backup and its increments.</summary>
-    private sealed class PeerSink(BackupPeers peers, string other, string full) : IRaftBackupSink
+    internal sealed class PeerSink(BackupPeers peers, string other, string full) : IRaftBackupSink
     {
         public async Task<Stream?> OpenReadAsync(string backup, string file, CancellationToken cancellationToken)
         {
-            var first = await ReadAsync(0).WaitAsync(cancellationToken);
+            var first = await ReadAsync(0, cancellationToken);
             return first.HasData ? new PeerStream(first.Data.Memory, ReadAsync) : null;
 
-            Task<BackupAnswer> ReadAsync(long offset) =>
+            Task<BackupAnswer> ReadAsync(long offset, CancellationToken token) =>
                 peers.RequireAsync(
                     other,
                     new()
@@ -400,7 +405,8 @@ internal sealed class BackupPeers(BackupSilo silo)
                         Backup = backup,
                         File = file,
                         Number = offset,
-                    }
+                    },
+                    token
                 );
         }
 
@@ -414,9 +420,7 @@ internal sealed class BackupPeers(BackupSilo silo)
                 return [full];
             }
 
-            var answer = await peers
-                .RequireAsync(other, new() { Kind = Kind.Names, Backup = full })
-                .WaitAsync(cancellationToken);
+            var answer = await peers.RequireAsync(other, new() { Kind = Kind.Names, Backup = full }, cancellationToken);
             return JsonSerializer.Deserialize<string[]>(answer.Data.Span)!;
         }
 
@@ -426,7 +430,8 @@ internal sealed class BackupPeers(BackupSilo silo)
         public override string ToString() => $"the backups of the silo {other}";
     }
 
-    private sealed class PeerStream(ReadOnlyMemory<byte> first, Func<long, Task<BackupAnswer>> read) : ForwardStream
+    private sealed class PeerStream(ReadOnlyMemory<byte> first, Func<long, CancellationToken, Task<BackupAnswer>> read)
+        : ForwardStream
     {
         private ReadOnlyMemory<byte> _rest = first;
         private bool _isLast = first.Length < ChunkBytes;
@@ -439,7 +444,7 @@ internal sealed class BackupPeers(BackupSilo silo)
         {
             if (_rest.IsEmpty && !_isLast)
             {
-                _rest = (await read(_offset).WaitAsync(cancellationToken)).Data.Memory;
+                _rest = (await read(_offset, cancellationToken)).Data.Memory;
                 _isLast = _rest.Length < ChunkBytes;
             }
 

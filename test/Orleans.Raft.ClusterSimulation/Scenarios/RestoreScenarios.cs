@@ -235,6 +235,36 @@ internal static class RestoreScenarios
         await silos.WriteAsync(0, 0, "open");
     }
 
+    [Scenario(Seeds = 1)]
+    public static async Task A_cancelled_fetch_from_another_silo_leaves_no_unobserved_exception(World world)
+    {
+        const string Name = "cancelled-fetch";
+        using var silos = await StartAsync(world, count: 3);
+        var peers = silos[0].Services.GetRequiredService<BackupService>().Peers;
+        var (sink, unobserved) = (new BackupPeers.PeerSink(peers, silos[1].Name, Name), new ConcurrentQueue<string>());
+        silos.Cluster.Sink.FailurePercent = 100;
+        TaskScheduler.UnobservedTaskException += OnUnobserved;
+        try
+        {
+            await silos[0]
+                .Process.CallAsync(() => Assert.ThrowsAnyAsync<OperationCanceledException>(() => FetchAsync(true)));
+            await RequireRefusedAsync(() => silos[0].Process.CallAsync(() => FetchAsync(false)), Name);
+            await world.WaitAsync(Seconds(30));
+            GC.Collect();
+            GC.WaitForPendingFinalizers();
+            Assert.DoesNotContain(unobserved, static message => message.Contains(Name, StringComparison.Ordinal));
+        }
+        finally
+        {
+            TaskScheduler.UnobservedTaskException -= OnUnobserved;
+        }
+
+        Task FetchAsync(bool isCancelled) => sink.OpenReadAsync(Name, BackupManifest.Complete, new(isCancelled));
+
+        void OnUnobserved(object? sender, UnobservedTaskExceptionEventArgs e) =>
+            unobserved.Enqueue(e.Exception.Message);
+    }
+
     /// <summary>Stores only the note of a restore, which lasts until the silo forgets its run.</summary>
     public static async Task<RestoreNote> BeginRestoreAsync(World world, SimSilo silo)
     {
