@@ -30,7 +30,7 @@ internal static class Declarations
     {
         var imported = file.All<UsingDirectiveSyntax>().Select(one => $"{one.Name}").Concat(Implicit).ToHashSet();
         var own = $"{file.All<BaseNamespaceDeclarationSyntax>().FirstOrDefault()?.Name}";
-        var members = file.Root.DescendantNodes().Select(MemberName).ToHashSet();
+        var members = file.Nodes.Select(MemberName).ToHashSet();
         foreach (var node in file.All<SimpleNameSyntax>())
         {
             var (name, prefix) = (node.Identifier.Text, PrefixOf(node));

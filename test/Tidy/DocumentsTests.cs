@@ -9,13 +9,14 @@ namespace Orleans.Raft.Tidy;
 /// <summary>The pages name files, sections and tests that exist, and what they list is complete.</summary>
 public sealed partial class DocumentsTests
 {
-    private static IEnumerable<string> Pages =>
+    private static readonly string[] Pages =
         new[] { "deploy", "docs", "src", "samples", "test" }
             .SelectMany(folder =>
                 Directory.GetFiles(Path.Combine(Repository.Current.Root, folder), "*.md", SearchOption.AllDirectories)
             )
             .Where(page => !page.Contains("/bin/") && !page.Contains("/obj/"))
-            .Concat(Directory.GetFiles(Repository.Current.Root, "*.md"));
+            .Concat(Directory.GetFiles(Repository.Current.Root, "*.md"))
+            .ToArray();
 
     [Fact]
     public void Every_path_that_a_page_names_exists()
@@ -97,7 +98,7 @@ public sealed partial class DocumentsTests
             .Select(quotation => quotation.Groups[1].Value)
             .ToList();
         Assert.InRange(messages.Count, 20, 200);
-        var texts = Repository.Current.Source.SelectMany(Texts).ToList();
+        var texts = Repository.Current.Source.SelectMany(Texts).Distinct().ToList();
         Assert.All(messages, message =>
             Assert.All(Example().Split(message).Select(part => part.Trim()).Where(part => part.Length > 5), part =>
                 Assert.True(texts.Exists(text => text.Contains(part, StringComparison.Ordinal)), $"'{part}' is gone")
@@ -165,8 +166,7 @@ public sealed partial class DocumentsTests
     // Texts as they are put together from literals; what is filled in is left out.
     private static IEnumerable<string> Texts(SourceFile file) =>
         file
-            .Root.DescendantNodes()
-            .OfType<ExpressionSyntax>()
+            .Nodes.OfType<ExpressionSyntax>()
             .Where(node =>
                 node is LiteralExpressionSyntax or InterpolatedStringExpressionSyntax or BinaryExpressionSyntax
                 && node.Parent is not BinaryExpressionSyntax

@@ -14,7 +14,7 @@ internal static partial class Internals
         var asked = files.SelectMany(AskedIn).ToHashSet(StringComparer.Ordinal);
         return from file in files
             where !asked.Contains(Path.GetFileNameWithoutExtension(file.Path))
-            from node in file.Root.DescendantNodes().Where(IsByName)
+            from node in file.Nodes.Where(IsByName)
             select new Finding(file.Path, file.LineOf(node), Rules.NameOfMember(node), $"has {node}");
     }
 

@@ -186,7 +186,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
     // The engine's own options live in Orleans.Configuration, as all do. That nothing of Orleans itself comes with the
     // name is what Engine.Fence proves.
     private IEnumerable<Use> NamespacesIn(SourceFile file) =>
-        from node in file.Root.DescendantNodes()
+        from node in file.Nodes
         where
             node is UsingDirectiveSyntax { Alias: null } or QualifiedNameSyntax or MemberAccessExpressionSyntax
             && node.Parent

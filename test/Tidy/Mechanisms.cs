@@ -9,7 +9,7 @@ internal static class Mechanisms
 {
     public static IEnumerable<Finding> WrittenAgain(IEnumerable<SourceFile> files) =>
         from file in files
-        from node in file.Root.DescendantNodes()
+        from node in file.Nodes
         let type = TypeFor(node)
         where type is not null && type != Path.GetFileNameWithoutExtension(file.Path)
         select new Finding(file.Path, file.LineOf(node), Rules.NameOfMember(node), $"does the work of {type}");

@@ -68,8 +68,7 @@ internal static partial class Names
 
     private static IEnumerable<SyntaxToken> Declared(SourceFile file) =>
         file
-            .Root.DescendantNodes()
-            .Select(node =>
+            .Nodes.Select(node =>
                 node switch
                 {
                     BaseTypeDeclarationSyntax type => type.Identifier,

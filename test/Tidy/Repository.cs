@@ -10,12 +10,15 @@ internal sealed record SourceFile(string Path, string Text, CompilationUnitSynta
 {
     public int Lines { get; } = Text.AsSpan().TrimEnd().Count('\n') + 1;
 
+    /// <summary>All nodes in the order of the text, so that the rules share one walk of the tree.</summary>
+    public IReadOnlyList<SyntaxNode> Nodes { get; } = Root.DescendantNodes().ToArray();
+
     public int LineOf(SyntaxNode node) => Root.SyntaxTree.GetLineSpan(node.Span).StartLinePosition.Line + 1;
 
     public int LineOf(SyntaxTrivia trivia) => Root.SyntaxTree.GetLineSpan(trivia.Span).StartLinePosition.Line + 1;
 
     public IEnumerable<T> All<T>()
-        where T : SyntaxNode => Root.DescendantNodes().OfType<T>();
+        where T : SyntaxNode => Nodes.OfType<T>();
 
     public override string ToString() => Path;
 }

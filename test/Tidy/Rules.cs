@@ -15,7 +15,7 @@ internal static partial class Rules
         {
             foreach (
                 var pragma in file
-                    .Root.DescendantNodes(descendIntoTrivia: true)
+                    .Root.DescendantNodes(static node => node.ContainsDirectives, descendIntoTrivia: true)
                     .OfType<PragmaWarningDirectiveTriviaSyntax>()
                     .Where(pragma => pragma.DisableOrRestoreKeyword.IsKind(SyntaxKind.DisableKeyword))
             )
@@ -215,7 +215,7 @@ internal static partial class Rules
     public static IEnumerable<Finding> OtherSkips(IEnumerable<SourceFile> tests) =>
         from file in tests
         where file.Path != "test/Orleans.Raft.TestSupport/Requires.cs"
-        from node in file.Root.DescendantNodes()
+        from node in file.Nodes
         let what = node switch
         {
             MemberAccessExpressionSyntax { Expression: IdentifierNameSyntax { Identifier.Text: "Skip" } } access =>

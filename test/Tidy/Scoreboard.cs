@@ -61,7 +61,7 @@ internal static class Scoreboard
 
     private static IEnumerable<Method> MethodsOf(SourceFile file)
     {
-        foreach (var node in file.Root.DescendantNodes())
+        foreach (var node in file.Nodes)
         {
             var name = node switch
             {
