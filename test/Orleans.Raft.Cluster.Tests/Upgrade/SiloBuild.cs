@@ -8,10 +8,11 @@ internal static class SiloBuild
 {
     public const string Clustering = "ClusteringSilo";
 
-    // Only the behaviour of the build is judged, so no analyzer runs.
+    // Only the behaviour of the build is judged, so no analyzer runs, and only the assemblies are written.
     private const string Arguments =
         "-c Release --nologo -v q -p:RunAnalyzers=false -p:EnforceCodeStyleInBuild=false "
-        + "-p:TreatWarningsAsErrors=false -p:GenerateDocumentationFile=false";
+        + "-p:TreatWarningsAsErrors=false -p:GenerateDocumentationFile=false -p:DebugType=none "
+        + "-p:ProduceReferenceAssembly=false";
 
     /// <summary>Path of the silo's assembly in a copy of the source.</summary>
     public static string AssemblyIn(string folder, string program = Clustering) =>
