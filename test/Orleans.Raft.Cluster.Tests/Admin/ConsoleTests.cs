@@ -31,7 +31,7 @@ public sealed partial class ConsoleTests
         await WaitAsync(browser, "main", "requires a token");
         await browser.TypeAsync("#token", AdminScene.Token + Enter);
         await WaitAsync(browser, "#verdict", "is healthy");
-        Assert.True(await CountAsync(browser, ".plot path.line") > 0);
+        await Until.AsyncTrue(() => CountAsync(browser, ".plot path.line"), lines => lines > 0);
         Assert.All(await browser.ConsoleErrorsAsync(), error =>
             Assert.Contains("401", error, StringComparison.Ordinal)
         );
@@ -114,7 +114,10 @@ public sealed partial class ConsoleTests
         await browser.PressAsync("tbody button.plain", Enter);
         await browser.PressAsync("dialog button.primary", Enter);
         await WaitAsync(browser, "#toast", "Done");
-        Assert.NotEqual(before, (await scene.Silos.Management(0).GetGroupAsync("shop", 17)).Leader);
+        await Until.AsyncTrue(
+            () => scene.Silos.Management(0).GetGroupAsync("shop", 17),
+            group => group.Leader is not null && group.Leader != before
+        );
     }
 
     private static async Task BackUpAsync(Browser browser)
