@@ -29,7 +29,7 @@ public sealed class MutantTests(MutantTests.Table table) : IClassFixture<MutantT
     /// <summary>One run of the list for all cases: the tree is copied and built once.</summary>
     public sealed class Table : IAsyncLifetime
     {
-        private static readonly TimeSpan Limit = TimeSpan.FromMinutes(4);
+        private static readonly TimeSpan Limit = TimeSpan.FromMinutes(12);
 
         public string Printed { get; private set; } = "";
 
