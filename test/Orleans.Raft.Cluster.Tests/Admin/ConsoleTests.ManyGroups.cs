@@ -9,6 +9,7 @@ public sealed partial class ConsoleTests
 {
     [SkippableFact]
     [Trait("Pace", "Alone")]
+    [Trait("Suite", "Nightly")]
     public async Task The_console_and_a_watching_tool_follow_a_thousand_groups_while_their_silos_stop()
     {
         // With the groups of the catalog and of the reminders.

@@ -14,6 +14,7 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
     [Fact]
     [Trait("Remedy", "catalog-lost: recover")]
     [Trait("Remedy", "requests-fail: status")]
+    [Trait("Suite", "Nightly")]
     public async Task Two_of_three_silos_are_lost_and_return_empty()
     {
         await using var silos = AdviceRig.Create(output);

@@ -87,6 +87,7 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
     }
 
     [Fact]
+    [Trait("Suite", "Nightly")]
     public async Task A_founder_that_lost_its_folder_serves_at_once_and_gets_its_vote_in_the_membership_table_back_by_one_call()
     {
         await using var nodes = new NodeSet(_data);
@@ -178,6 +179,7 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
     }
 
     [Fact]
+    [Trait("Suite", "Nightly")]
     public async Task A_fourth_node_joins_and_takes_the_place_of_another()
     {
         await using var nodes = new NodeSet(_data);
