@@ -73,12 +73,14 @@ internal class WorkGrain(IGrainContext context, WorkStore store) : Grain, IWorkG
 
     public async Task WorkOnReminderAsync(DateTimeOffset due)
     {
-        var left = due - DateTimeOffset.UtcNow;
-        await this.RegisterOrUpdateReminder(
-            "work",
-            left > ShortestNotice ? left : ShortestNotice,
-            TimeSpan.FromDays(1)
-        );
+        // A registration that meets the burst can outlast even that notice.
+        do
+        {
+            var now = DateTimeOffset.UtcNow;
+            due = due - now > ShortestNotice ? due : now + ShortestNotice;
+            await this.RegisterOrUpdateReminder("work", due - now, TimeSpan.FromDays(1));
+        } while (DateTimeOffset.UtcNow >= due);
+
         DeactivateOnIdle();
     }
 
