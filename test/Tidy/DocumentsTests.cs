@@ -9,14 +9,13 @@ namespace Orleans.Raft.Tidy;
 /// <summary>The pages name files, sections and tests that exist, and what they list is complete.</summary>
 public sealed partial class DocumentsTests
 {
-    private static readonly string[] Pages =
-        new[] { "deploy", "docs", "src", "samples", "test" }
-            .SelectMany(folder =>
-                Directory.GetFiles(Path.Combine(Repository.Current.Root, folder), "*.md", SearchOption.AllDirectories)
-            )
-            .Where(page => !page.Contains("/bin/") && !page.Contains("/obj/"))
-            .Concat(Directory.GetFiles(Repository.Current.Root, "*.md"))
-            .ToArray();
+    private static readonly string[] Pages = new[] { "deploy", "docs", "src", "samples", "test" }
+        .SelectMany(folder =>
+            Directory.GetFiles(Path.Combine(Repository.Current.Root, folder), "*.md", SearchOption.AllDirectories)
+        )
+        .Where(page => !page.Contains("/bin/") && !page.Contains("/obj/"))
+        .Concat(Directory.GetFiles(Repository.Current.Root, "*.md"))
+        .ToArray();
 
     [Fact]
     public void Every_path_that_a_page_names_exists()
