@@ -60,7 +60,7 @@ for (var i = 1; i < args.Length; i++)
             seconds = double.Parse(args[++i], CultureInfo.InvariantCulture);
             break;
         case "--data":
-            data = args[++i];
+            data = Path.Combine(args[++i], Path.GetFileName(data));
             break;
         case "--rtt":
             roundTrips = Links.Parse(args.ElementAtOrDefault(++i));
