@@ -9,6 +9,7 @@ internal sealed class Counts : IDisposable
 {
     // Counted within a second or so, which is less than the time after which an idle group sleeps.
     private const int BackgroundMessages = 100;
+    private const int Rounds = 5;
 
     private readonly MeterListener _listener = new();
     private long _logWrites;
@@ -54,16 +55,26 @@ internal sealed class Counts : IDisposable
 
         using var counts = new Counts();
         var background = await counts.OfBackgroundAsync();
-        var before = counts.Now;
-        for (var number = 0; number < calls; number++)
+        List<Cost> rounds = [];
+        var first = counts.Now;
+        foreach (var numbers in Enumerable.Range(0, calls).Chunk(Math.Max(1, calls / Rounds)))
         {
-            await call(number);
+            var before = counts.Now;
+            foreach (var number in numbers)
+            {
+                await call(number);
+            }
+
+            rounds.Add(OfOne(counts.Now - before, numbers.Length));
         }
 
-        var all = counts.Now - before;
-        var cost = (all - (background * all.Seconds)) * (1.0 / calls);
-        output.WriteLine($"a call: {cost}; a second without any: {background}");
+        // Now and then the background allocates megabytes at once, which the median leaves out.
+        double[] kilobytes = [.. rounds.Select(static round => Math.Round(round.Kilobytes, 1)).Order()];
+        var cost = OfOne(counts.Now - first, calls) with { Kilobytes = kilobytes[kilobytes.Length / 2] };
+        output.WriteLine($"a call: {cost} (of {string.Join(", ", kilobytes)}); a second without any: {background}");
         return cost;
+
+        Cost OfOne(Cost all, int count) => (all - (background * all.Seconds)) * (1.0 / count);
     }
 
     /// <summary>What a second without calls costs.</summary>
