@@ -53,7 +53,8 @@ internal sealed class BackupKeys
     /// <summary>What is wrong with a key; null if nothing. The text never repeats the key, nor a name that may be one.</summary>
     public static string? FindMistake(string name, string? text) =>
         !IsName(name)
-            ? "The name of a key has up to 31 ASCII letters, digits, dots, hyphens and underscores, such as 2027."
+            ? "The name of a key has up to 31 ASCII letters, digits, dots, hyphens and underscores, such as 2027. "
+                + "It begins and ends with a letter or a digit."
         : Parse(text) is null
             ? $"The key '{name}' must be {KeyBytes} random bytes, in Base64 or in hexadecimal. "
                 + $"'openssl rand -base64 {KeyBytes}' makes one."
