@@ -285,6 +285,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             .Select(name => new RaftSiloStatus(name, null, nameof(SiloStatus.Dead), false, 0, 0, ""));
         var silos = known
             .Concat(absent)
+            .Select(one => one.Silo == silo.Local.Silo ? one with { IsAnswering = true } : one)
             .Select(one => SiloView.Of(one, voting.Contains(one.Silo), figures.GetValueOrDefault(one.Silo)))
             .Select(one => Complete(one, used, survey, health.RejectingVoters))
             .ToArray();

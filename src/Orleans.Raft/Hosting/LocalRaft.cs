@@ -147,6 +147,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
         var situation = SituationOf(cluster) with
         {
             FewCopies = health.FewCopies,
+            Rejections = health.RejectingVoters,
             Others =
             [
                 .. health.Closure is var (reason, remedy)

@@ -21,6 +21,7 @@ public sealed class RejectedSiloTests(ITestOutputHelper output)
             var status = await silos
                 .OperatorAt(silo)
                 .AwaitAsync(now => now.Text("summary").Contains(text, StringComparison.Ordinal));
+            output.WriteLine($"{status}");
             Assert.Equal(verdict, status.Text("verdict"));
             Assert.Contains("secret", status.Text("summary"), StringComparison.Ordinal);
             Assert.DoesNotContain(status.Items("silos"), static one => one.Text("state") is "dead" or "suspect");
