@@ -73,11 +73,13 @@ internal class WorkGrain(IGrainContext context, WorkStore store) : Grain, IWorkG
 
     public async Task WorkOnReminderAsync(DateTimeOffset due)
     {
-        // A registration that meets the burst can outlast even that notice.
+        // A registration that meets the burst can outlast the notice, and is then repeated with a longer one.
+        var notice = ShortestNotice;
         do
         {
             var now = DateTimeOffset.UtcNow;
-            due = due - now > ShortestNotice ? due : now + ShortestNotice;
+            due = due - now > notice ? due : now + notice;
+            notice *= 2;
             await this.RegisterOrUpdateReminder("work", due - now, TimeSpan.FromDays(1));
         } while (DateTimeOffset.UtcNow >= due);
 
