@@ -51,7 +51,7 @@ internal sealed class ScaleSettings(BenchmarkArguments arguments)
     public bool IsKept { get; } = arguments.Option("--keep") is not null;
 
     /// <summary>The directory that has a folder for each size.</summary>
-    public string Root { get; } = RootOf(arguments);
+    public string Root { get; } = Path.GetFullPath(arguments.Option("--keep") ?? arguments.DataDirectory);
 
     /// <summary>A directory that is deleted at the end of the run.</summary>
     public string Scratch => Path.GetFullPath(arguments.DataDirectory);
@@ -76,17 +76,4 @@ internal sealed class ScaleSettings(BenchmarkArguments arguments)
         + (CacheBytes is null ? "" : $" Each has a cache of {CacheBytes >> 20} MiB.")
         + (IsJson ? " The states compress like JSON." : "")
         + (ReadDelay > 0 ? $" Each disk read of a silo takes {ReadDelay} ms longer." : "");
-
-    private static string RootOf(BenchmarkArguments arguments)
-    {
-        var data = Path.GetFullPath(arguments.DataDirectory);
-        if (arguments.Option("--keep") is not { } keep)
-        {
-            return data;
-        }
-
-        return $"{Path.GetFullPath(keep)}/".StartsWith($"{data.TrimEnd('/')}/", StringComparison.Ordinal)
-            ? throw new ArgumentException("--data is deleted after each run, so --keep must be outside it.")
-            : Path.GetFullPath(keep);
-    }
 }
