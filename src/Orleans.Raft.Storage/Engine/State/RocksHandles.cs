@@ -11,6 +11,9 @@ internal sealed class RocksHandles : IDisposable
     private const int CacheFlushedBlocks = 1;
     private const double MemoryBloomShare = 0.02;
 
+    // RocksDB erases a deleted file's blocks from the cache until it finds fewer than about 5 % of them there.
+    private const uint UncacheEffort = 300;
+
     // Blocks of 4 KiB trade scans for random reads, about evenly. Blob files for large rows save written bytes, but
     // writes are no faster with them, and reads are slower.
     private const ulong BlockSize = 8 << 10;
@@ -81,6 +84,9 @@ internal sealed class RocksHandles : IDisposable
 
         Native.Instance.rocksdb_options_set_max_background_jobs(Options.Handle, RocksThreads.Jobs);
         CompactionRate.Limit(Options, options.StateCompactionBytesPerSecond);
+
+        // Otherwise even a small store fills the whole cache over time, with blocks that compactions have replaced.
+        Native.Instance.rocksdb_options_set_uncache_aggressiveness(Options.Handle, UncacheEffort);
 
         // Otherwise a new manifest claims 4 MiB at once, which a store that opens on a full volume needs for its log.
         Native.Instance.rocksdb_options_set_manifest_preallocation_size(Options.Handle, ManifestStep);
