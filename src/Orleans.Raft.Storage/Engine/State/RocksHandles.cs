@@ -48,23 +48,7 @@ internal sealed class RocksHandles : IDisposable
         OpenFiles.ReadLimit();
         _fileBytes = options.StateFileBytes;
         _cache = CreateCache(options.StateMemoryBytes);
-        var table = new BlockBasedTableOptions()
-            .SetBlockCache(_cache)
-            .SetBlockSize(BlockSize)
-            .SetFilterPolicy(BloomFilterPolicy.Create(BloomBits, false))
-            .SetCacheIndexAndFilterBlocks(true)
-            .SetPinL0FilterAndIndexBlocksInCache(true);
-
-        // Otherwise the rows of active grains would leave memory with each flush. But compactions read cached blocks
-        // without regard to their limit, so a limit that the user has chosen for a slow disk takes precedence.
-        if (options.StateCompactionBytesPerSecond is null)
-        {
-            Native.Instance.rocksdb_block_based_options_set_prepopulate_block_cache(table.Handle, CacheFlushedBlocks);
-        }
-
-        // In parts, so that a cache miss reads 4 KiB and not a whole file's filter or index.
-        table.SetIndexType(BlockBasedTableIndexType.TwoLevelIndex);
-        Native.Instance.rocksdb_block_based_options_set_partition_filters(table.Handle, 1);
+        var table = CreateTableOptions(_cache, options);
         Options = new DbOptions()
             .SetCreateIfMissing(true)
             .SetMaxOpenFiles(OpenFiles.PerStore)
@@ -143,6 +127,28 @@ internal sealed class RocksHandles : IDisposable
             Quota.Dispose();
             RocksThreads.OnClosed();
         }
+    }
+
+    private static BlockBasedTableOptions CreateTableOptions(IntPtr cache, RaftEngineOptions options)
+    {
+        var table = new BlockBasedTableOptions()
+            .SetBlockCache(cache)
+            .SetBlockSize(BlockSize)
+            .SetFilterPolicy(BloomFilterPolicy.Create(BloomBits, false))
+            .SetCacheIndexAndFilterBlocks(true)
+            .SetPinL0FilterAndIndexBlocksInCache(true);
+
+        // Otherwise the rows of active grains would leave memory with each flush. But compactions read cached blocks
+        // without regard to their limit, so a limit that the user has chosen for a slow disk takes precedence.
+        if (options.StateCompactionBytesPerSecond is null)
+        {
+            Native.Instance.rocksdb_block_based_options_set_prepopulate_block_cache(table.Handle, CacheFlushedBlocks);
+        }
+
+        // In parts, so that a cache miss reads 4 KiB and not a whole file's filter or index.
+        table.SetIndexType(BlockBasedTableIndexType.TwoLevelIndex);
+        Native.Instance.rocksdb_block_based_options_set_partition_filters(table.Handle, 1);
+        return table;
     }
 
     // A level that is smaller than what level 0 brings at once would pass most of it on, a few files at a time, and each
