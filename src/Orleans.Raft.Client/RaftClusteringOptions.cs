@@ -53,8 +53,8 @@ public sealed class RaftClusteringOptions
     /// <summary>
     /// Address (and port, if it differs) to listen on, for instance <c>0.0.0.0</c> or <c>10.0.0.5:11000</c>.
     /// </summary>
-    /// <value>Default: loopback if the voter's own host in <see cref="Voters"/> is loopback; else all IPv6 addresses if
-    /// that host is an IPv6 address; else all IPv4 addresses.</value>
+    /// <value>Default: loopback if the voter's own host in <see cref="Voters"/> is loopback; else all IPv4 addresses if
+    /// that host is an IPv4 address; else all addresses of IPv4 and IPv6.</value>
     public string? BindAddress { get; set; }
 
     /// <summary>
