@@ -80,7 +80,7 @@ internal sealed class MarkedGroup(IReplicaReads group, Guid mark, TimeProvider t
     private const int MaxAttempts = 3;
 
     // How long the replica that gave the last page has for the next one, before any replica may answer.
-    private static readonly TimeSpan OwnTurn = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan HeadStart = TimeSpan.FromSeconds(3);
 
     private ReplicaId _last;
 
@@ -113,7 +113,7 @@ internal sealed class MarkedGroup(IReplicaReads group, Guid mark, TimeProvider t
         if (!_last.IsNone)
         {
             // Otherwise every page would first go to a replica that lacks the view, such as one that has restarted.
-            using var limit = new CancellationTokenSource(OwnTurn, time);
+            using var limit = new CancellationTokenSource(HeadStart, time);
             using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, limit.Token);
             try
             {

@@ -72,8 +72,8 @@ internal abstract class Ledger<TNotes>(LocalRaft raft, bool waitsForRestore) : I
 
     /// <summary>The first note of a family's move.</summary>
     /// <exception cref="RaftUnavailableException">The family's groups do not exist yet.</exception>
-    public MoveNote BeginMove(string family, RaftMovePhase phase, long turn, bool isOutward) =>
-        new(phase, turn, turn, isOutward)
+    public MoveNote BeginMove(string family, RaftMovePhase phase, long epoch, bool isOutward) =>
+        new(phase, epoch, epoch, isOutward)
         {
             Incarnation = raft.Opened.Catalog.Current?.FamilyOf(family)?.Incarnation
                 ?? throw new RaftUnavailableException($"The groups of '{family}' do not exist yet. Try again."),

@@ -107,7 +107,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
             }
             catch (Exception failure)
             {
-                _lease.NoteTrouble(failure.Message);
+                _lease.NoteFailure(failure.Message);
                 LogTrouble(failure);
                 pause = failure is TimeoutException ? pause / QuestionsInLease : pause;
             }

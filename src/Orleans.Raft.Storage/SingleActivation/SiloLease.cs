@@ -26,7 +26,7 @@ internal sealed partial class SiloLease
     private long? _answered;
     private long _suspectsFrom = long.MinValue;
     private string _over = "";
-    private string _trouble = "";
+    private string _failure = "";
     private long _refused;
 
     /// <summary>Creates a lease that has not begun.</summary>
@@ -90,7 +90,7 @@ internal sealed partial class SiloLease
                         ? "No majority of the clustering voters has confirmed yet that this silo is a member."
                     : string.Create(
                         CultureInfo.InvariantCulture,
-                        $"No majority of the clustering voters has confirmed for {_clock.GetElapsedTime(_asked).TotalSeconds:0.0} s that this silo was not declared dead; its lease is {Length.TotalSeconds:0.###} s. It serves again when one does. Last answer: {(_trouble.Length > 0 ? _trouble : "none since")}"
+                        $"No majority of the clustering voters has confirmed for {_clock.GetElapsedTime(_asked).TotalSeconds:0.0} s that this silo was not declared dead; its lease is {Length.TotalSeconds:0.###} s. It serves again when one does. Last answer: {(_failure.Length > 0 ? _failure : "none since")}"
                     );
             }
         }
@@ -122,7 +122,7 @@ internal sealed partial class SiloLease
                 _suspectsFrom = Math.Max(_suspectsFrom, now + backlog);
             }
 
-            (_asked, _answered, _trouble) = (asked, now, "");
+            (_asked, _answered, _failure) = (asked, now, "");
             Volatile.Write(ref _end, asked + ToTimestamps(Length));
             refused = IsValid ? Interlocked.Exchange(ref _refused, 0) : 0;
         }
@@ -134,11 +134,11 @@ internal sealed partial class SiloLease
     }
 
     /// <summary>Notes why there was no confirmation.</summary>
-    public void NoteTrouble(string trouble)
+    public void NoteFailure(string failure)
     {
         lock (_lock)
         {
-            _trouble = trouble;
+            _failure = failure;
         }
     }
 

@@ -63,11 +63,11 @@ internal sealed class IndexSilo(SplitModel model, params RaftIndex[] declared) :
         var builder = new GroupBuilder(Get<IndexGroups>(), Get<LocalIndexes>(), Index, model[group]);
         return async () =>
         {
-            var turn = await builder.LookAsync(
+            var duty = await builder.LookAsync(
                 read => IndexGroups.ReadAsync(model[group], read, default),
                 isLeader: true
             );
-            await builder.WorkAsync(default).Take(turn is BuilderTurn.Own ? int.MaxValue : 0).CountAsync();
+            await builder.WorkAsync(default).Take(duty is BuilderDuty.Own ? int.MaxValue : 0).CountAsync();
         };
     }
 

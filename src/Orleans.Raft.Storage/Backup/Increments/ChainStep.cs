@@ -131,7 +131,7 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupClai
         if (!chain.IsNoting)
         {
             return previous is null
-                ? "another silo has taken the turn"
+                ? "another silo has taken over the claim"
                 : throw new ChainEndedException("it was ended meanwhile");
         }
 

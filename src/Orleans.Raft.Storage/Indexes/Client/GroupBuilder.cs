@@ -5,7 +5,7 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>Whose the work on an index in a group is.</summary>
-internal enum BuilderTurn
+internal enum BuilderDuty
 {
     /// <summary>There is none.</summary>
     None,
@@ -70,13 +70,13 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
     /// <summary>Looks for work, without waking the group.</summary>
     /// <param name="peek">Reads from a replica, which may lag.</param>
     /// <param name="isLeader">Whether this silo leads the group, or has another reason not to wait for others.</param>
-    public async Task<BuilderTurn> LookAsync(Func<IndexRead, Task<IndexPage>> peek, bool isLeader)
+    public async Task<BuilderDuty> LookAsync(Func<IndexRead, Task<IndexPage>> peek, bool isLeader)
     {
         var isInCharge = _inCharge is { HasPassed: false };
         if (await FindWorkAsync(peek) is not { } work)
         {
             _seen = null;
-            return isInCharge ? BuilderTurn.Watch : BuilderTurn.None;
+            return isInCharge ? BuilderDuty.Watch : BuilderDuty.None;
         }
 
         if (_seen is not { } seen || !seen.Work.AsSpan().SequenceEqual(work))
@@ -85,7 +85,7 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
             _seen = seen = (work, Deadline.After(patience, _time));
         }
 
-        return isLeader || isInCharge || seen.Until.HasPassed ? BuilderTurn.Own : BuilderTurn.Watch;
+        return isLeader || isInCharge || seen.Until.HasPassed ? BuilderDuty.Own : BuilderDuty.Watch;
     }
 
     /// <summary>Makes some steps, each when the caller asks for it.</summary>

@@ -136,16 +136,16 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
         {
             try
             {
-                var turn = await builder.LookAsync(
+                var duty = await builder.LookAsync(
                     PeekAsync,
                     replica is { IsLeader: true } || IsHurried(group.Id, builder)
                 );
-                if (turn is BuilderTurn.Own)
+                if (duty is BuilderDuty.Own)
                 {
                     await WorkAsync(group.Id, builder, stopping);
                 }
 
-                if (turn is not BuilderTurn.None)
+                if (duty is not BuilderDuty.None)
                 {
                     Watch(group.Id);
                 }

@@ -172,7 +172,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
                     && owned.Last == command.Last
                     && owned.First < command.First:
                 return Start(SplitStage.Sending, command);
-            case (Kind.Turn, SplitStage.Sending) when isOwn:
+            case (Kind.NextRound, SplitStage.Sending) when isOwn:
                 return new SplitProgress(progress) { Round = progress.Round + 1 };
             case (Kind.Seal, SplitStage.Sending) when isOwn:
                 KeepUpTo(rows, progress.First - 1);

@@ -28,8 +28,8 @@ internal static class CertificateFindings
         }
 
         foreach (
-            var same in all.Where(static one => one.Own.Trouble != "")
-                .GroupBy(static one => one.Own.Trouble, static one => one.Silo)
+            var same in all.Where(static one => one.Own.Finding != "")
+                .GroupBy(static one => one.Own.Finding, static one => one.Silo)
         )
         {
             yield return Finding.Degraded(
@@ -51,7 +51,7 @@ internal static class CertificateFindings
     public static IEnumerable<string> WhyNotStop(IEnumerable<(string Silo, SiloReport? Report)> reports, string silo)
     {
         var all = Known(reports);
-        if (all.Any(one => one.Silo == silo && one.Own is { Trouble.Length: > 0, IsExpired: false }))
+        if (all.Any(one => one.Silo == silo && one.Own is { Finding.Length: > 0, IsExpired: false }))
         {
             yield return "its changed TLS files are wrong, so it could not start again. Correct them first";
         }

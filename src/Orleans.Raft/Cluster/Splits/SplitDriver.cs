@@ -35,8 +35,8 @@ internal interface ISplitPort
 /// <list type="number">
 /// <item><b>Begin.</b> When all replicas of the target run, the source notes the key of each row that changes in those
 /// slots, in numbered <b>rounds</b>.</item>
-/// <item><b>Put.</b> The driver copies all rows to the target, page by page. Then it closes the round with <b>Turn</b>,
-/// copies the rows that were noted in it, and repeats that until a round is short.</item>
+/// <item><b>Put.</b> The driver copies all rows to the target, page by page. Then it closes the round with
+/// <b>NextRound</b>, copies the rows that were noted in it, and repeats that until a round is short.</item>
 /// <item><b>Seal.</b> The source refuses the slots from now on. The last round is copied, and its last page makes the
 /// target the owner. Callers wait only for this step.</item>
 /// <item><b>Reclaim.</b> When all replicas of the target have the rows, the source deletes them.</item>
@@ -155,7 +155,7 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
             {
                 var isShort = pace.IsShort(pages, bytes, port.Now - turned);
                 (bytes, pages, turned) = (0, 0, port.Now);
-                if (!(await SendAsync(split.Source, isShort ? Kind.Seal : Kind.Turn, source)).IsDone)
+                if (!(await SendAsync(split.Source, isShort ? Kind.Seal : Kind.NextRound, source)).IsDone)
                 {
                     break;
                 }

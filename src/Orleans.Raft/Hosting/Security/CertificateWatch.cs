@@ -34,7 +34,7 @@ internal sealed class CertificateWatch(TlsFiles files, CodedCertificate? coded, 
             Authority = identity is null ? "" : Authorities.IdOf(chain[^1]),
             Trusted = { identity?.Trusted.Certificates.Select(Authorities.IdOf) ?? [] },
             Intermediates = { chain.Skip(1).SkipLast(1).Select(Authorities.IdOf) },
-            Trouble = files.Finding ?? "",
+            Finding = files.Finding ?? "",
         };
     }
 

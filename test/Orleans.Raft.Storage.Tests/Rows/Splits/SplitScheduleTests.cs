@@ -141,10 +141,10 @@ public sealed class SplitScheduleTests
     [Fact]
     public void A_Seal_that_only_the_survivor_has_does_not_make_the_copy_of_lost_writes_count()
     {
-        // In some of these splits, the target copies a write from after the first Turn.
+        // In some of these splits, the target copies a write from after the first NextRound.
         foreach (var run in Enumerable.Range(1, 12).Select(RecordSplit))
         {
-            var source = run[0].Log.FindIndex(static one => CommandOf(one)?.Kind is SplitCommand.Types.Kind.Turn);
+            var source = run[0].Log.FindIndex(static one => CommandOf(one)?.Kind is SplitCommand.Types.Kind.NextRound);
             var seal = new SplitCommand(CommandOf(run[0].Log[source])) { Kind = SplitCommand.Types.Kind.Seal };
             var model = Replay(run, source, run[1].Log.FindIndex(static one => CommandOf(one)?.Page?.IsLast is true));
             Assert.True(SplitCodec.ReadAnswer(model[0].Apply(SplitCodec.Encode(seal))).IsDone);

@@ -28,10 +28,10 @@ internal static class DeathRule
     private static void Judge(PlanDraft draft, PlannedSilo silo)
     {
         var (seen, limit) = (silo.Seen, draft.Settings.DeadAfter);
-        var trouble = seen.Report is null ? "it does not answer" : seen.Failure;
+        var reason = seen.Report is null ? "it does not answer" : seen.Failure;
         if (seen.DownFor < limit)
         {
-            draft.Hinder($"{silo.Name} is down ({trouble}), and counts as lost after RaftOptions.DeadAfter, {limit}");
+            draft.Hinder($"{silo.Name} is down ({reason}), and counts as lost after RaftOptions.DeadAfter, {limit}");
         }
         else if (seen is { Report: null, IsGone: false })
         {
@@ -43,7 +43,7 @@ internal static class DeathRule
                 draft,
                 silo,
                 StepKind.Death,
-                $"{silo.Name} is lost: it has been down for {limit} ({trouble})"
+                $"{silo.Name} is lost: it has been down for {limit} ({reason})"
             );
         }
     }
