@@ -5,7 +5,7 @@ namespace Orleans.Raft.Admin;
 /// <summary>One line of the <see cref="Checklist"/>.</summary>
 /// <param name="Name">Identifies it for scripts.</param>
 /// <param name="Goal">What a production cluster should do.</param>
-/// <param name="Link">Its section of the manual, in the form of the alerts' runbooks.</param>
+/// <param name="Link">Its section of the manual, as a path in the repository.</param>
 /// <param name="Advice">What to change; null if nothing was found.</param>
 /// <param name="Unchecked">The silos of which it is not known.</param>
 internal sealed record ChecklistItem(string Name, string Goal, string Link, string? Advice, string[] Unchecked)
@@ -44,7 +44,13 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
         var advice =
             $"The loss of one silo can stop {string.Join(", ", few)}. Use at least three holders, a ReplicationFactor "
             + "of 3, and three voters.";
-        return new("copies", "Keep three or more copies of all data.", "scaling.html", few is [] ? null : advice, []);
+        return new(
+            "copies",
+            "Keep three or more copies of all data.",
+            "docs/scaling.md",
+            few is [] ? null : advice,
+            []
+        );
     }
 
     private ChecklistItem Zones()
@@ -56,12 +62,12 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
             : zones.Length < SafeCopies
                 ? $"All holders are in {string.Join(" and ", zones)}, so the loss of one zone can stop the cluster."
             : null;
-        return new("zones", "Spread the holders over three zones.", "autopilot.html#zones", advice, []);
+        return new("zones", "Spread the holders over three zones.", "docs/autopilot.md#zones", advice, []);
     }
 
     private ChecklistItem Directories() =>
         OfSilos(
-            new("data-directory", "Store the data under an absolute path.", "production.html#machines", null, []),
+            new("data-directory", "Store the data under an absolute path.", "docs/production.md#machines", null, []),
             Holders.Union(status.Silos.Where(silo => silo.IsVoter)),
             (_, setup) =>
                 setup.IsInMemory ? "RaftOptions.InMemory is set, so a restart loses the silo's data."
@@ -73,7 +79,7 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
 
     private ChecklistItem FileLimits() =>
         OfSilos(
-            new("open-files", "Allow enough open files for the data.", "production.html#disk", null, []),
+            new("open-files", "Allow enough open files for the data.", "docs/production.md#disk", null, []),
             Holders,
             (silo, setup) =>
                 OpenFiles.AdvisedLimit(silo.Disk?.DataBytes ?? 0) is var advised && setup.OpenFileLimit < advised
@@ -84,7 +90,7 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
 
     private ChecklistItem Ports() =>
         OfSilos(
-            new("ports", "Secure the ports with mutual TLS.", "security.html#a-secured-cluster", null, []),
+            new("ports", "Secure the ports with mutual TLS.", "docs/security.md#a-secured-cluster", null, []),
             status.Silos,
             (_, setup) =>
                 setup.HasTls is true
@@ -96,7 +102,7 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
 
     private ChecklistItem Schedule() =>
         OfSilos(
-            new("backup-schedule", "Take backups on a schedule.", "backup.html#scheduling-backups", null, []),
+            new("backup-schedule", "Take backups on a schedule.", "docs/backup.md#scheduling-backups", null, []),
             Holders,
             (_, setup) => setup.HasSchedule ? null : "Set a place and an Interval in Orleans:Raft:Backup."
         );
@@ -105,14 +111,14 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
         new(
             "backup-verified",
             "Keep an intact backup that was read back.",
-            "backup.html#how-backups-are-checked",
+            "docs/backup.md#how-backups-are-checked",
             hasVerifiedBackup ? null : "Schedule backups, or take one and run 'orleans-raft backup verify NAME'.",
             []
         );
 
     private ChecklistItem Encryption() =>
         OfSilos(
-            new("backup-encryption", "Encrypt the backups.", "backup-encryption.html", null, []),
+            new("backup-encryption", "Encrypt the backups.", "docs/backup-encryption.md", null, []),
             status.Silos,
             (_, setup) => setup.EncryptsBackups ? null : "Set Keys and EncryptWith in Orleans:Raft:Backup."
         );

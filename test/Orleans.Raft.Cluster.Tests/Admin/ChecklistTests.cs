@@ -44,10 +44,10 @@ public sealed class ChecklistTests
 
     [Fact]
     public void Each_link_leads_into_the_manual() =>
-        Assert.All(Judge(Third, Good).Select(item => item.Link.Split(".html")), link =>
+        Assert.All(Judge(Third, Good).Select(item => item.Link.Split(".md")), link =>
             Assert.Contains(
                 link[1] is ['#', .. var section] ? $"# {section.Replace('-', ' ')}\n" : "# ",
-                File.ReadAllText($"{Programs.Repository}/docs/{link[0]}.md"),
+                File.ReadAllText($"{Programs.Repository}/{link[0]}.md"),
                 StringComparison.OrdinalIgnoreCase
             )
         );
