@@ -7,20 +7,9 @@ namespace Orleans.Raft.Cluster.Tests.Costs;
 
 /// <summary>What heartbeats cost three silos, and the reads that need nothing else.</summary>
 [Trait("Pace", "Alone")]
-public sealed class BackgroundCostTests(ITestOutputHelper output) : IAsyncLifetime
+public sealed class BackgroundCostTests(BackgroundCostTests.AwakeGroups cluster, ITestOutputHelper output)
+    : IClassFixture<BackgroundCostTests.AwakeGroups>
 {
-    private const int Groups = 16;
-
-    private readonly SiloSet _silos = new(3, (orleans, _) => orleans
-            .AddRaft(options =>
-            {
-                SiloSet.InMemory(3)(options);
-                options.Hibernation = false;
-                options.LeaderBalancing = false;
-                options.ReadMode = RaftReadMode.Lease;
-            })
-            .AddRaftGroup<KeyValueMachine>(SiloSet.Family, options => options.Groups = Groups));
-
     [Fact]
     public async Task Sixteen_groups_that_are_awake_take_a_few_thousand_work_items_a_second()
     {
@@ -37,22 +26,38 @@ public sealed class BackgroundCostTests(ITestOutputHelper output) : IAsyncLifeti
     public async Task A_leased_read_beside_the_leader_takes_no_message()
     {
         var status = await Until.AsyncTrue(
-            () => _silos.Management(0).GetGroupAsync(SiloSet.Family, 0),
+            () => cluster.Silos.Management(0).GetGroupAsync(SiloSet.Family, 0),
             group => group.Replicas.Count(replica => replica.Role == RaftReplicaRole.Leader) == 1
         );
         var leader = status.Replicas.Single(replica => replica.Role == RaftReplicaRole.Leader).Silo;
-        var group = _silos.Group(SiloSet.Names(3).IndexOf(leader));
+        var group = cluster.Silos.Group(SiloSet.Names(3).IndexOf(leader));
         var cost = await Counts.OfCallsAsync(output, 2000, _ => SiloSet.GetAsync(group, "k"));
         Assert.InRange(cost.Messages, -0.5, 0.5);
     }
 
-    public async Task InitializeAsync()
+    /// <summary>No test writes to these groups, so each finds them the same.</summary>
+    public sealed class AwakeGroups : IAsyncLifetime
     {
-        await _silos.StartAsync(0, 1, 2);
-        await Task.WhenAll(
-            Enumerable.Range(0, Groups).Select(index => SiloSet.SetAsync(_silos.Group(0, index), "k", "0"))
-        );
-    }
+        private const int Groups = 16;
 
-    public async Task DisposeAsync() => await _silos.DisposeAsync();
+        public SiloSet Silos { get; } = new(3, (orleans, _) => orleans
+                    .AddRaft(options =>
+                    {
+                        SiloSet.InMemory(3)(options);
+                        options.Hibernation = false;
+                        options.LeaderBalancing = false;
+                        options.ReadMode = RaftReadMode.Lease;
+                    })
+                    .AddRaftGroup<KeyValueMachine>(SiloSet.Family, options => options.Groups = Groups));
+
+        public async Task InitializeAsync()
+        {
+            await Silos.StartAsync(0, 1, 2);
+            await Task.WhenAll(
+                Enumerable.Range(0, Groups).Select(index => SiloSet.SetAsync(Silos.Group(0, index), "k", "0"))
+            );
+        }
+
+        public async Task DisposeAsync() => await Silos.DisposeAsync();
+    }
 }

@@ -6,7 +6,8 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.KeyValueSample;
 
 /// <summary>Files of the sample's import as editors, spreadsheets and other systems save them.</summary>
-public sealed class ImportTests : IDisposable
+[Collection(nameof(SharedSample))]
+public sealed class ImportTests(SharedSample shared) : IDisposable
 {
     private static readonly (string Key, string Value)[] Records =
     [
@@ -66,7 +67,7 @@ public sealed class ImportTests : IDisposable
     [Fact]
     public async Task Who_waits_for_the_answer_to_a_line_before_sending_the_next_gets_it()
     {
-        await using var sample = await SampleProcess.StartAsync(_data.Path);
+        var sample = await shared.GetAsync();
         using var client = new TcpClient();
         await client.ConnectAsync(IPAddress.Loopback, sample.Client.BaseAddress!.Port);
         await using var stream = client.GetStream();

@@ -6,7 +6,8 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.KeyValueSample;
 
-public sealed class KeyValueStoreTests : IDisposable
+[Collection(nameof(SharedSample))]
+public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
 {
     private readonly string _data = Directory.CreateTempSubdirectory("key-value-store-").FullName;
 
@@ -137,7 +138,7 @@ public sealed class KeyValueStoreTests : IDisposable
     [Fact]
     public async Task Of_two_writers_with_one_ETag_one_wins()
     {
-        await using var sample = await SampleProcess.StartAsync(_data);
+        var sample = await shared.GetAsync();
         for (var round = 0; round < 40; round++)
         {
             var etag = await PutAsync(sample, "contended", $"round {round}");
@@ -164,7 +165,7 @@ public sealed class KeyValueStoreTests : IDisposable
     [Fact]
     public async Task The_HTTP_rules_hold()
     {
-        await using var sample = await SampleProcess.StartAsync(_data);
+        var sample = await shared.GetAsync();
         Assert.Equal(HttpStatusCode.NotFound, await StatusAsync(sample, HttpMethod.Get, "/kv/nothing"));
         Assert.Equal(HttpStatusCode.NotFound, await StatusAsync(sample, HttpMethod.Delete, "/kv/nothing"));
         Assert.Equal(
@@ -301,7 +302,7 @@ public sealed class KeyValueStoreTests : IDisposable
             );
         });
 
-        await using var running = await SampleProcess.StartAsync(_data);
+        var running = await shared.GetAsync();
         var taken = running.Client.BaseAddress!;
         var (code, text) = await SampleProcess.RunToEndAsync(
             $"--urls {taken.GetLeftPart(UriPartial.Authority)} --data \"{_data}-2\" --silo-port {taken.Port + 20_000}"

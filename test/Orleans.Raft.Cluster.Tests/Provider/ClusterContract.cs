@@ -91,11 +91,15 @@ public sealed class ProvidersFixture : IAsyncLifetime
     }
 }
 
+/// <summary>Its tests run in any order on one cluster, so each needs keys or a provider of its own.</summary>
+[CollectionDefinition(nameof(ProvidersFixture))]
+public sealed class ProvidersCollection : ICollectionFixture<ProvidersFixture> { }
+
 /// <summary>The contract on a real cluster, every call through another silo.</summary>
 [Trait("Pace", "Light")]
+[Collection(nameof(ProvidersFixture))]
 public sealed class RaftClusterContract(ProvidersFixture fixture, ITestOutputHelper output)
-    : GrainStorageContract(output),
-        IClassFixture<ProvidersFixture>
+    : GrainStorageContract(output)
 {
     protected override (int Sequences, int Steps) Generated => (40, 60);
 
@@ -104,9 +108,9 @@ public sealed class RaftClusterContract(ProvidersFixture fixture, ITestOutputHel
 
 /// <summary>With clears that forget.</summary>
 [Trait("Pace", "Light")]
+[Collection(nameof(ProvidersFixture))]
 public sealed class RaftClusterDeletingContract(ProvidersFixture fixture, ITestOutputHelper output)
-    : GrainStorageContract(output),
-        IClassFixture<ProvidersFixture>
+    : GrainStorageContract(output)
 {
     protected override bool ClearRemovesTheRecord => true;
 
@@ -117,9 +121,9 @@ public sealed class RaftClusterDeletingContract(ProvidersFixture fixture, ITestO
 
 /// <summary>With the payloads in another grain storage.</summary>
 [Trait("Pace", "Light")]
+[Collection(nameof(ProvidersFixture))]
 public sealed class RaftClusterBackedContract(ProvidersFixture fixture, ITestOutputHelper output)
-    : GrainStorageContract(output),
-        IClassFixture<ProvidersFixture>
+    : GrainStorageContract(output)
 {
     protected override (int Sequences, int Steps) Generated => (20, 40);
 
@@ -130,9 +134,9 @@ public sealed class RaftClusterBackedContract(ProvidersFixture fixture, ITestOut
 /// Orleans' own memory provider: the suite asks for nothing that it does not do, but for its two known liberties.
 /// </summary>
 [Trait("Pace", "Light")]
+[Collection(nameof(ProvidersFixture))]
 public sealed class MemoryClusterContract(ProvidersFixture fixture, ITestOutputHelper output)
-    : GrainStorageContract(output),
-        IClassFixture<ProvidersFixture>
+    : GrainStorageContract(output)
 {
     protected override bool ClearRemovesTheRecord => true;
 

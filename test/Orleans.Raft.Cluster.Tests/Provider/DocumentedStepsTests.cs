@@ -11,17 +11,20 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 /// <summary>The steps in docs/serializers.md and docs/stored-states.md work as described.</summary>
 [Trait("Pace", "Light")]
 [Trait("Suite", "Quick")]
-public sealed class DocumentedStepsTests
+[Collection(nameof(ProvidersFixture))]
+public sealed class DocumentedStepsTests(ProvidersFixture fixture)
 {
     [Fact]
     public async Task A_state_class_without_attributes_is_rejected_by_default_and_stored_with_the_JSON_serializer()
     {
-        await using var silos = await StartAsync(silo =>
+        await using var silos = new SiloSet(1, (silo, _) =>
         {
+            silo.AddRaft(SiloSet.InMemory(1)).AddRaftGrainStorageAsDefault(options => options.Groups = 1);
             silo.AddRaftGrainStorage("json", options => options.Groups = 1);
             silo.Services.AddKeyedSingleton<IGrainStorageSerializer, JsonGrainStorageSerializer>("json");
             silo.Services.Configure<TypeManifestOptions>(types => types.AddAllowedAssembly(typeof(PlainCart).Assembly));
         });
+        await silos.StartAsync(0);
         var id = GrainId.Create("cart", "alice");
         var state = new GrainState<PlainCart>(new PlainCart { Owner = "Alice" });
 
@@ -38,10 +41,9 @@ public sealed class DocumentedStepsTests
     [Fact]
     public async Task A_state_that_keeps_its_grain_from_activating_is_cleared_with_the_ETag_that_the_catalog_returns()
     {
-        await using var silos = await StartAsync(_ => { });
-        var storage = silos[0].GetRequiredKeyedService<IGrainStorage>("Default");
-        var catalog = silos[0].GetRequiredKeyedService<IRaftStorageCatalog>("Default");
-        var grain = silos[0].GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("unreadable");
+        var storage = fixture.Storage("Default");
+        var catalog = fixture.Catalog("Default");
+        var grain = fixture.Grains().GetGrain<ICounterGrain>("unreadable");
         var id = grain.GetGrainId();
         await storage.WriteStateAsync("counter", id, new GrainState<string>("not a counter"));
         await Assert.ThrowsAnyAsync<Exception>(grain.Read);
@@ -51,15 +53,6 @@ public sealed class DocumentedStepsTests
 
         Assert.Equal(0, await Until.AsyncTrue(grain.Read, _ => true));
         Assert.Equal(1, await grain.Increment());
-    }
-
-    private static async Task<SiloSet> StartAsync(Action<ISiloBuilder> more)
-    {
-        var silos = new SiloSet(1, (silo, _) =>
-            more(silo.AddRaft(SiloSet.InMemory(1)).AddRaftGrainStorageAsDefault(options => options.Groups = 1))
-        );
-        await silos.StartAsync(0);
-        return silos;
     }
 
     public sealed class PlainCart

@@ -10,7 +10,8 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 /// <summary>What people build on grain storage, on three silos with ours underneath.</summary>
 [Trait("Pace", "Light")]
 [Trait("Suite", "Quick")]
-public sealed partial class EcosystemTests(ProvidersFixture fixture) : IClassFixture<ProvidersFixture>
+[Collection(nameof(ProvidersFixture))]
+public sealed partial class EcosystemTests(ProvidersFixture fixture)
 {
     [Fact]
     public async Task A_grain_of_the_default_provider_keeps_its_state_over_activations_on_any_silo()

@@ -8,7 +8,8 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 
 /// <summary>Sizes and amounts on three silos with disks.</summary>
 [Trait("Pace", "Light")]
-public sealed class LargeStateTests(ProvidersFixture fixture) : IClassFixture<ProvidersFixture>
+[Collection(nameof(ProvidersFixture))]
+public sealed class LargeStateTests(ProvidersFixture fixture)
 {
     [Fact]
     public async Task A_state_of_the_default_largest_size_is_written_and_read_back_on_every_silo()

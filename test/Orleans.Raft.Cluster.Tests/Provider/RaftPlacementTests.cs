@@ -28,7 +28,8 @@ public sealed class PlacedGrain([PersistentState("place")] IPersistentState<Coun
 }
 
 [Trait("Pace", "Light")]
-public sealed class RaftPlacementTests(ProvidersFixture fixture) : IClassFixture<ProvidersFixture>
+[Collection(nameof(ProvidersFixture))]
+public sealed class RaftPlacementTests(ProvidersFixture fixture)
 {
     [Fact]
     public async Task A_grain_with_RaftPlacement_is_activated_where_its_groups_leader_is()
