@@ -16,6 +16,19 @@ public static class RaftClusteringHealthChecksBuilderExtensions
     public static IHealthChecksBuilder AddRaftClustering(this IHealthChecksBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        return builder.AddCheck<ClusteringHealthCheck>("raft-clustering", HealthStatus.Degraded, ["raft", "ready"]);
+        return builder.Add(
+            new HealthCheckRegistration(
+                "raft-clustering",
+                static services => new ClusteringHealthCheck(
+                    services.GetService<ClusteringNode>()
+                        ?? throw new OrleansConfigurationException(
+                            "The health check raft-clustering needs UseRaftClustering() on the silo. "
+                                + "Add that call, or remove AddRaftClustering()."
+                        )
+                ),
+                HealthStatus.Degraded,
+                ["raft", "ready"]
+            )
+        );
     }
 }

@@ -19,7 +19,13 @@ public static class RaftSingleActivationHealthChecksBuilderExtensions
         return builder.Add(
             new HealthCheckRegistration(
                 "raft-single-activation",
-                static services => new SingleActivationHealthCheck(services.GetRequiredService<SiloLease>()),
+                static services => new SingleActivationHealthCheck(
+                    services.GetService<SiloLease>()
+                        ?? throw new OrleansConfigurationException(
+                            "The health check raft-single-activation needs UseRaftSingleActivation() on the silo. "
+                                + "Add that call, or remove AddRaftSingleActivation()."
+                        )
+                ),
                 HealthStatus.Unhealthy,
                 ["raft", "ready", "traffic"]
             )
