@@ -128,6 +128,7 @@ internal sealed class MoveRoutes : IAdminRoutes
         status.IsOutward
             ? $"Calls will wait until '{status.OtherProvider}' has all changes. It will then serve. {copies}"
             : $"Raft has {Words.Count(status.Copied, "listed state")}; {status.Absent} more were cleared or do not exist. "
+                + "States that grains have created since that listing are in Raft too. "
                 + $"Grains have read {Words.Count(status.Unlisted, "state")} that no listing had. Warning: states that were "
                 + $"neither listed nor used stay behind in '{status.OtherProvider}', and their grains will start empty. "
                 + "There is no way back afterwards, other than a new move."

@@ -58,7 +58,9 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
         var without = Holders.Where(silo => string.IsNullOrEmpty(silo.Zone)).Select(silo => silo.Name).ToArray();
         var zones = Holders.Select(silo => silo.Zone).Distinct().ToArray();
         var advice =
-            without.Length > 0 ? $"{string.Join(", ", without)}: Set RaftOptions.Zone to the zone, rack or host."
+            without.Length > 0
+                ? $"{string.Join(", ", without)}: Set RaftOptions.Zone to the zone, rack or host. If you add "
+                    + "all providers in code, set it there too, with AddRaft."
             : zones.Length < SafeCopies
                 ? $"All holders are in {string.Join(" and ", zones)}, so the loss of one zone can stop the cluster."
             : null;
@@ -118,7 +120,7 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
 
     private ChecklistItem Encryption() =>
         OfSilos(
-            new("backup-encryption", "Encrypt the backups.", "docs/backup-encryption.md", null, []),
+            new("backup-encryption", "Encrypt new backups.", "docs/backup-encryption.md", null, []),
             status.Silos,
             (_, setup) => setup.EncryptsBackups ? null : "Set Keys and EncryptWith in Orleans:Raft:Backup."
         );
