@@ -139,7 +139,7 @@ internal sealed class ProviderCluster : IAsyncDisposable
             Directory.Delete(DirectoryOf(silo.Name), recursive: true);
         }
 
-        silo.Assembly = build;
+        (silo.Assembly, silo.IsTooOld) = (build, false);
         await silo.StartAsync();
         await IsDoneAsync(silo, "votes");
         await IsDoneAsync(silo, "whole");

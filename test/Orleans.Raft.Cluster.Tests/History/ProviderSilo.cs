@@ -35,6 +35,12 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
     /// <summary>What its next process runs.</summary>
     public string Assembly { get; set; } = SiloPrograms.Clustering;
 
+    /// <summary>
+    /// Its process is of a release that cannot unpack the cluster's large states. Its error for such a read then counts
+    /// as "failed", and becomes the answer's text.
+    /// </summary>
+    public bool IsTooOld { get; set; }
+
     public string Name { get; }
 
     public string Output => $"--- {Name}\n{string.Concat(_started.Select(static process => process.Output))}";
@@ -65,7 +71,7 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
     /// <inheritdoc/>
     public async Task<ProviderAnswer> DoAsync(string verb, string key, string? etag, string? text)
     {
-        var id = Interlocked.Increment(ref _last);
+        var (id, mayRefuse) = (Interlocked.Increment(ref _last), IsTooOld && verb == "read");
         var answer = new TaskCompletionSource<ProviderAnswer>(TaskCreationOptions.RunContinuationsAsynchronously);
         await _writing.WaitAsync();
         try
@@ -86,7 +92,10 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
             _writing.Release();
         }
 
-        return await answer.Task.WaitAsync(StartLimit);
+        var given = await answer.Task.WaitAsync(StartLimit);
+        return mayRefuse && given.Outcome.StartsWith("RaftException:State_'large'", StringComparison.Ordinal)
+            ? new ProviderAnswer("failed", etag, given.Outcome)
+            : given;
     }
 
     /// <summary>SIGKILL; whatever was asked and not answered is lost.</summary>

@@ -58,19 +58,33 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
                 static log => log.Contains("deletes web-a from the catalog", StringComparison.Ordinal)
             );
 
-            // The release stops at the new commands or at the saved catalog, and has spoiled neither when it is
-            // upgraded again.
-            await silos[1].StopAsync();
-            silos[1].Assembly = old;
-            await silos[1].StartAsync();
-            await Until.AsyncTrue(
-                () => Task.FromResult(silos[1].Log),
-                static log =>
-                    log.Contains("newer format", StringComparison.Ordinal)
-                    || log.Contains("upgrade this silo", StringComparison.Ordinal)
-            );
-            await cluster.WaitForWritesAsync();
-            await cluster.RestartAsync(silos[1], current);
+            await GoBackTooLateAsync(cluster, silos[1], old);
         });
+    }
+
+    // The release stops at the new commands or at the saved catalog, and gives no grain the bytes of a packed state.
+    // It has spoiled nothing when it is upgraded again.
+    private async Task GoBackTooLateAsync(ProviderCluster cluster, ProviderSilo silo, string old)
+    {
+        const string Key = "packed/large";
+        var written = await silo.DoAsync("write", Key, null, "first");
+        Assert.Equal("done", (await silo.DoAsync("write", Key, written.ETag, "second")).Outcome);
+
+        await silo.StopAsync();
+        (silo.Assembly, silo.IsTooOld) = (old, true);
+        await silo.StartAsync();
+        await Until.AsyncTrue(
+            () => Task.FromResult(silo.Log),
+            static log =>
+                log.Contains("newer format", StringComparison.Ordinal)
+                || log.Contains("upgrade this silo", StringComparison.Ordinal)
+        );
+        var refused = await silo.DoAsync("read", Key, null, null);
+        output.WriteLine($"The release has answered {refused}");
+        Assert.Equal("failed", refused.Outcome);
+        await cluster.WaitForWritesAsync();
+
+        await cluster.RestartAsync(silo, ProviderCluster.ThisBuild);
+        Assert.Equal("second", (await silo.DoAsync("read", Key, null, null)).Text);
     }
 }
