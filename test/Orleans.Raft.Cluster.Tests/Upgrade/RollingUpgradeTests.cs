@@ -79,7 +79,12 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
                 log.Contains("newer format", StringComparison.Ordinal)
                 || log.Contains("upgrade this silo", StringComparison.Ordinal)
         );
-        var refused = await silo.DoAsync("read", Key, null, null);
+
+        // A failure without a text has not reached the state. Without its saved catalog, the release never will.
+        var refused = await Until.AsyncTrue(
+            () => silo.DoAsync("read", Key, null, null),
+            answer => answer.Text is not null || silo.Log.Contains("upgrade this silo", StringComparison.Ordinal)
+        );
         output.WriteLine($"The release has answered {refused}");
         Assert.Equal("failed", refused.Outcome);
         await cluster.WaitForWritesAsync();
