@@ -70,7 +70,7 @@ public sealed class BackupRetentionTests : IDisposable
     }
 
     [Fact]
-    public async Task A_silo_that_has_lost_its_turn_does_not_delete_what_its_successor_is_writing()
+    public async Task A_silo_that_has_lost_its_claim_does_not_delete_what_its_successor_is_writing()
     {
         var lost = new TaskCompletionSource<Guid>(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var scene = new BackupScene(silos: 1, groups: 1, (orleans, _) =>

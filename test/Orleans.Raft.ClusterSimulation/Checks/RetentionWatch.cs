@@ -55,7 +55,7 @@ internal sealed class RetentionWatch
         if (written is { IsUnderWay: true } && written.Writer.Process == _world.Running)
         {
             written.IsFinished = file == BackupManifest.Incomplete && IsComplete(name) && IsMember(written.Writer);
-            written.IsPromised = written.IsFinished && (!written.Plan.IsScheduled || HasTurn(written));
+            written.IsPromised = written.IsFinished && (!written.Plan.IsScheduled || HasClaim(written));
             written.ClaimAtEnd = Notes.Claim?.Run;
             return;
         }
@@ -65,7 +65,7 @@ internal sealed class RetentionWatch
         {
             null => "another cluster has taken it",
             { Plan.IsScheduled: false, IsFinished: true } => "an operator has taken it",
-            { IsUnderWay: true } when (written.Plan.IsScheduled ? HasTurn(written) : IsMember(written.Writer)) =>
+            { IsUnderWay: true } when (written.Plan.IsScheduled ? HasClaim(written) : IsMember(written.Writer)) =>
                 $"{written.Writer.Name} is writing it",
             { IsFinished: true } when Notes.Chain?.Last?.Base == IncrementName.BaseOf(name) =>
                 "the current increments need it",
@@ -74,7 +74,7 @@ internal sealed class RetentionWatch
             { IsFinished: true }
                 when file == BackupManifest.Complete
                     && !_backups.Keys.Any(IsComplete)
-                    && (written.IsPromised || HasLaterTurn(written)) => "it is the only complete one",
+                    && (written.IsPromised || HasLaterClaim(written)) => "it is the only complete one",
             _ => null,
         };
         if (objection is not null)
@@ -91,13 +91,13 @@ internal sealed class RetentionWatch
         && _cluster.Membership.Table.Members[silo.SiloAddress].Status is SiloStatus.Active;
 
     // An increment of a former chain expires with that chain, even while it is being written.
-    private bool HasTurn(Written written) =>
+    private bool HasClaim(Written written) =>
         (written.Plan.Increment is null ? Notes.Claim : Notes.Chain?.Claim) is { } claim
         && written.Runs(claim.Run)
         && (written.Plan.Increment is null || written.Plan.Increment.Base == Notes.Chain?.Last?.Base);
 
     // The deleting silo got its claim after the backup was finished, so it cannot have listed it as incomplete.
-    private bool HasLaterTurn(Written written) =>
+    private bool HasLaterClaim(Written written) =>
         Notes.Claim is { } claim
         && claim.Run != written.ClaimAtEnd
         && _cluster[_world.Running.Name].Silo!.Services.GetRequiredService<BackupSilo>().Runs.ContainsKey(claim.Run);

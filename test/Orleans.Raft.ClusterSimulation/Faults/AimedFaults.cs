@@ -119,7 +119,7 @@ internal sealed class AimedFaults(SimCluster cluster, Load load, RowWatch rows)
     {
         if (access is SinkAccess.List && IsDue && _world.Random.Percent(50))
         {
-            Begin(RarePaths.TurnLost, () => Outcomes.OfAsync(cluster.CallAsync(TakeTurnAwayAsync)));
+            Begin(RarePaths.ClaimLost, () => Outcomes.OfAsync(cluster.CallAsync(TakeClaimAwayAsync)));
             await _world.Outside.CallAsync(() => AwaitAsync(_backupBegun.Task));
         }
         else if (access is SinkAccess.Write && file != BackupManifest.Incomplete)
@@ -150,7 +150,7 @@ internal sealed class AimedFaults(SimCluster cluster, Load load, RowWatch rows)
     }
 
     // Stands for a silo that is declared dead and does not learn of it: the others find that the claim is not being run.
-    private Task TakeTurnAwayAsync(SimSilo silo)
+    private Task TakeClaimAwayAsync(SimSilo silo)
     {
         var ledger = silo.Services.GetRequiredService<BackupLedger>();
         var (claim, run) = (ledger.Known.Claim, _world.Running.NewGuid());

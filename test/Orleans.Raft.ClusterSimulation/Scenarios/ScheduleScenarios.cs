@@ -9,7 +9,7 @@ internal static class ScheduleScenarios
     private static readonly TimeSpan Interval = Seconds(20);
 
     [Scenario(Seeds = 1)]
-    public static async Task The_schedule_continues_after_a_clock_was_corrected_during_a_turn(World world)
+    public static async Task The_schedule_continues_after_a_clock_was_corrected_during_a_claim(World world)
     {
         using var silos = await StartAsync(world, count: 1, increments: Seconds(4));
         var (watch, clock) = (new IncrementWatch(silos.Cluster), silos[0].Process.Clock);
@@ -80,7 +80,7 @@ internal static class ScheduleScenarios
     }
 
     [Scenario(Seeds = 1)]
-    public static async Task A_silo_that_has_lost_its_turn_spares_the_increment_that_its_successor_is_writing(
+    public static async Task A_silo_that_has_lost_its_claim_spares_the_increment_that_its_successor_is_writing(
         World world
     )
     {
@@ -96,7 +96,7 @@ internal static class ScheduleScenarios
 
         var (former, lost) = (silos.Cluster[listing.Process!.Name].Silo!, watch.Chain.Claim!.Run);
         sink.Hold = (_, file) => writing.PassAsync(file == BackupManifest.Complete);
-        await former.Process.CallAsync(() => TakeTurnAwayAsync(former, world.Running.NewGuid()));
+        await former.Process.CallAsync(() => TakeClaimAwayAsync(former, world.Running.NewGuid()));
         await silos.UntilAsync(() => writing.IsReached);
 
         var begun = sink.Names.Single(name => sink.Has(name, BackupManifest.Incomplete));
@@ -110,7 +110,7 @@ internal static class ScheduleScenarios
     }
 
     // Stands for a silo that is declared dead and does not learn of it: the others find that the claim is not being run.
-    private static Task TakeTurnAwayAsync(SimSilo silo, Guid run) =>
+    private static Task TakeClaimAwayAsync(SimSilo silo, Guid run) =>
         silo
             .Services.GetRequiredService<BackupLedger>()
             .ChangeAsync(
