@@ -12,7 +12,10 @@ internal sealed class SiloCommand : IRemoteCommand
         "--successor",
         "If the silo is a voter: the silo that takes its vote. By default, a spare."
     );
-    private readonly Option<string> _address = Text("--address", VoterCommand.AddressHelp);
+    private readonly Option<string> _address = Text(
+        "--address",
+        "The successor's HOST:PORT for clustering. Only silos of release 0.2.0 use it; later ones know it."
+    );
 
     public int Order => 10;
 

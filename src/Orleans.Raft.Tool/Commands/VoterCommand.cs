@@ -6,15 +6,15 @@ namespace Orleans.Raft.Tool;
 /// <summary><c>orleans-raft voter</c>: the silos that store the membership table.</summary>
 internal sealed class VoterCommand : IRemoteCommand
 {
-    public const string AddressHelp =
-        "The HOST:PORT for clustering of a voter that succeeds itself at another address. A spare needs none.";
-
     private readonly Argument<string> _voter = Word("voter", "The voter to replace.");
     private readonly Argument<string> _successor = Word(
         "successor",
         "The silo that takes the vote; the same name if the voter has lost its directory."
     );
-    private readonly Option<string> _address = Text("--address", AddressHelp);
+    private readonly Option<string> _address = Text(
+        "--address",
+        "The HOST:PORT for clustering of a voter that succeeds itself at another address. A spare needs none."
+    );
 
     public int Order => 20;
 
