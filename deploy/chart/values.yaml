@@ -5,7 +5,7 @@
 nameOverride: ""
 fullnameOverride: ""
 
-# Your silo's image, built like deploy/Dockerfile: it needs orleans-raft and sh on its PATH.
+# Your silo's image, built like deploy/Dockerfile: it needs orleans-raft, sh and sed on its PATH.
 image: ""
 imagePullPolicy: ""
 imagePullSecrets: []

@@ -10,7 +10,7 @@ if (args is not ["--from-survivor", var directory, "--service", var service, "--
 
         Starts a new cluster from the data directory of one silo, when the directories of a majority are lost for good.
         The silo must be stopped. It shows what the directory holds and asks for a phrase; with anything else it changes
-        nothing. Read docs/recovery.md first.
+        nothing. Read docs/recovery.md first. For further options, use 'orleans-raft recover'.
         """
     );
     return ExitCode.Misused;

@@ -70,8 +70,8 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions,
     public bool DeactivateOnFailedWrite { get; set; }
 
     /// <summary>
-    /// How long a read or write may take, elections included, before it fails with a timeout. Keep it
-    /// below the caller's own response timeout.
+    /// How long a read or write may take, elections included, before it fails with a timeout. In a burst, it may take
+    /// longer. Keep it below the caller's own response timeout.
     /// </summary>
     /// <value>Null by default, which means <see cref="RaftOptions.RequestTimeout"/>; 1 s to 5 min.</value>
     public TimeSpan? RequestTimeout { get; set; }

@@ -26,7 +26,7 @@ public sealed record RaftMoveReport
 
     /// <summary>
     /// After a rehearsal, an estimate of the copy's duration on a busy cluster: that of the rehearsal plus 50 ms for each
-    /// 32 states, times four, because the copy yields to grains. It is several times faster on an idle cluster.
+    /// 32 states, times about six, because the copy yields to grains. It is several times faster on an idle cluster.
     /// </summary>
     public TimeSpan ExpectedTime { get; init; }
 
