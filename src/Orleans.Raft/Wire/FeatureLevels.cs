@@ -111,10 +111,9 @@ internal static class FeatureLevels
 
     /// <summary>The features that wait for <see cref="Known"/>, from <see cref="OldestHeld"/> on.</summary>
     public static string NewerThan(int level) =>
-        level < Moves
-            ? "moving states from or to another provider, long values in indexes, and dropping groups"
-            : "packing large states, purging cleared states, noticing other writers during a move, "
-                + "and keeping Raft's copies after it";
+        (level < Moves ? "moving states from or to another provider, long values in indexes, dropping groups, " : "")
+        + "packing large states, purging cleared states, noticing other writers during a move, "
+        + "and keeping Raft's copies after it";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

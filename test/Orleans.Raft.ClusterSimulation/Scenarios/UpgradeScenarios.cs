@@ -21,6 +21,7 @@ internal static class UpgradeScenarios
         var state = await silos[0]
             .Process.CallAsync(() => silos[0].Local.Opened.Upgrade.ReadAsync(silos.Cluster.Catalog));
         Assert.EndsWith("run 'orleans-raft upgrade finish'.", state!.Message, StringComparison.Ordinal);
+        Assert.Matches("dropping groups.*packing large states", state.Message);
 
         // A silo that is down may come back with the previous release.
         await silos.StopAsync(2);
