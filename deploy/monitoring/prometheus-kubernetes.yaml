@@ -21,15 +21,16 @@ scrape_configs:
           names: [default]
     relabel_configs:
       - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name, __meta_kubernetes_pod_container_port_name]
-        regex: shop;admin
+        regex: shop(-workers)?;admin
         action: keep
       # A pod that has ended no longer owns its address.
       - source_labels: [__meta_kubernetes_pod_phase]
         regex: Failed|Succeeded
         action: drop
-      # The alerts and the dashboard tell clusters apart by this label.
+      # The alerts and the dashboard tell clusters apart by this label. The chart's workers belong to their silos' cluster.
       - source_labels: [__meta_kubernetes_namespace, __meta_kubernetes_pod_label_app_kubernetes_io_name]
         separator: /
+        regex: (.+?)(-workers)?
         target_label: raft_cluster
       # A pod keeps its name when it restarts, but not its address.
       - source_labels: [__meta_kubernetes_pod_name]

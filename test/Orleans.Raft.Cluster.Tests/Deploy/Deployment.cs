@@ -89,7 +89,8 @@ internal sealed partial record Deployment(Container[] Containers, string Job, st
 
         var job = JobIn("prometheus-kubernetes.yaml");
         var kept = job.Items("relabel_configs").Single(one => one.Text("action") == "keep").Text("regex").Split(';');
-        Assert.Equal(spec["template"]!["metadata"]!["labels"]!.Text("app.kubernetes.io/name"), kept[0]);
+        var label = spec["template"]!["metadata"]!["labels"]!.Text("app.kubernetes.io/name");
+        Assert.All([label, $"{label}-workers"], scraped => Assert.Matches($"^{kept[0]}$", scraped));
         return new(
             containers,
             job.Text("job_name"),
