@@ -64,7 +64,8 @@ internal sealed class MoveHost
         {
             throw new RaftException(
                 $"Raft grain storage '{name}' cannot list, export or import states, because another grain storage has "
-                    + "some or all of them. Finish the move first. 'orleans-raft move status' shows it."
+                    + "some or all of them. Finish a move in first; after a move out, use the other storage. "
+                    + "'orleans-raft move status' shows the move."
             );
         }
     }

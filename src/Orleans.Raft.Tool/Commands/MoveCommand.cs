@@ -47,7 +47,7 @@ internal sealed class MoveCommand : IRemoteCommand
                 check,
                 session => CheckAsync(session, "rehearse")
             ),
-            commands.Make("start", "Lets Raft serve, and copies the states in the background.", change, session =>
+            commands.Make("start", "Lets Raft serve, and begins to copy the states in or out.", change, session =>
                 ChangeAsync(session, "start")
             ),
             commands.Make("compare", "Compares both storages. Exits with 1 if a state differs.", check, session =>

@@ -155,9 +155,9 @@ internal sealed partial class ForeignStates(
 
     private RaftException Untraced(string name, GrainId grain) =>
         new(
-            $"State '{name}' of grain {grain} is in the target, and provider '{provider}' has no trace of it, so it was "
-                + "not cleared there. If its import never completed, leave it out of the imported grains. If all of them "
-                + "were imported, it has expired, or was cleared and then purged: pass clearUntraced. Then export again."
+            $"State '{name}' of grain {grain} is in the target, and provider '{provider}' has no trace of it. If its "
+                + "import never completed, leave it out of the imported grains. If all of them were imported, it has "
+                + "expired, or was cleared and its record removed: pass clearUntraced. Then export again."
         );
 
     /// <inheritdoc/>

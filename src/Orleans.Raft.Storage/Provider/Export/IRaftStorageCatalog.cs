@@ -100,8 +100,9 @@ public interface IRaftStorageCatalog
     /// <param name="stateName">Name of the state, as in the grain's <c>[PersistentState]</c>.</param>
     /// <param name="imported">The grains whose states were imported from the target, or written to it by an earlier
     /// export. Those that were cleared here are cleared in the target. Empty for a target without such states.</param>
-    /// <param name="clearUntraced">True to also clear those of which this provider has no trace, as after an expiry or
-    /// with <c>DeleteStateOnClear</c>. Otherwise such a state ends the copy, since it may never have been imported.</param>
+    /// <param name="clearUntraced">True to also clear those of which this provider has no trace, as after a purge or
+    /// an expiry, or with <c>DeleteStateOnClear</c>. Otherwise such a state ends the copy, since it may never have been
+    /// imported.</param>
     /// <param name="cancellationToken">Ends the copy in the middle.</param>
     /// <returns>How many states were written to the target, and how many were cleared there.</returns>
     /// <exception cref="RaftException">The target has lost a member that is not among
