@@ -63,8 +63,8 @@ public sealed partial class DocumentsTests
             from source in Repository.Current.Source
             from text in Texts(source)
             where Citation().IsMatch(text)
-            select $"{source.Path}: {text}";
-        Assert.Empty(citing.Distinct());
+            select new Finding(source.Path, 0, "", text);
+        Allowed.Check("citation", "Users of the packages do not have the repository's files.", citing.Distinct());
     }
 
     [Fact]

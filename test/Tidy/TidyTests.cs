@@ -235,6 +235,7 @@ public sealed class TidyTests(ITestOutputHelper output)
             "protocol-switch",
             "name",
             "word",
+            "citation",
             "sealed",
             "partial-field",
             "skip",
