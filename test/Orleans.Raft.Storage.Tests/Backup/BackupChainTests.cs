@@ -79,6 +79,25 @@ public sealed class BackupChainTests : IDisposable
             (await Sink.FindBackupAtAsync(time, service))!.Name;
     }
 
+    [Theory]
+    [InlineData("0000")]
+    [InlineData("ffff")]
+    public async Task A_time_gets_the_later_of_two_attempts_that_began_in_one_second(string ending)
+    {
+        var first = (await WriteChainAsync())[^1];
+        var second = await _writer.StoreAsync(
+            first with
+            {
+                Name = first.Name[..^4] + (first.Name.EndsWith(ending, StringComparison.Ordinal) ? "8000" : ending),
+                Id = Guid.NewGuid(),
+                Time = first.Time.AddMilliseconds(500),
+            },
+            await File.ReadAllBytesAsync(_writer.PathOf(first, Part))
+        );
+        Assert.Equal(second.Name, (await Sink.FindBackupAtAsync(second.Time))!.Name);
+        Assert.Equal(first.Name, (await Sink.FindBackupAtAsync(first.Time))!.Name);
+    }
+
     [Fact]
     public async Task A_time_does_not_pass_silently_over_a_full_backup_whose_manifest_is_damaged()
     {

@@ -69,8 +69,15 @@ internal sealed class ChainSearch(
     {
         var (gap, mark, lost) = (FindGap(full), full, default(LostMark));
         gap = readsAll ? Math.Min(gap, await FindDamageAsync(full, cancellationToken)) : gap;
+        IncrementName? found = null;
         foreach (var increment in increments.Where(one => one.Begun <= time))
         {
+            // If an attempt was repeated within a second, the names do not tell which of the two is later.
+            if (found is not null && (increment.Number, increment.Begun) != (found.Number, found.Begun))
+            {
+                break;
+            }
+
             if (increment.Number >= gap && lost is not null)
             {
                 continue;
@@ -84,8 +91,9 @@ internal sealed class ChainSearch(
 
             if (link.Problem is null && increment.Number < gap)
             {
-                mark = link.Manifest!;
-                break;
+                mark = found is null || link.Manifest!.Time > mark.Time ? link.Manifest! : mark;
+                found = increment;
+                continue;
             }
 
             lost ??= new(
