@@ -173,6 +173,14 @@ internal sealed class MoveCommand : IRemoteCommand
     private async Task<int> ChangeAsync(Session session, string verb, params (string, string?)[] arguments)
     {
         var move = await session.Client.GetAsync("moves/one", ("provider", session.Get(_provider)));
+        if (verb is "finish" && move.Text("phase") == (move.Is("isOutward") ? "in-raft" : "in-other"))
+        {
+            throw new CommandException(
+                ExitCode.Failed,
+                $"No move of '{move["provider"]}' is under way. Nothing was changed. Run 'orleans-raft move start' first."
+            );
+        }
+
         await session.ConfirmAsync(move.Text("summary"), move["effects"]!.Text(verb));
         return await RunAsync(
             session,

@@ -40,7 +40,8 @@ public sealed class MoveToolTests
         await old.ClearStateAsync("w", GrainId.Create("wallet", "a"), wallet);
         await scene.ExpectAsync("move rehearse Default", 0, "4 states can be moved");
         await scene.ExpectAsync("move start", 1, "Name one of the providers");
-        await scene.ExpectAsync("move finish Default --yes", 1, "No move of 'Default' is under way");
+        var early = await scene.ExpectAsync("move finish Default", 1, "No move of 'Default' is under way");
+        Assert.DoesNotContain("Warning", $"{early}", StringComparison.Ordinal);
 
         await ForAllAsync("start");
         await UseAsync(2);
