@@ -59,8 +59,8 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
         var zones = Holders.Select(silo => silo.Zone).Distinct().ToArray();
         var advice =
             without.Length > 0
-                ? $"{string.Join(", ", without)}: Set RaftOptions.Zone to the zone, rack or host. If you add "
-                    + "all providers in code, set it there too, with AddRaft."
+                ? $"{string.Join(", ", without)}: Set Orleans:Raft:Zone to the zone, rack or host. If you add "
+                    + "all providers in code, set Zone with AddRaft instead."
             : zones.Length < SafeCopies
                 ? $"All holders are in {string.Join(" and ", zones)}, so the loss of one zone can stop the cluster."
             : null;
@@ -74,8 +74,8 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
             (_, setup) =>
                 setup.IsInMemory ? "RaftOptions.InMemory is set, so a restart loses the silo's data."
                 : setup.HasRelativeDirectory
-                    ? "A start from another working directory would find no data. Set DataDirectory to the absolute "
-                        + "path at which the data is now."
+                    ? "A start from another working directory would find no data. Stop the silo, move its data "
+                        + "directory to a persistent volume, and set DataDirectory to that absolute path."
                 : null
         );
 
