@@ -114,6 +114,9 @@ public sealed class BackupTests : IDisposable
         await RefusedAsync<InvalidDataException>(fresh.Backups(0).RestoreAsync("b", Sink, ["extra"]), "damaged");
         await fresh.AssertHasAsync(0, 0, "");
 
+        // So few states wait in one batch until the damage shows. But a restore that had begun would bar all others.
+        Assert.Null((await fresh.Silos[0].GetRequiredService<BackupLedger>().ReadAsync(default)).Restore);
+
         await File.WriteAllBytesAsync(path, whole);
         await fresh.Backups(0).RestoreAsync("b", Sink, ["extra"]);
         Assert.Equal("then", (await fresh.ReadAsync(0, 199)).State!.Text);
