@@ -40,8 +40,7 @@ public sealed class MoveToolTests
         await old.ClearStateAsync("w", GrainId.Create("wallet", "a"), wallet);
         await scene.ExpectAsync("move rehearse Default", 0, "4 states can be moved");
         await scene.ExpectAsync("move start", 1, "Name one of the providers");
-        var early = await scene.ExpectAsync("move finish Default", 1, "No move of 'Default' is under way");
-        Assert.DoesNotContain("Warning", $"{early}", StringComparison.Ordinal);
+        await RefusesEarlyFinishAsync(scene);
 
         await ForAllAsync("start");
         await UseAsync(2);
@@ -184,6 +183,16 @@ public sealed class MoveToolTests
                 });
             }
         });
+
+    // The tool refuses before it asks, and the silo refuses callers that do not use the tool.
+    private static async Task RefusesEarlyFinishAsync(AdminScene scene)
+    {
+        var early = await scene.ExpectAsync("move finish Default", 1, "No move of 'Default' is under way");
+        Assert.DoesNotContain("Warning", $"{early}", StringComparison.Ordinal);
+        var unstarted = scene.Silos[0].GetRequiredKeyedService<IRaftMoveManagement>("Default");
+        var refused = await Assert.ThrowsAnyAsync<RaftException>(() => unstarted.FinishAsync());
+        Assert.Contains("No move of 'Default' is under way", refused.Message, StringComparison.Ordinal);
+    }
 }
 
 public interface IMemoGrain : IGrainWithStringKey
