@@ -88,8 +88,8 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
             await DeleteRemindersAsync(cancellationToken);
             await DrainAsync(cancellationToken);
             await silos.Subscriptions.EndAllAsync(Services, cancellationToken);
-            return await silos.DeactivateAsync(silos.IsOfApplication, cancellationToken) is not []
-                ? "Something keeps calling grains. Stop it before the reset."
+            return await silos.DeactivateAsync(silos.IsOfApplication, cancellationToken) is [_, ..] active
+                ? $"Something keeps calling {string.Join(", ", active.Take(5))}. Stop it before the reset."
                 : null;
         }
     }

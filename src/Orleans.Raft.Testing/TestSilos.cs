@@ -20,6 +20,9 @@ namespace Orleans.Raft.Testing;
 internal sealed class TestSilos
 {
     private static readonly TimeSpan StreamPace = TimeSpan.FromMilliseconds(25);
+    private static readonly MethodInfo? RemoveTarget = typeof(Silo)
+        .Assembly.GetType(LocalActivations.TypeName)
+        ?.GetMethod(nameof(RemoveTarget), [typeof(IGrainContext)]);
 
     private readonly string[] _names;
     private readonly Waits _waits;
@@ -152,6 +155,11 @@ internal sealed class TestSilos
         var grains = string.Join(", ", chosen.Take(5).Select(static one => one.GrainId));
         var ended = Task.WhenAll(chosen.Select(end));
         await _waits.ForAsync(ended, $"The grains {grains} have not all deactivated", cancellationToken);
+        foreach (var activation in chosen.Where(Crashes.IsSingle))
+        {
+            Unlist(activation);
+        }
+
         return [.. chosen.Select(static one => one.GrainId)];
     }
 
@@ -223,7 +231,9 @@ internal sealed class TestSilos
         assembly.GetCustomAttribute<AssemblyProductAttribute>()?.Product;
 
     private static IEnumerable<string> FindDifferences(IServiceProvider services) =>
-        FindActivations(services) is null ? [$"{LocalActivations.TypeName} does not list the activations"] : [];
+        FindActivations(services) is null ? [$"{LocalActivations.TypeName} does not list the activations"]
+        : RemoveTarget is null ? [$"{LocalActivations.TypeName} lacks {nameof(RemoveTarget)}(IGrainContext)"]
+        : [];
 
     private static IEnumerable<KeyValuePair<GrainId, IGrainContext>>? FindActivations(IServiceProvider services) =>
         typeof(Silo).Assembly.GetType(LocalActivations.TypeName) is { } type
@@ -232,6 +242,16 @@ internal sealed class TestSilos
 
     private static IEnumerable<IGrainContext> ActivationsOf(InProcessSiloHandle silo) =>
         FindActivations(silo.ServiceProvider)!.Select(static one => one.Value);
+
+    // Orleans starts an activation before it lists it. One whose constructor throws can end in between. It then stays
+    // listed for good, and answers each call with that exception. Any other that has ended is no longer in the list.
+    private void Unlist(IGrainContext ended)
+    {
+        foreach (var silo in Running)
+        {
+            RemoveTarget!.Invoke(FindActivations(silo.ServiceProvider), [ended]);
+        }
+    }
 
     private void Configure(IServiceCollection services, RaftFaults faults)
     {
