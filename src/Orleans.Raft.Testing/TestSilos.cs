@@ -130,19 +130,7 @@ internal sealed class TestSilos
 
     /// <summary>Ends the activations of some grains, and returns those that had one.</summary>
     public Task<GrainId[]> DeactivateAsync(Func<GrainId, bool> isChosen, CancellationToken cancellationToken) =>
-        EndAsync(
-            isChosen,
-            static activation =>
-            {
-                var reason = new DeactivationReason(
-                    DeactivationReasonCode.ApplicationRequested,
-                    "The test asks for it."
-                );
-                activation.Deactivate(reason, CancellationToken.None);
-                return activation.Deactivated;
-            },
-            cancellationToken
-        );
+        EndAsync(isChosen, AskToEndAsync, cancellationToken);
 
     /// <summary>The same, with a given way to end one.</summary>
     public async Task<GrainId[]> EndAsync(
@@ -153,13 +141,12 @@ internal sealed class TestSilos
     {
         IGrainContext[] chosen = [.. Running.SelectMany(ActivationsOf).Where(one => isChosen(one.GrainId))];
         var grains = string.Join(", ", chosen.Take(5).Select(static one => one.GrainId));
-        var ended = Task.WhenAll(chosen.Select(end));
-        await _waits.ForAsync(ended, $"The grains {grains} have not all deactivated", cancellationToken);
-        foreach (var activation in chosen.Where(Crashes.IsSingle))
-        {
-            Unlist(activation);
-        }
+        var failure = $"The grains {grains} have not all deactivated";
+        await _waits.ForAsync(Task.WhenAll(chosen.Select(end)), failure, cancellationToken);
+        Array.ForEach(chosen, Unlist);
 
+        // The pool of a stateless worker can get a new worker for as long as it is listed.
+        await _waits.ForAsync(Task.WhenAll(chosen.Select(AskToEndAsync)), failure, cancellationToken);
         return [.. chosen.Select(static one => one.GrainId)];
     }
 
@@ -227,6 +214,13 @@ internal sealed class TestSilos
             )
         );
 
+    private static Task AskToEndAsync(IGrainContext activation)
+    {
+        var reason = new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The test asks for it.");
+        activation.Deactivate(reason, CancellationToken.None);
+        return activation.Deactivated;
+    }
+
     private static string? ProductOf(Assembly assembly) =>
         assembly.GetCustomAttribute<AssemblyProductAttribute>()?.Product;
 
@@ -243,8 +237,8 @@ internal sealed class TestSilos
     private static IEnumerable<IGrainContext> ActivationsOf(InProcessSiloHandle silo) =>
         FindActivations(silo.ServiceProvider)!.Select(static one => one.Value);
 
-    // Orleans starts an activation before it lists it. One whose constructor throws can end in between. It then stays
-    // listed for good, and answers each call with that exception. Any other that has ended is no longer in the list.
+    // Orleans starts an activation before it lists it, or joins it to the pool of a stateless worker. One whose
+    // constructor throws can end in between. It, or its pool, then stays listed, and answers calls with that exception.
     private void Unlist(IGrainContext ended)
     {
         foreach (var silo in Running)

@@ -26,6 +26,19 @@ public sealed class RestlessGrainTests
     }
 
     [Fact]
+    public async Task A_reset_ends_a_pool_that_has_missed_the_end_of_its_stateless_worker()
+    {
+        await using var test = await RaftTestCluster.StartAsync(1, silo =>
+            silo.AddRaftGrainStorage("raft", options => options.Groups = 1).Services.AddSingleton(new List<Guid>())
+        );
+        var grain = test.Client.GetGrain<IRestlessGrain>(GrainId.Create(UnobservedWorker.Type, "w"));
+        await grain.PingAsync();
+        await test.ResetAsync();
+        await grain.PingAsync();
+        Assert.Equal(2, test.Services.GetRequiredService<List<Guid>>().Distinct().Count());
+    }
+
+    [Fact]
     public async Task A_reset_names_the_grains_that_keep_being_called()
     {
         await using var test = await RaftTestCluster.StartAsync(1, silo =>
@@ -85,6 +98,26 @@ public sealed class FragileGrain : Grain, IRestlessGrain
     }
 
     public Task PingAsync() => Task.CompletedTask;
+}
+
+/// <summary>Its pool does not hear of its end, as if it had ended before the pool began to listen.</summary>
+[GrainType(Type), Concurrency.StatelessWorker(1)]
+public sealed class UnobservedWorker(List<Guid> called) : Grain, IRestlessGrain
+{
+    public const string Type = "unobserved";
+
+    private readonly Guid _id = Guid.CreateVersion7();
+
+    public Task PingAsync()
+    {
+        var observer = typeof(Silo).Assembly.GetType("Orleans.Runtime.IActivationLifecycleObserver", true)!;
+        typeof(IGrainContext)
+            .GetMethod(nameof(IGrainContext.SetComponent))!
+            .MakeGenericMethod(observer)
+            .Invoke(GrainContext, [null]);
+        called.Add(_id);
+        return Task.CompletedTask;
+    }
 }
 
 /// <summary>Activates another one when it deactivates.</summary>

@@ -25,9 +25,6 @@ internal static class Crashes
     public static IEnumerable<string> FindDifferences() =>
         SetInstance is null ? ["ActivationData.GrainInstance can't be set"] : [];
 
-    /// <summary>False for the pool of a stateless worker, which Orleans lists like an activation.</summary>
-    public static bool IsSingle(IGrainContext activation) => SetInstance!.DeclaringType!.IsInstanceOfType(activation);
-
     /// <summary>Completes when an activation crashes.</summary>
     public static Task Of(IGrainContext activation) => SignalOf(activation).Task;
 
@@ -39,12 +36,12 @@ internal static class Crashes
             limit.Token,
             new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The test crashes it.")
         );
-        if (IsSingle(activation))
+        if (SetInstance!.DeclaringType!.IsInstanceOfType(activation))
         {
             // In one turn, and before the running calls end, so that no further call meets the replaced instance.
             activation.Scheduler.QueueAction(() =>
             {
-                SetInstance!.Invoke(activation, [new object()]);
+                SetInstance.Invoke(activation, [new object()]);
                 activation.Deactivate(reason, token);
             });
             SignalOf(activation).TrySetResult();
