@@ -36,7 +36,11 @@ public sealed class RaftSiloTests : IAsyncLifetime
         await Until.TrueAsync(() => _nodes.Values.All(node => node.Silo.Progress.IsSettled));
     }
 
-    public Task DisposeAsync() => Task.WhenAll(_nodes.Values.Select(node => node.Silo.CloseAsync()));
+    public Task DisposeAsync()
+    {
+        StopClocks(false);
+        return Task.WhenAll(_nodes.Values.Select(node => node.Silo.CloseAsync()));
+    }
 
     [Fact]
     public async Task Silos_that_only_have_each_other_begin_a_cluster_and_decide()
@@ -97,6 +101,9 @@ public sealed class RaftSiloTests : IAsyncLifetime
     [Fact]
     public async Task A_silo_that_stops_hands_over_to_the_next_when_its_successor_cannot_be_reached()
     {
+        // The third silo must not seem silent, as it would after a batch lost at the start or a pause of this process.
+        await Until.TrueAsync(() => _nodes.Values.All(node => node.Replica.IsAsleep));
+        StopClocks(true);
         var leader = await LeaderAsync();
         await Until.TrueAsync(() => Names.Count(leader.Silo.Successors.CanLead) == 2);
         Node? lost = null;
@@ -110,7 +117,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
             return node == lost;
         };
 
-        await leader.Silo.Exit.HandOverAsync(CancellationToken.None);
+        await leader.Silo.Exit.HandOverAsync(CancellationToken.None).WaitAsync(Until.Limit);
         Assert.NotNull(lost);
         await Until.TrueAsync(() => _nodes.Values.Single(node => node != leader && node != lost).Replica.IsLeader);
     }
@@ -522,11 +529,20 @@ public sealed class RaftSiloTests : IAsyncLifetime
         return leader!;
     }
 
+    private void StopClocks(bool areStopped)
+    {
+        foreach (var node in _nodes.Values)
+        {
+            node.Time.Stop(areStopped);
+        }
+    }
+
     /// <summary>The system's time; shows whether the ticker's timer is slower than a tick.</summary>
     private sealed class WatchedTime : TimeProvider, ITimer
     {
         private ITimer? _ticker;
         private int _ticks;
+        private long _stoppedAt;
         private volatile bool _isIdle;
         private volatile bool _wasResumed;
         private volatile Thread? _ticking;
@@ -537,6 +553,12 @@ public sealed class RaftSiloTests : IAsyncLifetime
 
         /// <summary>Whether idleness has ended between two ticks.</summary>
         public bool WasResumed => _wasResumed;
+
+        /// <summary>Stops the clock or lets it catch up. The timers go on either way.</summary>
+        public void Stop(bool isStopped) => Volatile.Write(ref _stoppedAt, isStopped ? base.GetTimestamp() : 0);
+
+        public override long GetTimestamp() =>
+            Volatile.Read(ref _stoppedAt) is > 0 and var at ? at : base.GetTimestamp();
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
         {
