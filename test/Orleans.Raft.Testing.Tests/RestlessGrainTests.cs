@@ -32,10 +32,13 @@ public sealed class RestlessGrainTests
             silo.AddRaftGrainStorage("raft", options => options.Groups = 1).Services.AddSingleton(new List<Guid>())
         );
         var grain = test.Client.GetGrain<IRestlessGrain>(GrainId.Create(UnobservedWorker.Type, "w"));
-        await grain.PingAsync();
-        await test.ResetAsync();
-        await grain.PingAsync();
-        Assert.Equal(2, test.Services.GetRequiredService<List<Guid>>().Distinct().Count());
+        for (var round = 0; round < 3; round++)
+        {
+            await grain.PingAsync();
+            await test.ResetAsync();
+        }
+
+        Assert.Equal(3, test.Services.GetRequiredService<List<Guid>>().Distinct().Count());
     }
 
     [Fact]
@@ -100,7 +103,7 @@ public sealed class FragileGrain : Grain, IRestlessGrain
     public Task PingAsync() => Task.CompletedTask;
 }
 
-/// <summary>Its pool does not hear of its end, as if it had ended before the pool began to listen.</summary>
+/// <summary>The first one's pool does not hear of its end, as if it had ended before the pool began to listen.</summary>
 [GrainType(Type), Concurrency.StatelessWorker(1)]
 public sealed class UnobservedWorker(List<Guid> called) : Grain, IRestlessGrain
 {
@@ -110,11 +113,15 @@ public sealed class UnobservedWorker(List<Guid> called) : Grain, IRestlessGrain
 
     public Task PingAsync()
     {
-        var observer = typeof(Silo).Assembly.GetType("Orleans.Runtime.IActivationLifecycleObserver", true)!;
-        typeof(IGrainContext)
-            .GetMethod(nameof(IGrainContext.SetComponent))!
-            .MakeGenericMethod(observer)
-            .Invoke(GrainContext, [null]);
+        if (called is [])
+        {
+            var observer = typeof(Silo).Assembly.GetType("Orleans.Runtime.IActivationLifecycleObserver", true)!;
+            typeof(IGrainContext)
+                .GetMethod(nameof(IGrainContext.SetComponent))!
+                .MakeGenericMethod(observer)
+                .Invoke(GrainContext, [null]);
+        }
+
         called.Add(_id);
         return Task.CompletedTask;
     }
