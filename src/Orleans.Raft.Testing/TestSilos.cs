@@ -143,10 +143,10 @@ internal sealed class TestSilos
         var grains = string.Join(", ", chosen.Take(5).Select(static one => one.GrainId));
         var failure = $"The grains {grains} have not all deactivated";
         await _waits.ForAsync(Task.WhenAll(chosen.Select(end)), failure, cancellationToken);
-        Array.ForEach(chosen, Unlist);
 
-        // The pool of a stateless worker can get a new worker for as long as it is listed.
-        await _waits.ForAsync(Task.WhenAll(chosen.Select(AskToEndAsync)), failure, cancellationToken);
+        // The pool of a stateless worker has a timer, and can get a new worker for as long as it is listed.
+        var left = chosen.Where(TryUnlist).OfType<IAsyncDisposable>().Select(static one => one.DisposeAsync().AsTask());
+        await _waits.ForAsync(Task.WhenAll(left), failure, cancellationToken);
         return [.. chosen.Select(static one => one.GrainId)];
     }
 
@@ -239,13 +239,8 @@ internal sealed class TestSilos
 
     // Orleans starts an activation before it lists it, or joins it to the pool of a stateless worker. One whose
     // constructor throws can end in between. It, or its pool, then stays listed, and answers calls with that exception.
-    private void Unlist(IGrainContext ended)
-    {
-        foreach (var silo in Running)
-        {
-            RemoveTarget!.Invoke(FindActivations(silo.ServiceProvider), [ended]);
-        }
-    }
+    private bool TryUnlist(IGrainContext ended) =>
+        Running.Any(silo => RemoveTarget!.Invoke(FindActivations(silo.ServiceProvider), [ended]) is true);
 
     private void Configure(IServiceCollection services, RaftFaults faults)
     {
