@@ -21,7 +21,7 @@ const run = (view, move, route, verb, text, more = {}) => action(view, `${verb}�
   title: `${verb}: “${visible(move.provider)}”?`,
   text,
   verb,
-  phrase: more.confirmation,
+  phrase: more.allowUnlisted ? 'allow-unlisted' : more.confirmation,
   isDangerous: Boolean(more.confirmation),
   run: () => post(`moves/${route}`, { provider: move.provider, ...more }),
 }), more.confirmation ? 'risky' : 'plain');
@@ -31,6 +31,8 @@ const listProblems = problems => problems.map(({ state, reason }) => h('p.notice
 function renderMove(view, move) {
   const canStart = move.phase === (move.isOutward ? 'in-raft' : 'in-other');
   const isMoving = move.phase === 'moving';
+  // The silo refuses to finish such a move, unless the operator overrules it.
+  const allowUnlisted = !move.isOutward && (move.unlisted > 0 || move.copied === 0);
   return card(visible(`${move.provider} ${move.isOutward ? 'to' : 'from'} ${move.otherProvider}`),
     h('div.padded',
       h('p', visible(move.summary)),
@@ -43,7 +45,7 @@ function renderMove(view, move) {
     move.hasCopies && run(view, move, 'resume', 'Resume', move.effects.resume, { confirmation: 'resume' }),
     move.hasCopies && run(view, move, 'discard', 'Discard', move.effects.discard, { confirmation: 'discard' }),
     isMoving && run(view, move, 'back', 'Back', move.effects.back),
-    isMoving && move.isSettled && run(view, move, 'finish', 'Finish', move.effects.finish, { confirmation: 'finish', allowUnlisted: move.unlisted > 0 || move.copied === 0 }));
+    isMoving && move.isSettled && run(view, move, 'finish', allowUnlisted ? 'Finish anyway' : 'Finish', move.effects.finish, { confirmation: 'finish', allowUnlisted }));
 }
 
 export default {
