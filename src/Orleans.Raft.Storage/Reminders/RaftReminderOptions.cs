@@ -35,7 +35,7 @@ public sealed class RaftReminderOptions
 
     /// <summary>
     /// How long a silo retries reading its share of the reminders while a group has no leader, 0 to 5 min. The last
-    /// attempt may add <see cref="RequestTimeout"/>. After a failed read, Orleans waits for about half a minute.
+    /// attempt may add <see cref="RequestTimeout"/>. After a failed read, Orleans may wait for its next refresh.
     /// </summary>
     /// <value>30 s by default.</value>
     public TimeSpan RefreshTimeout { get; set; } = TimeSpan.FromSeconds(30);
