@@ -326,6 +326,11 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Stores.Wipe("s3");
         await _cluster.StartAsync("s3");
         await ReadAsync("s3");
+
+        // That read can end before s3 has the catalog, which the others are to get from it.
+        await Until.TrueAsync(() =>
+            _cluster["s3"].Voter!.Finding.Contains("directory is new", StringComparison.Ordinal)
+        );
         foreach (var name in (string[])["s1", "s2"])
         {
             await _cluster.StopAsync(name);
