@@ -17,7 +17,8 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <remarks>
 /// A link to a name that the table does not have rests, since that voter was replaced. But the table at hand may be old,
 /// and the name may be that of today's leader. So the link dials whenever there is a sign of that: a voter of the table
-/// does not answer, this process's own voter has no leader, or the name has been heard of lately.
+/// does not answer, this process's own voter has no leader, or the name has been heard of lately. A voter that its list
+/// no longer names also dials all that it does name, since they may have no other way to learn its address.
 /// </remarks>
 /// <param name="self">Name of this process's voter, which gets no link; empty in a client.</param>
 /// <param name="handshake">Opens each connection.</param>
@@ -145,9 +146,12 @@ internal sealed class VoterDirectory(
     private static bool AreSame(string name, string other) =>
         string.Equals(name, other, StringComparison.OrdinalIgnoreCase);
 
+    private bool IsListed(string name) => configured.Keys.Any(listed => AreSame(listed, name));
+
     private bool IsNeeded(string name) =>
         (_heardAt.TryGetValue(name, out var heard) && time.GetElapsedTime(heard) < Lately)
         || table() is not { Voters.Count: > 0 } known
+        || (IsListed(name) && !IsListed(self) && known.Voters.Values.Any(voter => AreSame(voter.Name, self)))
         || known.Voters.Values.Any(voter =>
             AreSame(voter.Name, name) || (!AreSame(voter.Name, self) && LinkTo(voter.Name) is not { IsHeard: true })
         );

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Orleans.Raft.Storage.Clustering;
 using Xunit;
@@ -123,6 +124,24 @@ public sealed class MovingVoteTests(ITestOutputHelper output) : IAsyncLifetime
 
         await StartAsync("3", list: "23");
         await Until.TrueAsync(() => _cluster["s3"].Voter!.IsSpare, "s3 has joined");
+    }
+
+    [Fact]
+    public async Task A_voter_that_left_the_list_finds_a_successor_that_was_down_and_knows_no_other_address()
+    {
+        _cluster.Placement = _cluster.Placement with { SettleTime = TimeSpan.FromHours(1) };
+        await StartAsync("1", list: "1");
+        await WriteAsync('1');
+        await StartAsync("2", list: "12");
+        await Until.TrueAsync(() => _cluster["s2"].Voter!.IsSpare, "s2 has joined");
+        await RollAsync("1", list: "2");
+        await _cluster.StopAsync("s2");
+
+        // A link dials for five seconds after its voter was last heard of, whether it is needed or not.
+        var down = Stopwatch.StartNew();
+        await Until.TrueAsync(() => down.Elapsed > TimeSpan.FromSeconds(7));
+        await StartAsync("2", list: "2");
+        await WriteAsync('2');
     }
 
     [Fact]
