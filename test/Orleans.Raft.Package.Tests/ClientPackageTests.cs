@@ -188,7 +188,7 @@ public sealed class ClientPackageTests
 
     private static EnumerationOptions Everywhere => new() { RecurseSubdirectories = true };
 
-    private static string Package(string name, string version = "0.5.0") =>
+    private static string Package(string name, string version = "0.6.0") =>
         $"""<PackageReference Include="{name}" Version="{version}" />""";
 
     private static string Project(string output, string references) =>

@@ -29,7 +29,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
     [Trait("Suite", "Nightly")]
     public async Task A_move_that_the_release_has_begun_continues_through_a_held_upgrade_and_its_rollback()
     {
-        var old = await Release.Latest.BuildApplicationAsync();
+        var old = await Release.FirstWithMoves.BuildApplicationAsync();
         using var files = new TemporaryDirectory();
         await using var cluster = new ProviderCluster(output, "labels", old);
         var silos = cluster.Silos;

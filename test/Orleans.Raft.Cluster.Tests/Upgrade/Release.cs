@@ -19,7 +19,10 @@ internal sealed record Release(string Commit, int FeatureLevel)
     public static Release FirstWithIndexes { get; } = new("cc98086f142cc2318d472402a16de842aa5c9172", FeatureLevel: 12);
 
     /// <summary>Release 0.4.0, the first with moves, long values in indexes, and lineages.</summary>
-    public static Release Latest { get; } = new("d59c540e30501b62da0409ee2728f9da16506d42", FeatureLevel: 13);
+    public static Release FirstWithMoves { get; } = new("d59c540e30501b62da0409ee2728f9da16506d42", FeatureLevel: 13);
+
+    /// <summary>Release 0.5.0, the first with patches, purges, and restores that continue.</summary>
+    public static Release Latest { get; } = new("7d26e419cd9a47769bb9f569ae229278d2b46a4c", FeatureLevel: 16);
 
     /// <summary>
     /// Returns the path of the release's silo, for <c>ProviderSilo.Assembly</c>. It is built once, and kept in the
