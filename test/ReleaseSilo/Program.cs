@@ -2,8 +2,8 @@ using ClusteringSilo;
 using Microsoft.Extensions.Hosting;
 using ReleaseSilo;
 
-// "events|vouchers|labels DIRECTORY" writes golden data. "provider ... [vouchers|labels]" runs one silo until its input
-// ends, and answers each line of the input as the program ClusteringSilo does.
+// "events|vouchers|labels|patches DIRECTORY" writes golden data. "provider ... [vouchers|labels]" runs one silo until
+// its input ends, and answers each line of the input as the program ClusteringSilo does.
 if (args[0] == "events")
 {
     await GoldenEvents.WriteAsync(args[1]);
@@ -32,7 +32,15 @@ if (args[^1] == "labels")
     configure = static orleans => Labels.Add(orleans, orleans.Configuration["FILES"]);
 }
 #endif
+#if PATCHES
+if (args[0] == "patches")
+{
+    await new GoldenPatches(args[1]).WriteAsync();
+    return;
+}
+#endif
 
+using var counting = LargeStates.CountPatches();
 using var host = Application.Build(SiloArguments.Parse(args[1..]), configure);
 await host.StartAsync();
 Console.WriteLine("> active");
