@@ -63,7 +63,7 @@ internal static class Application
     /// <summary>
     /// Answers a verb. Those of states and reminders are as in <c>ClusteringSilo</c>, and so are <c>whole</c>,
     /// <c>votes</c> and <c>level</c>. <c>send</c>, <c>chain</c> and <c>hold</c> use a <see cref="Chain"/>, and
-    /// <c>restore</c> the backup in a directory.
+    /// <c>restore</c> the backup in a directory. <c>edit</c> and <c>patches</c> use <see cref="LargeStates"/>.
     /// </summary>
     public static async Task<ProviderAnswer> DoAsync(
         IServiceProvider services,
@@ -82,6 +82,11 @@ internal static class Application
                 etag,
                 text
             );
+        }
+
+        if (verb is "edit")
+        {
+            return await LargeStates.EditAsync(services.GetRequiredKeyedService<IGrainStorage>("raft"), key, text!);
         }
 
         if (verb.EndsWith("-reminder", StringComparison.Ordinal))
@@ -122,6 +127,10 @@ internal static class Application
             case "restore":
                 await services.GetRequiredService<IRaftBackups>().RestoreAsync(key, new RaftBackupDirectory(text!));
                 return key;
+            case "patches":
+                return LargeStates.Patches > 0 ? "some" : "none";
+            case "version":
+                return $"{typeof(IRaftBackups).Assembly.GetName().Version}";
             case "whole":
                 var groups = await grains.GetGrain<IRaftManagementGrain>(0).GetGroupsAsync();
                 return groups.All(static group => group.IsWhole) ? $"{groups.Length}" : null;

@@ -11,7 +11,8 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 /// <summary>
 /// An application of the latest release moves to this build, back, and forward again, with all features under load. Its
 /// vouchers (<c>test/ReleaseSilo/Vouchers.cs</c>) answer with four numbers: found by a query, offers that have not expired,
-/// accepted events, and dead letters.
+/// accepted events, and dead letters. Its ledger is a large state that all silos edit in turn, so each build reads and
+/// patches the bases of the other.
 /// </summary>
 [Trait("Pace", "Alone")]
 public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
@@ -22,7 +23,12 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
 
     [SkippableFact]
     [Trait("Suite", "Nightly")]
-    public Task Nothing_is_lost_in_a_rolling_upgrade_that_skips_a_release() =>
+    public Task Nothing_is_lost_in_a_rolling_upgrade_from_the_last_release_without_patches() =>
+        UpgradeFromAsync(Release.FirstWithMoves);
+
+    [SkippableFact]
+    [Trait("Suite", "Nightly")]
+    public Task Nothing_is_lost_in_a_rolling_upgrade_from_the_oldest_release_that_can_be_held() =>
         UpgradeFromAsync(Release.FirstWithIndexes);
 
     [SkippableFact]
@@ -60,7 +66,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
         var (old, current) = (await release.BuildApplicationAsync(), SiloPrograms.Application);
         using var data = new TemporaryDirectory();
         var sink = new RaftBackupDirectory(Path.Combine(data.Path, "backups"));
-        var (sent, issued, held, mark) = (0, 0, "", "");
+        var (sent, issued, edited, held, mark) = (0, 0, 0, "", "");
         await using (var cluster = new ProviderCluster(output, "vouchers", old))
         {
             var silos = cluster.Silos;
@@ -75,11 +81,12 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
             {
                 await AnswersAsync(silos[0], "level", "-", $"{release.FeatureLevel}");
                 var first = await Marks.NextAsync(sink);
-                (sent, issued, held) = await UpgradeUnderLoadAsync(cluster, sink, release, old, current);
+                (sent, issued, edited, held) = await UpgradeUnderLoadAsync(cluster, sink, release, old, current);
 
                 // The next number may have been taken without an answer.
                 await ContinuesAsync(silos[0], "chain", ++sent);
                 await AnswersAsync(silos[0], "issue", "owner", $"{++issued}");
+                await AnswersAsync(silos[0], "edit", "ledger", $"{++edited}");
                 await HasVouchersAsync(silos[0], issued);
                 var last = await Marks.NextAsync(sink);
                 Assert.Equal(first.Increment!.Base, last.Increment!.Base);
@@ -92,6 +99,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
             await AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}");
             Assert.Equal(new ProviderAnswer("done", null, mark), await silo.DoAsync("restore", mark, null, $"{sink}"));
             await HasVouchersAsync(silo, issued);
+            await AnswersAsync(silo, "read", "ledger/large", $"{edited}");
             await ContinuesAsync(silo, "chain", sent + 1);
         });
 
@@ -104,10 +112,14 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
                 () => silo.DoAsync("indexes", "-", null, null),
                 static answer => answer.Text?.Split('/') is [not "0" and var states, var found, "0"] && states == found
             );
+            await Until.AsyncTrue(
+                () => silo.DoAsync("read", "ledger/large", null, null),
+                static answer => answer is { Outcome: "done", Text: not null }
+            );
         });
     }
 
-    private static async Task<(int Sent, int Issued, string Held)> UpgradeUnderLoadAsync(
+    private static async Task<(int Sent, int Issued, int Edited, string Held)> UpgradeUnderLoadAsync(
         ProviderCluster cluster,
         RaftBackupDirectory sink,
         Release release,
@@ -118,8 +130,9 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
         var (silos, held) = (cluster.Silos, "");
         var chain = new ApplicationLoad(silos, "send", "chain");
         var vouchers = new ApplicationLoad(silos, "issue", "owner") { Pace = TimeSpan.FromMilliseconds(250) };
-        await chain.DuringAsync(() => vouchers.DuringAsync(UpgradeAsync));
-        return (chain.Counts.Single().Count, vouchers.Counts.Single().Count, held);
+        var ledger = new ApplicationLoad(silos, "edit", "ledger") { Pace = TimeSpan.FromMilliseconds(100) };
+        await chain.DuringAsync(() => vouchers.DuringAsync(() => ledger.DuringAsync(UpgradeAsync)));
+        return (chain.Counts.Single().Count, vouchers.Counts.Single().Count, ledger.Counts.Single().Count, held);
 
         async Task UpgradeAsync()
         {
@@ -127,21 +140,20 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
             await RollAsync(current, 0, 1, 2);
             held = (await Marks.NextAsync(sink)).Name;
             await RollAsync(old, 0, 1, 2);
-            await AnswersAsync(silos[0], "level", "-", $"{release.FeatureLevel}");
             await RollAsync(current, 0, 1);
-            if (release.FeatureLevel < FeatureLevels.Known)
-            {
-                await Until.AsyncTrue(
-                    () => silos[0].DoAsync("finish", "-", null, null),
-                    static answer =>
-                        answer.Text?.Contains("An_earlier_release_still_runs", StringComparison.Ordinal) is true
-                );
-            }
+
+            // Without a newer feature level, there is nothing to finish, whichever releases run.
+            var early = release.FeatureLevel < FeatureLevels.Known ? "An_earlier_release_still_runs" : $"{false}";
+            await Until.AsyncTrue(
+                () => silos[0].DoAsync("finish", "-", null, null),
+                answer => answer.Text?.Contains(early, StringComparison.Ordinal) is true
+            );
 
             await RollAsync(current, 2);
             await AnswersAsync(silos[0], "finish", "-", $"{false}");
             await Assert.AllAsync(silos, static silo => AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}"));
             await AdvancesAsync();
+            await Assert.AllAsync(silos, static silo => AnswersAsync(silo, "patches", "-", "some"));
         }
 
         async Task RollAsync(string build, params int[] order)
@@ -149,14 +161,24 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
             foreach (var silo in order)
             {
                 await cluster.RestartAsync(silos[silo], build);
-                await chain.AdvancesAsync(3);
+                await Task.WhenAll(chain.AdvancesAsync(3), ledger.AdvancesAsync(silos.Length));
             }
 
             await AdvancesAsync();
+            await Assert.AllAsync(order, silo => IsHeldAsync(silos[silo], release, runsThisBuild: build == current));
         }
 
         // Five vouchers include a dead letter and offers that expire.
         Task AdvancesAsync() => Task.WhenAll(chain.AdvancesAsync(10), vouchers.AdvancesAsync(5));
+    }
+
+    // Whichever build a silo runs, it writes the formats of the release, and no later ones.
+    private static async Task IsHeldAsync(ProviderSilo silo, Release release, bool runsThisBuild)
+    {
+        var version = (await silo.DoAsync("version", "-", null, null)).Text;
+        Assert.Equal(runsThisBuild, Version.Parse(version!) == typeof(IRaftBackups).Assembly.GetName().Version);
+        await AnswersAsync(silo, "level", "-", $"{release.FeatureLevel}");
+        await AnswersAsync(silo, "patches", "-", release.HasPatches ? "some" : "none");
     }
 
     private static async Task HasVouchersAsync(ProviderSilo silo, int count)

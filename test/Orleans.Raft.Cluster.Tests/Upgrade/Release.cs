@@ -1,5 +1,6 @@
 using System.Formats.Tar;
 using System.Security.Cryptography;
+using Orleans.Raft.Wire;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Upgrade;
@@ -23,6 +24,9 @@ internal sealed record Release(string Commit, int FeatureLevel)
 
     /// <summary>Release 0.5.0, the first with patches, purges, and restores that continue.</summary>
     public static Release Latest { get; } = new("7d26e419cd9a47769bb9f569ae229278d2b46a4c", FeatureLevel: 16);
+
+    /// <summary>Whether a cluster at its feature level stores large states as patches.</summary>
+    public bool HasPatches => FeatureLevel >= FeatureLevels.Packing;
 
     /// <summary>
     /// Returns the path of the release's silo, for <c>ProviderSilo.Assembly</c>. It is built once, and kept in the
