@@ -49,6 +49,7 @@ internal static class ActivationHost
                     endpoints.SiloListeningEndpoint = new IPEndPoint(IPAddress.Loopback, endpoints.SiloPort);
                     endpoints.SiloPort = known;
                 });
+                SiloHost.EvictSoon(orleans);
                 SiloHost.SayNameToCables(orleans, silo.Name);
                 orleans.Configure<SiloMessagingOptions>(static messaging =>
                     messaging.ResponseTimeout = TimeSpan.FromSeconds(2)

@@ -23,7 +23,6 @@ internal static class LoadedHost
         var builder = Host.CreateApplicationBuilder();
         var name = builder.Configuration["Orleans:Name"]!;
         builder.UseOrleans(silo => SiloHost.SayNameToCables(silo, name));
-        builder.Services.Configure<ClusterMembershipOptions>(SiloHost.DetectFailuresQuickly);
 
         // No silo is declared dead: else the connections that this is about would be closed.
         builder.Services.Configure<ClusterMembershipOptions>(static options => options.NumMissedProbesLimit = 10_000);

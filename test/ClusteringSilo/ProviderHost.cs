@@ -24,8 +24,8 @@ namespace ClusteringSilo;
 /// Behind these may stand <c>initial=name,…</c>, where the groups' founders are not the voters, <c>groups=N</c>,
 /// <c>budget=SECONDS</c> for a request, <c>settle=SECONDS</c>, and <c>reminders=N</c> for reminders in N groups, see
 /// <see cref="ReminderCaller"/>. With <c>index=true</c>, <c>ID query TAG TOKEN -</c> reads <see cref="NoteQueries"/>.
-/// An option that begins with <c>Orleans:</c> is a key of the silo's configuration, and <c>probe=SECONDS</c> gives
-/// silos more time to answer each other.
+/// An option that begins with <c>Orleans:</c> is a key of the silo's configuration, and <c>evict=soon</c> applies
+/// <see cref="SiloHost.EvictSoon"/>.
 /// </summary>
 internal static class ProviderHost
 {
@@ -119,16 +119,9 @@ internal static class ProviderHost
         ((IConfigurationBuilder)orleans.Configuration).AddInMemoryCollection(
             more.Where(static option => option.Key.StartsWith("Orleans:", StringComparison.Ordinal))!
         );
-        if (more.TryGetValue("probe", out var seconds))
+        if (more.ContainsKey("evict"))
         {
-            var probe = TimeSpan.FromSeconds(double.Parse(seconds, CultureInfo.InvariantCulture));
-            orleans.Configure<ClusterMembershipOptions>(membership =>
-                (membership.ProbeTimeout, membership.MinProbeTimeout, membership.MaxProbeTimeout) = (
-                    probe,
-                    probe,
-                    probe
-                )
-            );
+            SiloHost.EvictSoon(orleans);
         }
     }
 

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
-using Orleans.Configuration;
 using Orleans.Raft;
 using Orleans.Storage;
 
@@ -17,10 +16,7 @@ internal static class SettingsHost
     public static async Task RunAsync()
     {
         var builder = Host.CreateApplicationBuilder();
-        builder.UseOrleans(static silo => silo.Configure<ClusterMembershipOptions>(SiloHost.DetectFailuresQuickly));
-
-        // Nothing restarts these silos, and four that start on a busy machine miss a few probes of each other.
-        builder.Services.PostConfigure<ClusterMembershipOptions>(static options => options.NumMissedProbesLimit = 10);
+        builder.UseOrleans();
         builder.Services.AddHealthChecks().AddRaft().AddRaftClustering().AddRaftMaintenance();
         using var host = builder.Build();
         await host.StartAsync();

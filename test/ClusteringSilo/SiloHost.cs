@@ -15,6 +15,8 @@ public static class SiloHost
 {
     public const string ClusterId = "clustering-test";
 
+    public static readonly TimeSpan ShortEviction = TimeSpan.FromSeconds(5);
+
     public static IHost Build(
         SiloArguments arguments,
         Action<ILoggingBuilder> configureLogging,
@@ -29,7 +31,6 @@ public static class SiloHost
             UseMembership(silo, arguments, configure);
             silo.Configure<SiloOptions>(options => options.SiloName = arguments.Name);
             silo.Configure<ClusterOptions>(SetCluster);
-            silo.Configure<ClusterMembershipOptions>(DetectFailuresQuickly);
             silo.ConfigureEndpoints(IPAddress.Loopback, arguments.SiloPort, arguments.GatewayPort);
             also?.Invoke(silo);
         });
@@ -58,6 +59,13 @@ public static class SiloHost
         });
         return builder.Build();
     }
+
+    /// <summary>For tests that wait for an eviction, or for a silo's last sign of life to become stale.</summary>
+    public static void EvictSoon(ISiloBuilder silo) =>
+        silo.Configure<RaftClusteringOptions>(static clustering => clustering.EvictAfter = ShortEviction)
+            .Configure<ClusterMembershipOptions>(static membership =>
+                membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(2)
+            );
 
     /// <summary>Begins each connection to another silo with this silo's name, by which a test picks its cable.</summary>
     public static void SayNameToCables(ISiloBuilder silo, string name) =>
@@ -106,17 +114,4 @@ public static class SiloHost
 
     private static void SetCluster(ClusterOptions options) =>
         (options.ClusterId, options.ServiceId) = (ClusterId, ClusterId);
-
-    // An application's own settings, which evict sooner than the shortest EvictAfter.
-    internal static void DetectFailuresQuickly(ClusterMembershipOptions membership)
-    {
-        membership.ProbeTimeout = TimeSpan.FromMilliseconds(500);
-        membership.MinProbeTimeout = TimeSpan.FromMilliseconds(500);
-        membership.MaxProbeTimeout = TimeSpan.FromMilliseconds(500);
-        membership.NumMissedProbesLimit = 3;
-        membership.NumVotesForDeathDeclaration = 2;
-        membership.TableRefreshTimeout = TimeSpan.FromSeconds(5);
-        membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(2);
-        membership.EnableConnectionLivenessCheck = false;
-    }
 }

@@ -23,7 +23,9 @@ public sealed class RestoredSiloTests(ITestOutputHelper output)
     )
     {
         var old = await Release.FirstRolling.BuildAsync();
-        await using var cluster = new ProviderCluster(output, "groups=4") { MayRestoreCopies = true };
+
+        // The old silos take one for stale that does not report as often as they do.
+        await using var cluster = new ProviderCluster(output, "groups=4 evict=soon") { MayRestoreCopies = true };
         var silos = cluster.Silos;
         Array.ForEach(silos[..released], silo => silo.Assembly = old);
         var (restored, directory, copy) = (silos[2], cluster.DirectoryOf("s3"), cluster.DirectoryOf("copy"));

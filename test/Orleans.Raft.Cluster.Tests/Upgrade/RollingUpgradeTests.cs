@@ -18,7 +18,9 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     {
         var release = Release.FirstRolling;
         var (old, current) = (await release.BuildAsync(), ProviderCluster.ThisBuild);
-        await using var cluster = new ProviderCluster(output, "reminders=2", old);
+
+        // The old silos take one for stale that does not report as often as they do.
+        await using var cluster = new ProviderCluster(output, "reminders=2 evict=soon", old);
         var silos = cluster.Silos;
         await cluster.RunAsync(stateClients: 3, reminderClients: 1, async () =>
         {
