@@ -29,6 +29,7 @@ public sealed class BurstTests(BurstTests.Silos silos, ITestOutputHelper output)
         AssertFlawlessAsync(count => _scenes.ActivateAsync(count));
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public Task All_idle_grains_that_are_collected_at_once_store_their_states() =>
         AssertFlawlessAsync(_scenes.CollectAsync);
 
@@ -47,9 +48,11 @@ public sealed class BurstTests(BurstTests.Silos silos, ITestOutputHelper output)
         AssertFlawlessAsync(count => _scenes.ActivateAsync(count, bytes: 1 << 20), grains: 64);
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public Task All_grains_of_a_silo_that_stops_store_their_states() => AssertFlawlessAsync(_scenes.StopAsync);
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public Task All_grains_of_a_crashed_silo_are_activated_again_at_once() => AssertFlawlessAsync(_scenes.CrashAsync);
 
     [Fact]

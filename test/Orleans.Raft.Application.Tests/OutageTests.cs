@@ -58,7 +58,8 @@ public sealed class OutageTests(OutageTests.Silos silos, ITestOutputHelper outpu
 
             var logs = _rig[1].Process.Output + _rig[2].Process.Output;
             Assert.Matches("Silo s3 .* has not returned with the majority", logs);
-            Assert.Equal(Grains, await batch.CountStoredAsync(Grains));
+            var stored = await batch.CountStoredAsync(Grains);
+            Safety.Check(() => Assert.Equal(Grains, stored));
             await ServesAsync(batch);
         });
 

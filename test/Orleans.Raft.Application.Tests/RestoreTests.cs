@@ -5,6 +5,7 @@ using Xunit.Abstractions;
 namespace Orleans.Raft.Application.Tests;
 
 /// <summary>A restore whose process is killed. <c>ORLEANS_RAFT_RESTORE_SILOS</c> sets the number of silos.</summary>
+[Trait("Verdict", "Safety")]
 public sealed class RestoreTests(ITestOutputHelper output)
 {
     // Twice what a restore has under way.

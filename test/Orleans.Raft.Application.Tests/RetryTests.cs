@@ -5,6 +5,7 @@ using Xunit.Abstractions;
 namespace Orleans.Raft.Application.Tests;
 
 /// <summary>The examples of docs/retries.md.</summary>
+[Trait("Verdict", "Safety")]
 public sealed class RetryTests(ITestOutputHelper output)
 {
     private const int Wallets = 20;

@@ -20,6 +20,7 @@ public sealed class RigTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Suite", "Slow")]
+    [Trait("Verdict", "Safety")]
     public async Task Calls_keep_arriving_while_a_silo_is_paused_and_only_stored_work_counts()
     {
         await using var rig = new SiloRig(output.WriteLine) { Voters = [1], Processors = 16 };

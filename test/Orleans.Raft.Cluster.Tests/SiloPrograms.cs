@@ -13,5 +13,10 @@ internal static class SiloPrograms
 
     /// <summary>Starts the sample in its own folder, where its settings file is.</summary>
     public static Child StartWeb(IEnumerable<KeyValuePair<string, string>> variables) =>
-        new(Programs.Command(Web, "", variables, Path.GetDirectoryName(Web)!)) { Limit = TimeSpan.FromSeconds(60) };
+        new(Programs.Command(Web, "", variables, Path.GetDirectoryName(Web)!))
+        {
+            Name = "WebSilo",
+            IsSilo = true,
+            Limit = TimeSpan.FromSeconds(60),
+        };
 }

@@ -5,6 +5,7 @@ namespace Orleans.Raft.Cluster.Tests;
 
 [Trait("Pace", "Light")]
 [Trait("Suite", "Quick")]
+[Trait("Verdict", "Safety")]
 public sealed class ThreeSilosTests
 {
     [Fact]

@@ -11,6 +11,7 @@ using static Orleans.Raft.Journaling.Tests.JournalSilo;
 namespace Orleans.Raft.Journaling.Tests;
 
 /// <summary>Reads and writes of several requests, between which something else happens.</summary>
+[Trait("Verdict", "Safety")]
 public sealed class InterruptedJournalTests : IClassFixture<JournalSilo>
 {
     private static readonly CancellationToken None = CancellationToken.None;

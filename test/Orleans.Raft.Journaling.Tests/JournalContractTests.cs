@@ -8,6 +8,7 @@ using static Orleans.Raft.Journaling.Tests.JournalSilo;
 namespace Orleans.Raft.Journaling.Tests;
 
 /// <summary>What <see cref="IJournalStorage"/> and its catalog promise.</summary>
+[Trait("Verdict", "Safety")]
 public sealed class JournalContractTests(JournalSilo silo) : IClassFixture<JournalSilo>
 {
     private static readonly CancellationToken None = CancellationToken.None;

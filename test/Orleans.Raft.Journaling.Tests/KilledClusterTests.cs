@@ -74,7 +74,13 @@ public sealed class KilledClusterTests(ITestOutputHelper output) : IDisposable
         Stop();
         _silos =
         [
-            .. Enumerable.Range(0, 3).Select(silo => new Child(typeof(Program).Assembly.Location, SettingsOf(silo))),
+            .. Enumerable
+                .Range(0, 3)
+                .Select(silo => new Child(typeof(Program).Assembly.Location, SettingsOf(silo))
+                {
+                    Name = $"s{silo + 1}",
+                    IsSilo = true,
+                }),
         ];
     }
 

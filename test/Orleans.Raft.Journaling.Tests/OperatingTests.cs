@@ -50,6 +50,7 @@ public sealed class OperatingTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task Journals_keep_their_content_their_writers_and_their_place_in_listings_while_groups_split()
     {
         var (silo, large) = (await StartAsync(groups: 1), new string('x', 3 * JournalParts.MaxBytes));

@@ -18,6 +18,7 @@ namespace Orleans.Raft.Journaling.Tests;
 /// Every kind of state with every feature: the table in docs/orleans-features.md. Only this project has the packages of
 /// all kinds.
 /// </summary>
+[Trait("Verdict", "Safety")]
 public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture<StateKindTests.Shared>, IAsyncLifetime
 {
     private const string Provider = "Default";

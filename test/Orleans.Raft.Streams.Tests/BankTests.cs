@@ -11,6 +11,7 @@ namespace Orleans.Raft.Streams.Tests;
 
 /// <summary>Subscribers that recognize repeats by their tokens, in clusters that go back to an earlier state.</summary>
 [Trait("Suite", "Slow")]
+[Trait("Verdict", "Safety")]
 public sealed class BankTests
 {
     [Fact]

@@ -14,6 +14,7 @@ public sealed class DeliveryTests(StreamSilo silo) : IClassFixture<StreamSilo>
 {
     [Fact]
     [Trait("Suite", "Quick")]
+    [Trait("Verdict", "Safety")]
     public async Task Explicit_and_implicit_subscribers_get_events_and_batches_in_order_with_the_same_tokens()
     {
         var (explicitly, implicitly) = (await silo.SubscribeAsync("events/implicit-a/1"), silo.Inboxes["implicit-a"]);

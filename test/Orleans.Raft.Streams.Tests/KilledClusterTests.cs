@@ -11,6 +11,7 @@ namespace Orleans.Raft.Streams.Tests;
 
 /// <summary>Three silo processes on real disks and a client, which have nothing but settings.</summary>
 [Trait("Suite", "Slow")]
+[Trait("Verdict", "Safety")]
 public sealed partial class KilledClusterTests(ITestOutputHelper output) : IDisposable
 {
     private static readonly string[] Names = [.. Enumerable.Range(0, 6).Select(static n => $"implicit-{n}")];
@@ -93,6 +94,7 @@ public sealed partial class KilledClusterTests(ITestOutputHelper output) : IDisp
         _silos[0].Kill();
         await StartAsync(0);
         await ProgressAsync("the kill of one");
+        _silos[1].ExpectEnd();
         Assert.Equal("stopped", await _silos[1].AskAsync("stop"));
         await ProgressAsync("the stop of one");
         _silos[0].Kill();
@@ -168,7 +170,13 @@ public sealed partial class KilledClusterTests(ITestOutputHelper output) : IDisp
         foreach (var silo in silos)
         {
             _silos[silo]?.Kill();
-            _started.Enqueue(_silos[silo] = new Child(typeof(Program).Assembly.Location, SettingsOf(silo)));
+            _started.Enqueue(
+                _silos[silo] = new Child(typeof(Program).Assembly.Location, SettingsOf(silo))
+                {
+                    Name = $"s{silo + 1}",
+                    IsSilo = true,
+                }
+            );
         }
 
         Assert.All(await Task.WhenAll(silos.Select(silo => _silos[silo].AskAsync("ready"))), Assert.NotNull);

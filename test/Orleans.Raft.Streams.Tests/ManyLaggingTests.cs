@@ -17,6 +17,7 @@ namespace Orleans.Raft.Streams.Tests;
 /// <c>ORLEANS_RAFT_LAGGING_STREAMS</c> sets their number.
 /// </summary>
 [Trait("Suite", "Slow")]
+[Trait("Verdict", "Safety")]
 public sealed class ManyLaggingTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private const string Provider = "events";

@@ -9,6 +9,7 @@ using static Orleans.Raft.Streams.Tests.StreamSilo;
 namespace Orleans.Raft.Streams.Tests;
 
 /// <summary>Grains with outboxes, and the change feed, in a real silo.</summary>
+[Trait("Verdict", "Safety")]
 public sealed class OutboxTests : IAsyncLifetime
 {
     private readonly List<StreamSilo> _silos = [];

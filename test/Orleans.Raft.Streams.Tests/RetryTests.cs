@@ -74,6 +74,7 @@ public sealed class BaseRetryingGrain([RaftOutbox("state", "raft")] IRaftOutbox 
 public sealed class RetryTests
 {
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task Calls_that_fail_together_and_read_again_all_succeed_once()
     {
         var (silo, items) = (await Bank.StartAsync(queues: 1), StreamSilo.Numbers(0, 8));

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Testing;
 /// Ports for silos that listen later. None is given twice, not by two processes either, and all are below those that
 /// the system gives to whoever asks for any: else a cable or a connection could take one before its silo does.
 /// </summary>
-internal static class LoopbackPorts
+internal static partial class LoopbackPorts
 {
     private const int First = 10_000;
     private const int End = 32_000;
@@ -24,6 +24,7 @@ internal static class LoopbackPorts
     /// <summary>A port from which those at these distances are free.</summary>
     public static int TakeAt(int[] offsets)
     {
+        OnTaking();
         for (var attempt = 0; attempt < Tries; attempt++)
         {
             var port = Random.Shared.Next(First, End);
@@ -35,6 +36,8 @@ internal static class LoopbackPorts
 
         throw new InvalidOperationException($"No free ports from {First} to {End} in {Tries} tries.");
     }
+
+    static partial void OnTaking();
 
     private static bool TryClaim(int[] ports)
     {

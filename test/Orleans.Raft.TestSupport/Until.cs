@@ -82,13 +82,24 @@ internal static class Until
         }
     }
 
+    /// <summary>Waits for all starts, but fails with the first that fails: the others may be waiting for that silo.</summary>
+    public static async Task AllStartedAsync(IEnumerable<Task> starts)
+    {
+        await foreach (var start in Task.WhenEach(starts))
+        {
+            await start;
+        }
+    }
+
     /// <summary>False if the condition does not hold within the limit.</summary>
     public static async Task<bool> PollAsync(Func<Task<bool>> condition, TimeSpan limit, TimeSpan pace)
     {
+        TestWatch.Current?.NoteRealTime();
         var watch = Stopwatch.StartNew();
         using var timer = new PeriodicTimer(pace);
         while (!await condition())
         {
+            TestWatch.ThrowIfSiloEnded();
             if (watch.Elapsed > limit)
             {
                 return false;

@@ -27,6 +27,7 @@ public sealed class BackupTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task A_backup_of_hundreds_of_sleeping_groups_keeps_its_moment_through_writes_and_the_loss_of_a_silo()
     {
         var alarm = $"{Guid.NewGuid():N}";

@@ -10,6 +10,7 @@ namespace Orleans.Raft.Cluster.Tests.Backups;
 
 /// <summary>The tool moves a chain to its machine and back. <c>ORLEANS_RAFT_INCREMENTS</c> sets the chain's length.</summary>
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class ChainTransferTests(ITestOutputHelper output) : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();

@@ -17,6 +17,7 @@ namespace Orleans.Raft.Cluster.Tests.Backups;
 /// restored as <c>docs/backup.md</c> says. Where the tool gets a URL it runs as a process, with the server's variables.
 /// </summary>
 [Trait("Pace", "Alone")]
+[Trait("Verdict", "Safety")]
 public sealed class LostClusterTests(ITestOutputHelper output)
 {
     private const string Prefix = "bank";
@@ -89,10 +90,7 @@ public sealed class LostClusterTests(ITestOutputHelper output)
     )
     {
         var options = string.Join(' ', settings.Select(one => $"{one.Key}={one.Value}"));
-        await using var cluster = new ProviderCluster(
-            output,
-            $"groups=2 reminders=2 settle=0 budget=3 probe=2 {options}"
-        );
+        await using var cluster = new ProviderCluster(output, $"groups=2 reminders=2 settle=0 budget=3 {options}");
         var (silos, bank) = (cluster.Silos, new Bank(cluster, TimeSpan.FromMilliseconds(400)));
         var (moments, watch) = (new List<(RaftBackup Mark, int[], int[])>(), Stopwatch.StartNew());
 

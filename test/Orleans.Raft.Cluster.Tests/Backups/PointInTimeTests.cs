@@ -12,6 +12,7 @@ namespace Orleans.Raft.Cluster.Tests.Backups;
 
 /// <summary>Increments and keys, as an operator uses them with the tool.</summary>
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();

@@ -7,6 +7,7 @@ namespace Orleans.Raft.Cluster.Tests.Backups;
 /// <summary>A renewal gives a silo new stores, while its backup service stays (docs/internals/safety.md#renewal).</summary>
 [Trait("Suite", "Slow")]
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class RenewedSiloBackupTests
 {
     [Fact]

@@ -5,6 +5,7 @@ using Xunit.Abstractions;
 namespace Orleans.Raft.Cluster.Tests.Backups;
 
 /// <summary>A <see cref="Bank"/> works while backups are taken and silo processes are killed.</summary>
+[Trait("Verdict", "Safety")]
 public sealed class TransferTests(ITestOutputHelper output)
 {
     [Fact]

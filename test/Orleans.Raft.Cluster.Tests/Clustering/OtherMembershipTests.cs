@@ -8,6 +8,7 @@ namespace Orleans.Raft.Cluster.Tests.Clustering;
 /// <summary>
 /// Groups need to know who is there, not who says so: the same silos with their membership in Redis and in PostgreSQL.
 /// </summary>
+[Trait("Verdict", "Safety")]
 public sealed class OtherMembershipTests
 {
     private const string Key = "k";

@@ -5,7 +5,6 @@ using System.Security.Cryptography.X509Certificates;
 using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Runtime;
 using Xunit;
@@ -42,7 +41,7 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
         await StartAsync(fourth);
         using var client = SiloHost.BuildClient(
             new Dictionary<string, string> { ["s1"] = _silos[0].Voters["s1"] },
-            logging => logging.AddProvider(new FileLoggerProvider("client"))
+            static _ => { }
         );
         await StartAsync(client);
         var grains = client.Services.GetRequiredService<IGrainFactory>();
@@ -78,38 +77,21 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
         var voters = new Dictionary<string, string> { ["s1"] = _silos[0].Voters["s1"] };
         var hosts = _silos
             .Take(2)
-            .Select(silo =>
-                SiloHost.Build(
-                    silo with
-                    {
-                        Voters = voters,
-                    },
-                    logging => logging.AddProvider(new FileLoggerProvider(silo.Name)),
-                    UseTls
-                )
-            )
+            .Select(silo => SiloHost.Build(silo with { Voters = voters }, static _ => { }, UseTls))
             .ToList();
         foreach (var host in hosts)
         {
             await StartAsync(host);
         }
 
-        using var client = SiloHost.BuildClient(
-            voters,
-            logging => logging.AddProvider(new FileLoggerProvider("client")),
-            UseTls
-        );
+        using var client = SiloHost.BuildClient(voters, static _ => { }, UseTls);
         await StartAsync(client);
         Assert.Contains(
             await client.Services.GetRequiredService<IGrainFactory>().GetGrain<IPlaceGrain>("k").Where(),
             new[] { "s1", "s2" }
         );
 
-        using var stranger = SiloHost.BuildClient(
-            voters,
-            logging => logging.AddProvider(new FileLoggerProvider("stranger")),
-            null
-        );
+        using var stranger = SiloHost.BuildClient(voters, static _ => { }, null);
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(3));
         await Assert.ThrowsAnyAsync<Exception>(() => stranger.StartAsync(limit.Token));
         await client.StopAsync();
@@ -143,7 +125,7 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
         var silos = _silos.Select(silo => silo with { Voters = voters }).ToArray();
         await using var voter = new SiloProcess(silos[0]);
         await voter.WaitUntilActiveAsync();
-        var hosts = silos[1..3].Select(BuildWithGossip).ToArray();
+        var hosts = silos[1..3].Select(Build).ToArray();
         await StartAsync(hosts);
         var (leaver, witness) = (MembershipOf(hosts[0]), MembershipOf(hosts[1]));
         await leaver.Refresh();
@@ -162,17 +144,6 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
         );
         await StopAsync(hosts[1]);
         await again.StopAsync();
-
-        // Who has not said for long that it is alive gets no gossip.
-        static IHost BuildWithGossip(SiloArguments silo) =>
-            SiloHost.Build(
-                silo,
-                logging => logging.AddProvider(new FileLoggerProvider(silo.Name)),
-                also: static orleans =>
-                    orleans.Configure<ClusterMembershipOptions>(static membership =>
-                        membership.IAmAliveTablePublishTimeout = TimeSpan.FromMinutes(1)
-                    )
-            );
 
         static IClusterMembershipService MembershipOf(IHost host) =>
             host.Services.GetRequiredService<IClusterMembershipService>();
@@ -252,8 +223,7 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    private static IHost Build(SiloArguments silo) =>
-        SiloHost.Build(silo, logging => logging.AddProvider(new FileLoggerProvider(silo.Name)));
+    private static IHost Build(SiloArguments silo) => SiloHost.Build(silo, static _ => { });
 
     private static async Task StartAsync(params IHost[] hosts)
     {

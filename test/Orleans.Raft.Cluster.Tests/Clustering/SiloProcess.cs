@@ -15,9 +15,7 @@ internal sealed class SiloProcess : Child
         string folder = ""
     )
         : base(Programs.Command(SiloPrograms.Clustering, arguments, environment, folder)) =>
-        (Name, Limit) = (name, TimeSpan.FromSeconds(90));
-
-    public string Name { get; }
+        (Name, IsSilo, Limit) = (name, true, TimeSpan.FromSeconds(90));
 
     public Task<string> WaitUntilActiveAsync() =>
         WaitForAsync(static line => line.StartsWith("active ", StringComparison.Ordinal));

@@ -12,6 +12,7 @@ namespace Orleans.Raft.Cluster.Tests.Clustering;
 /// them so that nobody tells it, and finds reads in its queue.
 /// </summary>
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class StaleReadTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private const int Rounds = 3;

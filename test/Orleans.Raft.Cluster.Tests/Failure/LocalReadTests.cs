@@ -4,6 +4,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Failure;
 
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class LocalReadTests
 {
     [Fact]

@@ -6,6 +6,7 @@ namespace Orleans.Raft.Cluster.Tests.Failure;
 /// <summary>Files of a data directory that are corrupt or gone, with no operator (docs/internals/safety.md#renewal).</summary>
 [Trait("Suite", "Slow")]
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class RenewalTests
 {
     private static readonly RaftGroupId Group = new(SiloSet.Family, 0);

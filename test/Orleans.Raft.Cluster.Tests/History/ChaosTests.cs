@@ -14,7 +14,6 @@ public sealed class ChaosTests(ITestOutputHelper output) : IDisposable
     private const int Clients = 6;
     private const int DefaultSeconds = 14;
 
-    private static readonly TimeSpan SearchLimit = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(90);
 
     private readonly string _data = Directory.CreateTempSubdirectory("key-value-chaos-").FullName;
@@ -55,7 +54,7 @@ public sealed class ChaosTests(ITestOutputHelper output) : IDisposable
             client.Dispose();
         }
 
-        Judge(log, nodes, seed);
+        log.AssertLinearizable(output, seed);
     }
 
     private async Task HarmAsync(NodeSet nodes, Random random, TimeSpan length, HistoryLog log)
@@ -109,25 +108,6 @@ public sealed class ChaosTests(ITestOutputHelper output) : IDisposable
                 }
             }
         }
-    }
-
-    private void Judge(HistoryLog log, NodeSet nodes, int seed)
-    {
-        Assert.True(log.Oddities.Count == 0, $"seed {seed}\n{string.Join('\n', log.Oddities)}\n{nodes.Describe()}");
-        var results = log.Judge(SearchLimit);
-        foreach (var (key, result) in results.Where(result => result.Result.Verdict is not HistoryVerdict.Linearizable))
-        {
-            output.WriteLine($"{key}: {result.Verdict}. {result.Explanation}");
-            output.WriteLine(string.Join('\n', log.Of(key).OrderBy(operation => operation.Invoked)));
-        }
-
-        Assert.All(results, result =>
-            Assert.True(
-                result.Result.Verdict is HistoryVerdict.Linearizable,
-                $"seed {seed}, {result.Key}: {result.Result}\n{nodes.Describe()}"
-            )
-        );
-        Assert.True(results.Count > 0, "Nothing was done, so nothing is shown.");
     }
 
     /// <summary>How long a fault lasts is the fault's own; nothing is waited for.</summary>

@@ -30,8 +30,6 @@ public sealed class DeactivationTests(ITestOutputHelper output) : IDisposable
     private const long KeysChangeAfter = 4_000_000;
     private const string Adopted = "adopted by its grain";
 
-    private static readonly TimeSpan SearchLimit = TimeSpan.FromSeconds(30);
-
     private readonly TemporaryDirectory _data = new();
     private readonly WarningLines _lines = new(LogLevel.Debug);
     private HistoryLog _log = new();
@@ -81,14 +79,8 @@ public sealed class DeactivationTests(ITestOutputHelper output) : IDisposable
         ]);
 
         output.WriteLine($"{_log}; {Adoptions} adoptions");
-        Assert.Empty(_log.Oddities);
-        Assert.Equal(0, GuardedMachine.Overlaps);
-        Assert.All(_log.Judge(SearchLimit), result =>
-            Assert.True(
-                result.Result.Verdict is HistoryVerdict.Linearizable,
-                $"seed {seed}, {result.Key}: {result.Result}\n{string.Join('\n', _log.Of(result.Key))}"
-            )
-        );
+        Safety.Check(static () => Assert.Equal(0, GuardedMachine.Overlaps));
+        _log.AssertLinearizable(output, seed);
 
         Assert.All(await silos.Management(0).GetGroupsAsync(), group =>
             Assert.DoesNotContain(group.Replicas, replica => replica.Role is RaftReplicaRole.Faulted)

@@ -10,7 +10,7 @@ internal static class HistoryAssertions
     /// <summary>Fails unless the history of every key is linearizable, and prints those that are not.</summary>
     public static void AssertLinearizable(this HistoryLog log, ITestOutputHelper output, int seed)
     {
-        Assert.True(log.Oddities.Count == 0, $"seed {seed}\n{string.Join('\n', log.Oddities)}");
+        Safety.Holds(log.Oddities.Count == 0, $"seed {seed}\n{string.Join('\n', log.Oddities)}");
         var results = log.Judge(SearchLimit);
         var wrong = results.Where(static result => result.Result.Verdict is not HistoryVerdict.Linearizable).ToList();
         foreach (var (key, result) in wrong)
@@ -20,7 +20,7 @@ internal static class HistoryAssertions
         }
 
         output.WriteLine($"{results.Count} keys judged");
-        Assert.True(wrong.Count == 0, $"seed {seed}: {string.Join(", ", wrong.Select(static result => result.Key))}");
+        Safety.Holds(wrong.Count == 0, $"seed {seed}: {string.Join(", ", wrong.Select(static result => result.Key))}");
         Assert.NotEmpty(results);
     }
 }

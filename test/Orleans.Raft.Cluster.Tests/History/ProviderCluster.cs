@@ -19,6 +19,7 @@ internal sealed class ProviderCluster : IAsyncDisposable
     private const string DeclaredDead = "been told I am dead";
 
     private static readonly TimeSpan ReadLimit = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan LastAnswersLimit = TimeSpan.FromSeconds(15);
 
     private readonly TemporaryDirectory _data = new();
     private readonly ITestOutputHelper _output;
@@ -92,39 +93,42 @@ internal sealed class ProviderCluster : IAsyncDisposable
     public async Task RunAsync(int stateClients, int reminderClients, Func<Task> scene)
     {
         _output.WriteLine($"seed {Seed}");
+
+        // The silos of early releases evict others after 1.5 s.
+        var hasOld = Silos.Any(static silo => silo.Assembly != ThisBuild);
+        Array.ForEach(Silos, silo => silo.MayBeEvicted = hasOld);
+        await Until.AllStartedAsync(Silos.Select(static silo => silo.StartAsync()));
+        Log = new HistoryLog();
+        IHistoryClient[] clients =
+        [
+            .. Enumerable.Range(0, stateClients).Select(i => new ProviderClient($"c{i}", Seed + i, Silos, Log)),
+            .. Enumerable.Range(stateClients, reminderClients).Select(i => new ReminderClient(i, Seed + i, Silos, Log)),
+        ];
+        using var stop = new CancellationTokenSource();
+        var running = Task.WhenAll(clients.Select(client => client.RunAsync(stop.Token)).ToArray());
         try
         {
-            await Task.WhenAll(Silos.Select(static silo => silo.StartAsync()));
-            Log = new HistoryLog();
-            IHistoryClient[] clients =
-            [
-                .. Enumerable.Range(0, stateClients).Select(i => new ProviderClient($"c{i}", Seed + i, Silos, Log)),
-                .. Enumerable
-                    .Range(stateClients, reminderClients)
-                    .Select(i => new ReminderClient(i, Seed + i, Silos, Log)),
-            ];
-            using var stop = new CancellationTokenSource();
-            var running = clients.Select(client => client.RunAsync(stop.Token)).ToArray();
-            try
-            {
-                await scene();
-            }
-            finally
-            {
-                await stop.CancelAsync();
-            }
-
-            await Task.WhenAll(running);
+            await scene();
+            await stop.CancelAsync();
+            await running;
             _output.WriteLine($"{Log}");
             await StartEndedAsync();
             await ReadAllAsync(states: clients[0], reminders: clients[^1]);
-            Judge();
         }
         catch
         {
-            _output.WriteLine(string.Join('\n', _all.Select(static silo => silo.Output)));
+            // A failure that may be repeated must not hide a violation. Only a complete history can be judged.
+            await stop.CancelAsync();
+            await Task.WhenAny(running.WaitAsync(LastAnswersLimit));
+            if (running.IsCompletedSuccessfully && Log.Keys.Any())
+            {
+                Log.AssertLinearizable(_output, Seed);
+            }
+
             throw;
         }
+
+        Judge();
     }
 
     /// <summary>
@@ -211,11 +215,11 @@ internal sealed class ProviderCluster : IAsyncDisposable
 
     private void Judge()
     {
+        Log.AssertLinearizable(_output, Seed);
         Assert.True(
             MayRestoreCopies
                 || !_all.Any(static silo => silo.Output.Contains("restored from a copy", StringComparison.Ordinal)),
             "A silo was taken for a restored copy."
         );
-        Log.AssertLinearizable(_output, Seed);
     }
 }

@@ -41,6 +41,12 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
     /// </summary>
     public bool IsTooOld { get; set; }
 
+    /// <summary>The test starts it again whenever it has ended, so no end fails the test.</summary>
+    public bool IsSupervised { get; init; }
+
+    /// <summary>The test starts it again after an eviction, even if it was not paused.</summary>
+    public bool MayBeEvicted { get; set; }
+
     public string Name { get; }
 
     public string Output => $"--- {Name}\n{string.Concat(_started.Select(static process => process.Output))}";
@@ -57,7 +63,18 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
         var open = _open = new ConcurrentDictionary<long, TaskCompletionSource<ProviderAnswer>>();
         var process = new Child(Programs.Command(Assembly, $"{_command} {Options} {options}", Variables), line =>
             OnAnswer(active, open, line)
-        );
+        )
+        {
+            Name = Name,
+            IsSilo = true,
+            IsStarting = true,
+            MayBeEvicted = MayBeEvicted,
+        };
+        if (IsSupervised)
+        {
+            process.ExpectEnd();
+        }
+
         _started.Enqueue(process);
         _ = OnEndAsync(process, active, open);
 
@@ -65,12 +82,14 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
         await _writing.WaitAsync();
         _process = process;
         _writing.Release();
-        await _active.Task.WaitAsync(StartLimit);
+        await active.Task.WaitAsync(StartLimit);
+        process.IsStarting = false;
     }
 
     /// <inheritdoc/>
     public async Task<ProviderAnswer> DoAsync(string verb, string key, string? etag, string? text)
     {
+        TestWatch.ThrowIfSiloEnded();
         var (id, mayRefuse) = (Interlocked.Increment(ref _last), IsTooOld && verb == "read");
         var answer = new TaskCompletionSource<ProviderAnswer>(TaskCreationOptions.RunContinuationsAsynchronously);
         await _writing.WaitAsync();

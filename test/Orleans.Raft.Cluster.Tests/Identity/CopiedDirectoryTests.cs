@@ -14,6 +14,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 /// differently (docs/internals/safety.md#bootstrap).
 /// </summary>
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class CopiedDirectoryTests : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();

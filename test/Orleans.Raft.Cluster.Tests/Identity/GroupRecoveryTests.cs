@@ -12,6 +12,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 /// Five silos with three copies of each group, two of which are lost. The control group is on the founders s1 to s3.
 /// </summary>
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class GroupRecoveryTests : IDisposable
 {
     private const int Groups = 5;

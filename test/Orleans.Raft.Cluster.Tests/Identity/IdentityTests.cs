@@ -35,16 +35,8 @@ public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
                 ]
         )
         {
-            try
-            {
-                await scene(silos);
-                output.WriteLine($"{scene.Method.Name}: {TimeProvider.System.GetElapsedTime(watch).TotalSeconds:f0} s");
-            }
-            catch
-            {
-                output.WriteLine($"{scene.Method.Name}\n{silos.Output}");
-                throw;
-            }
+            await scene(silos);
+            output.WriteLine($"{scene.Method.Name}: {TimeProvider.System.GetElapsedTime(watch).TotalSeconds:f0} s");
         }
     }
 

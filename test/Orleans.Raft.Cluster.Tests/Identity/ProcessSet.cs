@@ -34,9 +34,6 @@ internal sealed class ProcessSet : IAsyncDisposable
 
     public ProviderSilo this[string place] => _silos[place];
 
-    /// <summary>The processes' output, for a failed test.</summary>
-    public string Output => string.Join('\n', _silos.Values.Select(silo => silo.Output));
-
     /// <summary>Where a silo's groups are.</summary>
     public string DirectoryOf(string place) => Path.Combine(_data, place, "raft");
 
@@ -55,7 +52,11 @@ internal sealed class ProcessSet : IAsyncDisposable
             var ports = SiloSet.FreePorts(2);
             silo = _silos[place] = new ProviderSilo(
                 new SiloArguments(name, ports[0], ports[1], Path.Combine(_data, place), _table)
-            );
+            )
+            {
+                // A silo joins only once those that were killed are evicted or stale.
+                Options = "evict=soon",
+            };
         }
 
         return silo.StartAsync(options);
@@ -131,14 +132,13 @@ internal sealed class ProcessSet : IAsyncDisposable
         Assert.NotEmpty(_acknowledged);
         await Task.WhenAll(
             _acknowledged.Select(async state =>
-                Assert.Equal(
-                    state.Value,
-                    await Until.AsyncTrue(
-                        () => _silos[place].DoAsync("read", state.Key, null, null),
-                        answer => answer.Outcome == "done"
-                    )
-                )
-            )
+            {
+                var read = await Until.AsyncTrue(
+                    () => _silos[place].DoAsync("read", state.Key, null, null),
+                    answer => answer.Outcome == "done"
+                );
+                Safety.Check(() => Assert.Equal(state.Value, read));
+            })
         );
     }
 

@@ -9,6 +9,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 /// (docs/internals/safety.md#finding-groups).
 /// </summary>
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class ReplacedFoundersTests : IDisposable
 {
     private const int Keys = 40;

@@ -16,6 +16,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 /// (docs/internals/safety.md#restored-copies).
 /// </summary>
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class RestoredCopyTests : IAsyncLifetime
 {
     private const string Later = "later";

@@ -1,7 +1,6 @@
 using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Orleans.Hosting;
 using Xunit;
 
@@ -18,6 +17,7 @@ public sealed class VotersAloneTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Verdict", "Safety")]
     public async Task Three_silos_that_were_given_their_voters_only_keep_three_copies_of_everything(bool beganAlone)
     {
         var ports = SiloSet.FreePorts(9);
@@ -86,7 +86,7 @@ public sealed class VotersAloneTests : IDisposable
     private static IHost Build(SiloArguments silo) =>
         SiloHost.Build(
             silo,
-            logging => logging.AddProvider(new FileLoggerProvider(silo.Name)),
+            static _ => { },
             also: orleans =>
                 orleans
                     .AddRaft(options => options.DataDirectory = Path.Combine(silo.Data, "raft"))

@@ -5,6 +5,7 @@ using Xunit.Abstractions;
 namespace Orleans.Raft.Cluster.Tests.Indexes;
 
 /// <summary>Queries on three processes, compared with a model.</summary>
+[Trait("Verdict", "Safety")]
 public sealed class QueryHistoryTests(ITestOutputHelper output)
 {
     private const int Notes = 120;

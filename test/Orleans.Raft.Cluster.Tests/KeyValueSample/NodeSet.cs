@@ -36,7 +36,7 @@ internal sealed class NodeSet : IAsyncDisposable
 
             try
             {
-                await Task.WhenAll(Enumerable.Range(0, 3).Select(node => this[node].WaitUntilRunningAsync()));
+                await Until.AllStartedAsync(Enumerable.Range(0, 3).Select(node => this[node].WaitUntilRunningAsync()));
                 return;
             }
             catch (InvalidOperationException exception)

@@ -24,6 +24,7 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
 
     [Fact]
     [Trait("Pace", "Alone")]
+    [Trait("Verdict", "Safety")]
     public async Task Keys_of_a_killed_and_of_a_paused_node_are_served_by_the_others_and_the_last_node_ends_in_time()
     {
         await using var nodes = new NodeSet(_data);

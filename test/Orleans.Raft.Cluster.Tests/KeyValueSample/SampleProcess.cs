@@ -6,7 +6,7 @@ internal sealed class SampleProcess : Child
     private SampleProcess(string arguments, Uri address)
         : base(Programs.Command(Programs.Sample("KeyValueStore"), arguments))
     {
-        Limit = TimeSpan.FromSeconds(90);
+        (Name, IsSilo, Limit) = ($"the sample at {address}", true, TimeSpan.FromSeconds(90));
         Client = new HttpClient { BaseAddress = address, Timeout = TimeSpan.FromSeconds(60) };
     }
 

@@ -10,6 +10,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Management;
 
 /// <summary>How a silo on a disk gets what it has missed.</summary>
+[Trait("Verdict", "Safety")]
 public sealed class CatchUpTests : IDisposable
 {
     private const int CommandBytes = 100_000;

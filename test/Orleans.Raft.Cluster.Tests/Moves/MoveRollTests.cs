@@ -13,6 +13,7 @@ namespace Orleans.Raft.Cluster.Tests.Admin;
 
 /// <summary>The deployment in docs/migration.md that brings Raft to silos which have had none, and its rollback.</summary>
 [Trait("Suite", "Nightly")]
+[Trait("Verdict", "Safety")]
 public sealed class MoveRollTests
 {
     private static readonly string[] Providers = ["shop", "deleting"];

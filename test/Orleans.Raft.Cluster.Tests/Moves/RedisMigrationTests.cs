@@ -11,6 +11,7 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 
 /// <summary>The steps in docs/migration.md move states from Redis and back, and refuse what would lose data.</summary>
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class RedisMigrationTests
 {
     [SkippableFact]

@@ -23,6 +23,7 @@ public sealed class ConfigurationTests : IDisposable
     public void Dispose() => Directory.Delete(_data, recursive: true);
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task Configuration_alone_adds_a_provider_that_keeps_its_states_over_a_restart()
     {
         var settings = new Dictionary<string, string?>

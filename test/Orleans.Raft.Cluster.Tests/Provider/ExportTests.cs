@@ -8,6 +8,7 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 /// <summary>All states of a provider, out of one and into another, on three silos.</summary>
 [Collection(nameof(BackedCluster))]
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class ExportTests(BackedCluster cluster)
 {
     // An export reads one page ahead, so one of three groups must have more than two.

@@ -17,6 +17,7 @@ public sealed class ReminderConfigurationTests : IDisposable
     public void Dispose() => _data.Dispose();
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task Configuration_alone_adds_reminders_that_are_there_after_a_restart()
     {
         var grain = GrainId.Create("cart", "42");

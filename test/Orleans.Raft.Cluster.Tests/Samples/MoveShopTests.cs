@@ -9,6 +9,7 @@ namespace Orleans.Raft.Cluster.Tests.Samples;
 /// All silos are killed during the move, and no acknowledged write is lost.
 /// </summary>
 [Trait("Suite", "Nightly")]
+[Trait("Verdict", "Safety")]
 public sealed class MoveShopTests
 {
     [SkippableTheory]

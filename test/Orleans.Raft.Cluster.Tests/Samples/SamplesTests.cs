@@ -86,6 +86,7 @@ public sealed class SamplesTests : IDisposable
     }
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task A_lost_cluster_comes_back_as_it_was_before_a_mistake()
     {
         var output = await SampleRun.ToEndAsync("PointInTime", Arguments());

@@ -4,7 +4,6 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
 using Orleans.Hosting;
@@ -121,7 +120,6 @@ public sealed class SecuredClusterTests : IAsyncLifetime
     {
         var name = $"s{index + 1}";
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Logging.AddProvider(new FileLoggerProvider(name));
         builder.UseOrleans(silo =>
         {
             silo.Configure<SiloOptions>(options => options.SiloName = name)
@@ -137,7 +135,6 @@ public sealed class SecuredClusterTests : IAsyncLifetime
     private static IHost Client(Action<IClientBuilder> configure)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Logging.AddProvider(new FileLoggerProvider("client"));
         return builder.UseOrleansClient(configure).Build();
     }
 

@@ -65,7 +65,7 @@ internal sealed class TlsSilos : IAsyncDisposable
     public Task StartAsync(string name, string? gatewayOf = null)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Logging.AddProvider(new FileLoggerProvider(name)).AddProvider(Warnings);
+        builder.Logging.AddProvider(Warnings);
         builder
             .Configuration.AddInMemoryCollection(_files[name])
             .AddInMemoryCollection(Settings)

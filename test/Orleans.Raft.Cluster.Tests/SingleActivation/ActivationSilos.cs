@@ -207,7 +207,13 @@ internal sealed class ActivationSilos : IAsyncDisposable
 
     private string Notes(int silo) => Path.Combine(_data.Path, $"{Name(silo)}.notes");
 
-    private SiloProcess Start(int silo) => new(Name(silo), _arguments[silo]);
+    private SiloProcess Start(int silo)
+    {
+        // Each silo that ends is started again.
+        var process = new SiloProcess(Name(silo), _arguments[silo]);
+        process.ExpectEnd();
+        return process;
+    }
 
     private CutProxy Open(CutProxy end)
     {

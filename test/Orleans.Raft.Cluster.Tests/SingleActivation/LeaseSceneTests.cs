@@ -4,7 +4,6 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.GrainDirectory;
@@ -326,7 +325,6 @@ public sealed class LeaseSceneTests : IDisposable
     private IHost Build(Action<ISiloBuilder> configure, Dictionary<string, string?>? more = null)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Logging.AddProvider(new FileLoggerProvider("lease"));
         builder.Configuration.AddInMemoryCollection(
             new Dictionary<string, string?>
             {

@@ -2,7 +2,6 @@ using System.Reflection;
 using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Runtime;
@@ -181,7 +180,7 @@ public sealed class MissedSiloTests : IDisposable
                 Path.Combine(_data.Path, Names[index]),
                 new Dictionary<string, string> { ["home"] = $"127.0.0.1:{_ports[^1]}" }
             ),
-            logging => logging.AddProvider(new FileLoggerProvider(Names[index])),
+            static _ => { },
             also: silo => Configure(silo, Names[index])
         );
 
@@ -194,8 +193,11 @@ public sealed class MissedSiloTests : IDisposable
             return (IMembershipTable)_tables[name];
         });
         silo.Configure<ClusterMembershipOptions>(static membership =>
-            (membership.UseLivenessGossip, membership.NumMissedProbesLimit) = (false, 1_000)
-        );
+        {
+            // The tests decide when a silo is declared dead, and when each other one learns of it.
+            (membership.UseLivenessGossip, membership.NumMissedProbesLimit) = (false, 1_000);
+            membership.TableRefreshTimeout = TimeSpan.FromSeconds(5);
+        });
         silo.Configure<SiloMessagingOptions>(messaging => messaging.MaxRequestProcessingTime = _stuckAfter);
 
         // A range reaches up to the next silo's boundary, so the last active one of the three has nearly all.

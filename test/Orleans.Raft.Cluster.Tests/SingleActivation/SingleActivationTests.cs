@@ -1,4 +1,5 @@
 using System.Globalization;
+using ClusteringSilo;
 using Orleans.Raft.Cluster.Tests.Clustering;
 using Xunit;
 using Xunit.Abstractions;
@@ -59,7 +60,7 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
                 _ => PauseKillAndCutAsync(silos),
             }
         );
-        Assert.Equal(0, silos.History.Late);
+        Safety.Check(() => Assert.Equal(0, silos.History.Late));
     }
 
     [Fact]
@@ -79,7 +80,7 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
         var before = silos.Processes;
 
         // After six seconds their alive times are stale, and the third silo's vote alone would evict them.
-        var pause = Lease + TimeSpan.FromSeconds(Seconds > 0 ? 6 : 0.5);
+        var pause = Seconds > 0 ? Lease + TimeSpan.FromSeconds(6) : SiloHost.ShortEviction + TimeSpan.FromSeconds(0.5);
         await Task.WhenAll(
             HarmAsync(silos, 0, Harm.Freeze, () => PassAsync(pause)),
             HarmAsync(silos, 1, Harm.Freeze, () => PassAsync(pause))

@@ -16,7 +16,7 @@ internal sealed class SoakSilo : IAsyncDisposable
         var watched = Directory.CreateDirectory(Path.Combine(folder, "settings")).FullName;
         (_file, _settings) = (Path.Combine(watched, $"{name}.json"), settings);
         Disk = Path.Combine(folder, name);
-        Process = new ProviderSilo(name, $"soak \"{_file}\"");
+        Process = new ProviderSilo(name, $"soak \"{_file}\"") { IsSupervised = true };
         Set("Orleans:Raft:DataDirectory", Disk);
     }
 

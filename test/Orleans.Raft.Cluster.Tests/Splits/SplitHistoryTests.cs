@@ -5,6 +5,7 @@ using Xunit.Abstractions;
 namespace Orleans.Raft.Cluster.Tests.Splits;
 
 /// <summary>Splits on three processes, under clients whose histories are checked.</summary>
+[Trait("Verdict", "Safety")]
 public sealed class SplitHistoryTests(ITestOutputHelper output)
 {
     [Fact]

@@ -12,6 +12,7 @@ namespace Orleans.Raft.Cluster.Tests.Splits;
 
 /// <summary>Splits on silos in this process.</summary>
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class SplitTests
 {
     private const string Provider = BackupScene.Provider;

@@ -69,6 +69,7 @@ public sealed class StopTests : IDisposable
     }
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task Grains_that_write_when_deactivated_succeed_when_their_silo_stops_and_when_all_silos_stop_at_once()
     {
         await using var silos = Silos(3);

@@ -19,7 +19,7 @@ internal static class ApplicationSilos
     public static async Task ContinuesAsync(ProviderSilo silo, string chain, int next)
     {
         await AnswersAsync(silo, "send", chain, $"{next}");
-        await AnswersAsync(silo, "chain", chain, $"{next}/{next}/{next}/0");
+        await Safety.CheckAsync(() => AnswersAsync(silo, "chain", chain, $"{next}/{next}/{next}/0"));
     }
 
     /// <summary>Repeats a verb until its answer is the text.</summary>

@@ -8,6 +8,9 @@ internal sealed class LogLines : ILoggerFactory, ILogger
 {
     private readonly ConcurrentQueue<(LogLevel Level, string Text)> _lines = new();
 
+    /// <summary>Also gets the lines, so that a failed test shows them.</summary>
+    public HostLog? Copy { get; init; }
+
     /// <summary>All lines, including repeated warnings that were lowered to the level Debug.</summary>
     public IEnumerable<string> All => _lines.Select(static line => line.Text);
 
@@ -34,7 +37,12 @@ internal sealed class LogLines : ILoggerFactory, ILogger
         TState state,
         Exception? exception,
         Func<TState, Exception?, string> formatter
-    ) => _lines.Enqueue((logLevel, formatter(state, exception)));
+    )
+    {
+        var text = formatter(state, exception);
+        _lines.Enqueue((logLevel, text));
+        Copy?.Add(logLevel, eventId.Name ?? "", text, exception);
+    }
 
     public ILogger CreateLogger(string categoryName) => this;
 
@@ -43,8 +51,5 @@ internal sealed class LogLines : ILoggerFactory, ILogger
         // Lines stay here.
     }
 
-    public void Dispose()
-    {
-        // Nothing is held.
-    }
+    public void Dispose() => Copy?.Dispose();
 }

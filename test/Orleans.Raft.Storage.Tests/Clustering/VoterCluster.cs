@@ -16,7 +16,7 @@ internal sealed class VoterCluster : IAsyncDisposable
     public VoterCluster(int voters) =>
         _voters = Enumerable.Range(1, voters).ToDictionary(static i => $"s{i}", static _ => $"127.0.0.1:{FreePort()}");
 
-    public LogLines Log { get; } = new();
+    public LogLines Log { get; } = new() { Copy = new HostLog("the voters", isSilo: true) };
 
     public KeptStores Stores { get; } = new();
 
@@ -173,5 +173,7 @@ internal sealed class VoterCluster : IAsyncDisposable
         {
             await StopAsync(name);
         }
+
+        Log.Dispose();
     }
 }

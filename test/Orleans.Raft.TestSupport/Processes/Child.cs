@@ -7,9 +7,14 @@ namespace Orleans.Raft.Testing;
 /// their answers with "> ". Waiting for a line reads on from where the previous wait ended. The process counts as ended
 /// only when all its output has been read. Disposing of it kills it and its descendants.
 /// </summary>
-internal class Child : IDisposable, IAsyncDisposable
+internal class Child : IWatched, IDisposable, IAsyncDisposable
 {
     protected const string AnswerMark = "> ";
+
+    // Orleans' words.
+    private const string Evicted = "been told I am dead";
+
+    private static readonly TimeSpan WatchPace = TimeSpan.FromMilliseconds(250);
 
     private readonly Process _process;
     private readonly Action<string>? _onAnswer;
@@ -17,6 +22,8 @@ internal class Child : IDisposable, IAsyncDisposable
     private readonly List<string> _lines = [];
     private TaskCompletionSource? _printed;
     private int _read;
+    private int _readers;
+    private volatile bool _isEndExpected;
 
     /// <summary>Starts a .NET program.</summary>
     public Child(string program, params string[] arguments)
@@ -33,7 +40,33 @@ internal class Child : IDisposable, IAsyncDisposable
         _process.BeginOutputReadLine();
         _process.BeginErrorReadLine();
         Ended = WatchAsync();
+        Name = $"`{start.FileName} {start.Arguments}{string.Join(' ', start.ArgumentList)}`";
+        TestWatch.Current?.Add(this);
     }
+
+    public string Name { get; init; }
+
+    /// <summary>
+    /// If it is a silo, the test fails when it ends without being stopped, killed or awaited. A silo that ends while a
+    /// wait reads its output is left to that wait, so that a test can expect a start to fail.
+    /// </summary>
+    public bool IsSilo { get; init; }
+
+    /// <summary>Lets a silo end once the others have evicted it. Pausing it does the same.</summary>
+    public bool MayBeEvicted { get; set; }
+
+    /// <summary>While this is set, its end is left to the harness that waits for its start.</summary>
+    public bool IsStarting { get; set; }
+
+    public bool IsDisposed { get; private set; }
+
+    public bool HasEndedByItself =>
+        IsSilo
+        && HasExited
+        && !_isEndExpected
+        && !IsStarting
+        && Volatile.Read(ref _readers) == 0
+        && !(MayBeEvicted && Output.Contains(Evicted, StringComparison.Ordinal));
 
     /// <summary>How long each wait may take.</summary>
     public TimeSpan Limit { get; init; } = TimeSpan.FromMinutes(2);
@@ -129,10 +162,13 @@ internal class Child : IDisposable, IAsyncDisposable
         }
     }
 
-    public async Task<int> WaitForExitAsync()
+    /// <summary>From now on, its end does not fail the test.</summary>
+    public void ExpectEnd() => _isEndExpected = true;
+
+    public Task<int> WaitForExitAsync()
     {
-        await Task.WhenAny(Ended.WaitAsync(Limit)).ConfigureAwait(false);
-        return HasExited ? await Ended : throw new TimeoutException(Describe($"did not end within {Limit}"));
+        ExpectEnd();
+        return AwaitEndAsync();
     }
 
     /// <summary>Waits until it ends with the code 0, and returns its output.</summary>
@@ -146,6 +182,7 @@ internal class Child : IDisposable, IAsyncDisposable
     public async Task<TimeSpan> StopAsync()
     {
         var watch = Stopwatch.StartNew();
+        ExpectEndIfRunning();
         _process.StandardInput.Close();
         await WaitForSuccessAsync();
         return watch.Elapsed;
@@ -155,6 +192,7 @@ internal class Child : IDisposable, IAsyncDisposable
     public void Kill()
     {
         WasKilled = true;
+        ExpectEndIfRunning();
         _process.Kill();
     }
 
@@ -162,14 +200,14 @@ internal class Child : IDisposable, IAsyncDisposable
     public Task KillAsync()
     {
         Kill();
-        return WaitForExitAsync();
+        return AwaitEndAsync();
     }
 
     /// <summary>Sends SIGTERM, and returns the exit code.</summary>
     public async Task<int> TerminateAsync()
     {
         await SignalAsync("TERM");
-        return await WaitForExitAsync();
+        return await AwaitEndAsync();
     }
 
     /// <summary>Sends SIGSTOP: it hangs as it is, with its connections open.</summary>
@@ -182,6 +220,12 @@ internal class Child : IDisposable, IAsyncDisposable
         // The id of a process that has ended may be another's by now.
         if (!HasExited)
         {
+            MayBeEvicted |= signal == "STOP";
+            if (signal is not ("STOP" or "CONT"))
+            {
+                ExpectEnd();
+            }
+
             using var kill = Process.Start("kill", $"-{signal} {_process.Id}");
             await kill.WaitForExitAsync().WaitAsync(Limit);
         }
@@ -196,19 +240,31 @@ internal class Child : IDisposable, IAsyncDisposable
         if (!HasExited)
         {
             WasKilled = true;
+            ExpectEnd();
             _process.Kill(entireProcessTree: true);
-            await WaitForExitAsync().ConfigureAwait(false);
+            await AwaitEndAsync().ConfigureAwait(false);
         }
 
+        IsDisposed = true;
         _process.Dispose();
     }
 
     private static bool IsAnswer(string line) => line.StartsWith(AnswerMark, StringComparison.Ordinal);
 
-    private string Describe(string what)
+    private string Describe(string what) => $"{Name} {what}. Output:\n{Output}";
+
+    private void ExpectEndIfRunning()
     {
-        var start = _process.StartInfo;
-        return $"`{start.FileName} {start.Arguments}{string.Join(' ', start.ArgumentList)}` {what}. Output:\n{Output}";
+        if (!HasExited)
+        {
+            ExpectEnd();
+        }
+    }
+
+    private async Task<int> AwaitEndAsync()
+    {
+        await Task.WhenAny(Ended.WaitAsync(Limit)).ConfigureAwait(false);
+        return HasExited ? await Ended : throw new TimeoutException(Describe($"did not end within {Limit}"));
     }
 
     private async Task<int> WatchAsync()
@@ -219,6 +275,25 @@ internal class Child : IDisposable, IAsyncDisposable
 
     // Null if the process ends without such a line.
     private async Task<string?> ReadLineAsync(Func<string, bool> isSo, string what)
+    {
+        Interlocked.Increment(ref _readers);
+        try
+        {
+            var line = await FindLineAsync(isSo, what);
+            if (line is null)
+            {
+                ExpectEnd();
+            }
+
+            return line;
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _readers);
+        }
+    }
+
+    private async Task<string?> FindLineAsync(Func<string, bool> isSo, string what)
     {
         using var limit = new CancellationTokenSource(Limit);
         while (!limit.IsCancellationRequested)
@@ -243,7 +318,8 @@ internal class Child : IDisposable, IAsyncDisposable
                 printed = (_printed ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
             }
 
-            await Task.WhenAny(printed.WaitAsync(limit.Token), Ended);
+            await Task.WhenAny(printed.WaitAsync(WatchPace), Ended);
+            TestWatch.ThrowIfSiloEnded();
         }
 
         throw new TimeoutException(Describe($"did not print {what} within {Limit}"));

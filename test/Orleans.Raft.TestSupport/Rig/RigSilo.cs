@@ -68,7 +68,7 @@ internal sealed class RigSilo(SiloRig rig, int number, Action<string> say)
         Configure();
         var command = Programs.Command(rig.Program, rig.Arguments, rig.Variables, WorkingDirectory);
         rig.Network?.MoveToMachine(number, command);
-        _process = new Child(command);
+        _process = new Child(command) { Name = Name, IsSilo = true };
     }
 
     /// <summary>Sends SIGTERM, and returns the exit code and all that the process has logged.</summary>
@@ -88,13 +88,7 @@ internal sealed class RigSilo(SiloRig rig, int number, Action<string> say)
         }
 
         await process.DisposeAsync();
-        var lines = process.Lines;
-        if (lines.Length - (2 * LinesAtEachEnd) is > 0 and var omitted)
-        {
-            lines = [.. lines[..LinesAtEachEnd], $"({omitted} more lines)", .. lines[^LinesAtEachEnd..]];
-        }
-
-        say($"--- {Name}\n{string.Join('\n', lines)}");
+        say($"--- {Name}\n{TestWatch.Excerpt(process.Lines, LinesAtEachEnd, LinesAtEachEnd)}");
     }
 
     /// <summary>Asks a program that answers the lines of its input, one question at a time.</summary>

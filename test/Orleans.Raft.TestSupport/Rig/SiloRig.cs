@@ -82,7 +82,7 @@ internal sealed class SiloRig(Action<string> say, string? parent = null) : IAsyn
     public Task StartAsync(params int[] silos)
     {
         Launch(silos);
-        return Task.WhenAll(silos.Select(silo => this[silo].Process.WaitForLineAsync("Application started.")));
+        return Until.AllStartedAsync(silos.Select(silo => this[silo].Process.WaitForLineAsync("Application started.")));
     }
 
     public Task KillAsync(params int[] silos) => Task.WhenAll(silos.Select(silo => this[silo].KillAsync()));

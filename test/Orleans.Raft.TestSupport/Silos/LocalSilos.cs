@@ -1,6 +1,5 @@
 using System.Net;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
 
@@ -46,11 +45,6 @@ internal sealed class LocalSilos(int count) : IAsyncDisposable
     public IHost Build(int silo, Action<ISiloBuilder> configure)
     {
         var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
-        if (FileLoggerProvider.IsOn)
-        {
-            builder.Logging.AddProvider(new FileLoggerProvider(NameOf(silo)));
-        }
-
         builder.UseOrleans(orleans =>
         {
             if (HasOwnClustering)

@@ -15,7 +15,7 @@ internal sealed class BackedSiloProcess : IAsyncDisposable
     {
         _changes = changes;
         var arguments = $"{directory} {server.Kind} \"{server.Connection}\" 4 {keys}";
-        _process = new Child(Programs.Command(SiloPrograms.Backed, arguments), OnAnswer);
+        _process = new Child(Programs.Command(SiloPrograms.Backed, arguments), OnAnswer) { IsSilo = true };
     }
 
     /// <summary>States as read at the start.</summary>

@@ -17,6 +17,7 @@ namespace Orleans.Raft.Cluster.Tests.Provider.Backing;
 /// rows come back (docs/internals/safety.md#backing-rows).
 /// </summary>
 [Trait("Pace", "Light")]
+[Trait("Verdict", "Safety")]
 public sealed class BackingDamageTests
 {
     private const int Grains = 30;

@@ -13,6 +13,7 @@ namespace Orleans.Raft.Storage.Tests.Clustering;
 /// </summary>
 [Collection(nameof(AloneCollection))]
 [Trait("Suite", "Slow")]
+[Trait("Verdict", "Final")]
 public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private static readonly int Inputs = Number("ORLEANS_RAFT_FUZZ_INPUTS", 20_000);

@@ -15,6 +15,7 @@ public sealed class DamagedVoterTests(ITestOutputHelper output) : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task A_voter_renews_its_folder_at_its_start_and_while_it_runs_and_the_table_keeps_its_rows()
     {
         await using var cluster = NewCluster(3);

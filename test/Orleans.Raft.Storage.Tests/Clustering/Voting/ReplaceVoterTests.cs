@@ -200,6 +200,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task All_voters_are_replaced_one_by_one_while_writes_go_on_and_the_group_restarts_without_the_old_ones()
     {
         string[] gone = ["s1", "s2", "s3"];
@@ -232,6 +233,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task A_voter_that_was_replaced_while_it_was_away_gives_clients_no_old_table_once_they_know_of_others()
     {
         await _cluster.StopAsync("s1");

@@ -20,6 +20,7 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task Voters_that_start_together_are_born_once_and_agree()
     {
         await _cluster.StartAllAsync();
@@ -108,6 +109,7 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task After_all_were_down_everything_is_there_again()
     {
         await _cluster.StartAllAsync();
@@ -197,6 +199,7 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task A_directory_that_was_restored_from_a_backup_is_not_let_in()
     {
         await _cluster.StartAllAsync();

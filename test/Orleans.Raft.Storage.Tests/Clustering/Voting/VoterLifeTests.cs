@@ -27,6 +27,7 @@ public sealed class VoterLifeTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Verdict", "Safety")]
     public async Task A_backup_of_the_life_before_the_last_counts_as_many_openings_and_is_not_let_in_all_the_same()
     {
         await _cluster.StopAsync("s3");

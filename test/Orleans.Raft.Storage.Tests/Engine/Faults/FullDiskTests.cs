@@ -13,6 +13,7 @@ namespace Orleans.Raft.Storage.Tests.Faults;
 /// when there is room. Nothing that was there is hurt, and a restart works, too.
 /// </summary>
 [Trait("Suite", "Slow")]
+[Trait("Verdict", "Final")]
 public sealed class FullDiskTests(ITestOutputHelper output)
 {
     private static readonly RaftEngineOptions Options = new()

@@ -8,6 +8,7 @@ using Xunit.Abstractions;
 namespace Orleans.Raft.Storage.Tests.Faults;
 
 /// <summary>The application has used up the process's file descriptors: the stores wait, and lose nothing.</summary>
+[Trait("Verdict", "Final")]
 public sealed class OpenFilesTests(ITestOutputHelper output)
 {
     private const int Tables = 40;

@@ -5,6 +5,7 @@ using Xunit;
 namespace Orleans.Raft.Storage.Tests.Faults;
 
 /// <summary>A directory whose active and ready segments were sized for a larger volume.</summary>
+[Trait("Verdict", "Final")]
 public sealed class OversizedSegmentTests
 {
     private const int Written = 3;

@@ -10,6 +10,7 @@ namespace Orleans.Raft.Storage.Tests.Faults;
 /// How a new segment gets its zeros: written ahead, or promised by the file system when the writer can't wait.
 /// </summary>
 [Trait("Suite", "Slow")]
+[Trait("Verdict", "Final")]
 public sealed class SegmentFileTests
 {
     private const int Size = 4 << 20;
