@@ -3,6 +3,8 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
+bash eng/check-flaky.sh
+
 # By folder, because the solution lacks the Aspire package.
 for project in src/*/*.csproj; do
   dotnet pack "$project" -c Release -p:ContinuousIntegrationBuild=true -o artifacts/packages

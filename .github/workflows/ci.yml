@@ -63,7 +63,7 @@ jobs:
 
       - &results
         name: Keep the logs and test results
-        if: failure()
+        if: failure() || hashFiles('artifacts/*tests/*/flaky') != ''
         uses: actions/upload-artifact@v4
         with:
           name: test-results ${{ github.job }} ${{ strategy.job-index }}
@@ -71,6 +71,7 @@ jobs:
             artifacts/*.log
             artifacts/tests
             artifacts/slow-tests
+            test/flaky.txt
 
   nightly:
     if: github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
@@ -83,6 +84,9 @@ jobs:
       - *dotnet
       - *micromamba
       - run: bash .ci/run --all
+      - name: Refuse a release in whose own run a test was flaky
+        if: github.ref_type == 'tag'
+        run: bash eng/check-flaky.sh
       - *results
 
   seeds:
