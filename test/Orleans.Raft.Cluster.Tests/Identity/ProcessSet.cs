@@ -68,8 +68,8 @@ internal sealed class ProcessSet : IAsyncDisposable
         await Assert.ThrowsAsync<InvalidOperationException>(() => StartWithAsync(name, Options, place));
         await SaysAsync(place, why);
 
-        // Nobody has heard a word of it.
-        Assert.DoesNotContain("Channel ", _silos[place].Log, StringComparison.Ordinal);
+        // Nobody has heard a word of it. If the original is slow to answer, it lives long enough to reject a batch.
+        Assert.DoesNotMatch(@"Channel (?!\S+ from \S+: rejected an item, OtherLife)", _silos[place].Log);
     }
 
     /// <summary>SIGKILL.</summary>
