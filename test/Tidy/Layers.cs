@@ -56,35 +56,40 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"{Storage}.Engine",
             "Core Abstractions Wire Google.Protobuf RocksDbSharp Microsoft.Win32.SafeHandles"
         ),
-        new("EngineHosting", $"{Storage}/EngineHosting", "Orleans.Hosting", $"Abstractions Hosting Engine {Hosts}"),
-        new("Notes", $"{Storage}/Notes", $"{Storage}.Notes", OnHosting),
-        new("Backup", $"{Storage}/Backup", $"{Storage}.Backup", $"{OnHosting} Notes Engine"),
+        new("EngineHosting", $"{Storage}/Engine/Hosting", "Orleans.Hosting", $"Abstractions Hosting Engine {Hosts}"),
+        new("Notes", $"{Storage}/Rows/Notes", $"{Storage}.Notes", OnHosting),
+        new("Backup", $"{Storage}/Features/Backup", $"{Storage}.Backup", $"{OnHosting} Notes Engine"),
         new("Rows", $"{Storage}/Rows", $"{Storage}.Rows", $"{OnHosting} Notes Backup EngineHosting"),
         new(
             "Reminders",
-            $"{Storage}/Reminders",
+            $"{Storage}/Features/Reminders",
             $"{Storage}.Reminders",
             $"Abstractions Cluster Hosting.Api Notes Backup Rows {Hosts}"
         ),
         new(
             "Streams",
-            $"{Storage}/Streams",
+            $"{Storage}/Features/Streams",
             $"{Storage}.Streams",
             $"Abstractions Wire Replication Cluster Hosting Client Notes Backup Rows {Hosts}"
         ),
-        new("States", $"{Storage}/States", $"{Storage}.States", OnRows),
-        new("Indexes", $"{Storage}/Indexes", $"{Storage}.Indexes", $"{OnRows} States"),
-        new("Outbox", $"{Storage}/Outbox", $"{Storage}.Outbox", $"{OnRows} States Streams"),
-        new("Expiry", $"{Storage}/Expiry", $"{Storage}.Expiry", $"{OnRows} States Indexes Outbox"),
+        new("States", $"{Storage}/Provider/States", $"{Storage}.States", OnRows),
+        new("Indexes", $"{Storage}/Features/Indexes", $"{Storage}.Indexes", $"{OnRows} States"),
+        new("Outbox", $"{Storage}/Features/Outbox", $"{Storage}.Outbox", $"{OnRows} States Streams"),
+        new("Expiry", $"{Storage}/Features/Expiry", $"{Storage}.Expiry", $"{OnRows} States Indexes Outbox"),
         // Other storages have stored the full name of MoveMarker.
-        new("Moves", $"{Storage}/Moves", $"{Storage}.Moves {Storage}.Provider", $"{OnRows} States Indexes"),
+        new("Moves", $"{Storage}/Features/Moves", $"{Storage}.Moves {Storage}.Provider", $"{OnRows} States Indexes"),
         new(
             "Provider",
             $"{Storage}/Provider",
             $"{Storage}.Provider",
             $"{OnRows} EngineHosting States Indexes Outbox Expiry Moves"
         ),
-        new("StreamHosting", $"{Storage}/StreamHosting", $"{Storage}.Streams", $"{OnRows} Streams Outbox Provider"),
+        new(
+            "StreamHosting",
+            $"{Storage}/Features/Streams/Hosting",
+            $"{Storage}.Streams",
+            $"{OnRows} Streams Outbox Provider"
+        ),
         new(
             "Journaling",
             "Orleans.Raft.Journaling",
@@ -99,7 +104,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         ),
         new(
             "SingleActivation",
-            $"{Storage}/SingleActivation",
+            $"{Storage}/Clustering/SingleActivation",
             $"{Storage}.SingleActivation",
             $"Core Abstractions Replication Hosting Client Clustering {Hosts}"
         ),
@@ -149,7 +154,14 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
 
     public string[] MayUse { get; } = Arrows.Split(' ', StringSplitOptions.RemoveEmptyEntries);
 
-    public IEnumerable<SourceFile> Files => Repository.Current.Under($"src/{Folder}/");
+    /// <summary>The files in its folder, without those of layers whose folders lie inside it.</summary>
+    public IEnumerable<SourceFile> Files =>
+        Repository
+            .Current.Under($"src/{Folder}/")
+            .Except(
+                All.Where(inner => inner.Folder.StartsWith($"{Folder}/", StringComparison.Ordinal))
+                    .SelectMany(inner => inner.Files)
+            );
 
     /// <summary>The layers and libraries that this layer's files use although no arrow leads there.</summary>
     public IEnumerable<Finding> WrongArrows() => WrongArrows(Files);

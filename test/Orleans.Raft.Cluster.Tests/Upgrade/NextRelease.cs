@@ -27,29 +27,29 @@ internal sealed class NextRelease : IDisposable
     private static readonly (string File, string Old, string New)[] Changes =
     [
         ("Orleans.Raft/Wire/FeatureLevels.cs", "const int Known = ", "const int Known = 1 + "),
-        ("Orleans.Raft.Storage/States/Format/CommandParts.cs", "FirstNeeded = 128;", "FirstNeeded = 201;"),
+        ("Orleans.Raft.Storage/Provider/States/Format/CommandParts.cs", "FirstNeeded = 128;", "FirstNeeded = 201;"),
         (
-            "Orleans.Raft.Storage/States/Format/GrainCommand.cs",
+            "Orleans.Raft.Storage/Provider/States/Format/GrainCommand.cs",
             "var bytes = new byte[size];",
             "byte[] part = Groups == 0 && GroupRouter.IsNext ? [200, 0, 0] : []; var bytes = new byte[size + part.Length];"
         ),
         (
-            "Orleans.Raft.Storage/States/Format/GrainCommand.cs",
+            "Orleans.Raft.Storage/Provider/States/Format/GrainCommand.cs",
             "checked((ushort)parts)",
             "checked((ushort)(parts + part.Length))"
         ),
         (
-            "Orleans.Raft.Storage/States/Format/GrainCommand.cs",
+            "Orleans.Raft.Storage/Provider/States/Format/GrainCommand.cs",
             "writer.Bytes(Key.Span);",
             "writer.Bytes(Key.Span); writer.Rest(part);"
         ),
         (
-            "Orleans.Raft.Storage/States/GroupRouter.cs",
+            "Orleans.Raft.Storage/Provider/States/GroupRouter.cs",
             "var hasParts = _catalog",
             "IsNext = _catalog.FeatureLevel >= FeatureLevels.Known; var hasParts = _catalog"
         ),
         (
-            "Orleans.Raft.Storage/States/GroupRouter.cs",
+            "Orleans.Raft.Storage/Provider/States/GroupRouter.cs",
             "private sealed record Family(",
             "internal static bool IsNext { get; private set; } private sealed record Family("
         ),
