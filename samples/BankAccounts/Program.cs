@@ -47,7 +47,9 @@ await OpenAccountsAsync();
 Console.WriteLine($"{Accounts} accounts hold {await CountAsync()} in all.");
 
 var clock = Stopwatch.StartNew();
-var (done, refused, unknown) = (0, 0, 0);
+var done = 0;
+var refused = 0;
+var unknown = 0;
 var clerks = Task.WhenAll(Enumerable.Range(0, Clerks).Select(WorkAsync));
 var random = new Random(seed);
 while (clock.Elapsed.TotalSeconds < seconds)

@@ -45,7 +45,8 @@ internal sealed class Importer(KeyValueClient client)
         var clock = Stopwatch.StartNew();
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var reading = ReadAsync(text, ending.Token);
-        var (imported, failed) = (0, 0);
+        var imported = 0;
+        var failed = 0;
         try
         {
             while (await WaitForLineAsync(cancellationToken) && _done.Reader.TryRead(out var line))
@@ -95,7 +96,8 @@ internal sealed class Importer(KeyValueClient client)
         SequencePosition? unread = null;
         try
         {
-            var (number, isTooLong) = (0, false);
+            var number = 0;
+            var isTooLong = false;
             var next = SavedText.ReadFirstAsync(lines, cancellationToken);
             while (true)
             {

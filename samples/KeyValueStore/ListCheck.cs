@@ -36,7 +36,8 @@ internal sealed class ListCheck(
         // Before the founding each node's question waits behind the others' for long; the roll call goes on.
         var rollCallDue = Task.Delay(RollCallAfter, time, cancellationToken);
         Task<string?>? question = null;
-        var (answersWithoutList, isConfirmed) = (0, false);
+        var answersWithoutList = 0;
+        var isConfirmed = false;
         while (answersWithoutList < MostAnswersWithoutList)
         {
             question ??= askCluster(answersWithoutList > 0 && isConfirmed);

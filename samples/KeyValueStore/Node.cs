@@ -40,7 +40,8 @@ internal sealed record Node(string Name, string Host, int Port)
     /// <summary>Reads <c>name=host:port</c>; null if it is none.</summary>
     public static Node? TryParse(string text)
     {
-        var (equals, colon) = (text.IndexOf('='), text.LastIndexOf(':'));
+        var equals = text.IndexOf('=');
+        var colon = text.LastIndexOf(':');
         if (
             equals <= 0
             || colon <= equals + 1
@@ -50,7 +51,8 @@ internal sealed record Node(string Name, string Host, int Port)
             return null;
         }
 
-        var (name, host) = (text[..equals], text[(equals + 1)..colon]);
+        var name = text[..equals];
+        var host = text[(equals + 1)..colon];
         var isHost = IPAddress.TryParse(host, out var address)
             ? address.AddressFamily == AddressFamily.InterNetwork && !address.Equals(IPAddress.Any)
             : Uri.CheckHostName(host) == UriHostNameType.Dns;

@@ -78,7 +78,11 @@ internal static class Program
         if (Enum.TryParse<LogLevel>(Environment.GetEnvironmentVariable(LogVariable), ignoreCase: true, out var asked))
         {
             logging
-                .AddSimpleConsole(console => (console.SingleLine, console.TimestampFormat) = (true, "HH:mm:ss.fff "))
+                .AddSimpleConsole(console =>
+                {
+                    console.SingleLine = true;
+                    console.TimestampFormat = "HH:mm:ss.fff ";
+                })
                 .SetMinimumLevel(asked);
             return;
         }
@@ -241,7 +245,8 @@ internal static class Program
     private static async Task ImportAsync(string file, KeyValueClient client, CancellationToken cancellationToken)
     {
         await using var stream = File.OpenRead(file);
-        var (count, clock) = (0, Stopwatch.StartNew());
+        var count = 0;
+        var clock = Stopwatch.StartNew();
         var summary = await new Importer(client).RunAsync(
             await SavedText.OpenAsync(PipeReader.Create(stream), codePage: null, cancellationToken),
             line =>

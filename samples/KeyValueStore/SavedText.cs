@@ -252,7 +252,8 @@ internal sealed class SavedText
         (int Number, string Text, string[] Fields)[] records
     )
     {
-        var (first, rest) = (lines[0], lines[1..]);
+        var first = lines[0];
+        var rest = lines[1..];
         var isTitle =
             first.Fields.Length == 1
             || (first.Fields is [_, ""] && rest is [{ Text: var next }, ..] && next.Trim('\t').Length == 0)

@@ -70,7 +70,8 @@ internal sealed class SiloCluster(CommandLine options, RaftPrometheusExporter me
             return (false, IsStopping ? "This process is stopping." : "The silos are starting.");
         }
 
-        var (isWell, lines) = (true, new List<string?>());
+        var isWell = true;
+        var lines = new List<string?>();
         foreach (var silo in _running)
         {
             var report = await silo.GetRequiredService<HealthCheckService>()

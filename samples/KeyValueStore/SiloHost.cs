@@ -31,8 +31,10 @@ internal static class SiloHost
         builder.UseOrleans(orleans =>
         {
             orleans.Configure<ClusterOptions>(cluster =>
-                (cluster.ClusterId, cluster.ServiceId) = (ClusterId, ClusterId)
-            );
+            {
+                cluster.ClusterId = ClusterId;
+                cluster.ServiceId = ClusterId;
+            });
             orleans.Configure<SiloOptions>(silo => silo.SiloName = node.Name);
             orleans.ConfigureEndpoints(
                 node.TryResolve() ?? throw new UsageException($"The host of {node} is not known here."),

@@ -44,7 +44,8 @@ await using var silos = new ThreeSilos(args.ElementAtOrDefault(2) ?? "move-data"
 });
 await silos.StartAsync();
 var grains = silos[0].GetRequiredService<IGrainFactory>();
-var (alice, bob) = (grains.GetGrain<ICartGrain>("alice"), grains.GetGrain<ICartGrain>("bob"));
+var alice = grains.GetGrain<ICartGrain>("alice");
+var bob = grains.GetGrain<ICartGrain>("bob");
 
 // An operator would run 'orleans-raft move rehearse', 'start', 'status', 'compare' and 'back'.
 var move = silos[0].GetRequiredKeyedService<IRaftMoveManagement>("shop");
@@ -95,14 +96,18 @@ void AddOldStorage(ISiloBuilder orleans, string name)
             break;
         case "postgresql":
             orleans.AddAdoNetGrainStorage(name, options =>
-                (options.Invariant, options.ConnectionString) = ("Npgsql", connection)
-            );
+            {
+                options.Invariant = "Npgsql";
+                options.ConnectionString = connection;
+            });
             break;
         default:
             var blobs = new BlobServiceClient(connection);
             orleans.AddAzureBlobGrainStorage(name, options =>
-                (options.BlobServiceClient, options.ContainerName) = (blobs, "shop")
-            );
+            {
+                options.BlobServiceClient = blobs;
+                options.ContainerName = "shop";
+            });
             break;
     }
 }

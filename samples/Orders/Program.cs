@@ -13,12 +13,14 @@ using Samples;
 var data = args.Length > 0 ? args[0] : "order-data";
 var port = args.Length > 1 ? int.Parse(args[1]) : 13411;
 
-await using var silos = new ThreeSilos(data, port, silo =>
-    silo.AddRaftGrainStorage("raft", storage => (storage.Groups, storage.DeactivateOnFailedWrite) = (4, true))
+await using var silos = new ThreeSilos(data, port, silo => silo.AddRaftGrainStorage("raft", storage =>
+        {
+            storage.Groups = 4;
+            storage.DeactivateOnFailedWrite = true;
+        })
         .AddRaftStreams("events")
         // Orleans reports each call that the kill breaks.
-        .ConfigureLogging(logging => logging.SetMinimumLevel(LogLevel.Critical))
-);
+        .ConfigureLogging(logging => logging.SetMinimumLevel(LogLevel.Critical)));
 if (args is [_, _, "third"])
 {
     // The input ends when the first process closes it, or ends itself.
@@ -45,7 +47,8 @@ using var restarted = StartThird();
 await placing;
 
 var cents = await Task.WhenAll(orders.Select(order => RetryAsync(order.GetCentsAsync)));
-var (placed, sales) = (new Totals(cents.Length, cents.Sum()), new Totals(0, 0));
+var placed = new Totals(cents.Length, cents.Sum());
+var sales = new Totals(0, 0);
 Console.WriteLine($"The orders:     {placed}");
 using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
 for (var look = 0; look < 1000 && sales != placed; look++)

@@ -25,7 +25,11 @@ await silos.StartAsync();
 var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
 builder.UseOrleansClient(client =>
     client
-        .Configure<ClusterOptions>(cluster => (cluster.ClusterId, cluster.ServiceId) = ("sample", "sample"))
+        .Configure<ClusterOptions>(cluster =>
+        {
+            cluster.ClusterId = "sample";
+            cluster.ServiceId = "sample";
+        })
         .UseRaftClustering(clustering => clustering.Voters["s1"] = $"127.0.0.1:{port + 200}")
 );
 using var host = builder.Build();

@@ -57,7 +57,11 @@ internal sealed class ThreeSilos(string data, int firstPort, Action<ISiloBuilder
         builder.Logging.AddSimpleConsole(console => console.SingleLine = true).SetMinimumLevel(LogLevel.Error);
         builder.UseOrleans(orleans =>
         {
-            orleans.Configure<ClusterOptions>(cluster => (cluster.ClusterId, cluster.ServiceId) = ("sample", "sample"));
+            orleans.Configure<ClusterOptions>(cluster =>
+            {
+                cluster.ClusterId = "sample";
+                cluster.ServiceId = "sample";
+            });
             orleans.Configure<SiloOptions>(options => options.SiloName = Names[silo]);
             orleans.ConfigureEndpoints("127.0.0.1", firstPort + silo, firstPort + silo + GatewayOffset);
             orleans.UseRaftClustering(clustering =>

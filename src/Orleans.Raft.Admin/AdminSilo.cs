@@ -31,7 +31,9 @@ internal sealed partial class AdminSilo
 
     private AdminSilo(IServiceProvider services, LocalRaft raft)
     {
-        (Services, Local, Options) = (services, raft, AdminSettings.Read(services));
+        Services = services;
+        Local = raft;
+        Options = AdminSettings.Read(services);
         Time = SiloTime.Of(services);
         Logger = services.GetRequiredService<ILogger<AdminSilo>>();
         var lifetime = services.GetRequiredService<IHostApplicationLifetime>();

@@ -3,8 +3,12 @@ namespace Aspire.Hosting.ApplicationModel;
 /// <summary>The silos of one cluster in an app host.</summary>
 public sealed class RaftSilos
 {
-    internal RaftSilos(string name, string voters, IReadOnlyList<IResourceBuilder<ProjectResource>> silos) =>
-        (Name, Voters, Silos) = (name, voters, silos);
+    internal RaftSilos(string name, string voters, IReadOnlyList<IResourceBuilder<ProjectResource>> silos)
+    {
+        Name = name;
+        Voters = voters;
+        Silos = silos;
+    }
 
     /// <summary>The cluster's name, which is also its <c>ClusterId</c> and <c>ServiceId</c>.</summary>
     public string Name { get; }

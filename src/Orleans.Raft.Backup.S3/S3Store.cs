@@ -22,7 +22,8 @@ internal sealed class S3Store : IObjectStore
     public S3Store(IAmazonS3 client, string bucket)
     {
         ArgumentNullException.ThrowIfNull(client);
-        (_client, _bucket) = (client, RequireBucket(bucket));
+        _client = client;
+        _bucket = RequireBucket(bucket);
     }
 
     /// <summary>
@@ -313,7 +314,8 @@ internal sealed class S3Store : IObjectStore
                 await AbortAsync(key, upload.UploadId, cancellationToken).ConfigureAwait(false);
             }
 
-            (request.KeyMarker, request.UploadIdMarker) = (found.NextKeyMarker, found.NextUploadIdMarker);
+            request.KeyMarker = found.NextKeyMarker;
+            request.UploadIdMarker = found.NextUploadIdMarker;
         } while (found.IsTruncated is true && found.NextKeyMarker == key);
     }
 

@@ -168,7 +168,8 @@ internal sealed class JournalMachine : IRowMachine
 
     private static RowVerdict AddStaged(in SlotRows rows, ReadOnlySpan<byte> key, JournalStage stage)
     {
-        var (run, mark) = (stage.Run, JournalKeys.LooseOf(key, stage.Run.Id));
+        var run = stage.Run;
+        var mark = JournalKeys.LooseOf(key, stage.Run.Id);
         if (run.Parts == 0 ? rows.Get(mark) is not null : StagedParts(rows, mark) != run.Parts)
         {
             return RowVerdict.NoMatch;

@@ -326,7 +326,8 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
 
     private InconsistentStateException Conflict(ByteString expected, ByteString found)
     {
-        var (own, stored) = (JournalProperties.TextOf(expected), JournalProperties.TextOf(found));
+        var own = JournalProperties.TextOf(expected);
+        var stored = JournalProperties.TextOf(found);
         return new(
             $"The journal '{id}': expected {own ?? "no journal"}, found {stored ?? "no journal"}. Another writer has "
                 + "changed it; read it again.",

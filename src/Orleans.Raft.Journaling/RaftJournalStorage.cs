@@ -42,8 +42,11 @@ internal sealed class RaftJournalStorage(
         [EnumeratorCancellation] CancellationToken cancellationToken = default
     )
     {
-        var (prefix, first, last) = (options?.Prefix.Value, options?.MinId.Value, options?.MaxId.Value);
-        (first, last) = (JobShards.OnlyListed.Value ?? first, JobShards.OnlyListed.Value ?? last);
+        var prefix = options?.Prefix.Value;
+        var first = options?.MinId.Value;
+        var last = options?.MaxId.Value;
+        first = JobShards.OnlyListed.Value ?? first;
+        last = JobShards.OnlyListed.Value ?? last;
         var withMetadata = options is { IncludeMetadata: true };
         cancellationToken.ThrowIfCancellationRequested();
         await rows.RequireOpenAsync(cancellationToken);

@@ -76,7 +76,8 @@ internal sealed class AdoNetListing(AdoNetGrainStorage storage, AdoNetGrainStora
         void Add(string name, object value)
         {
             var parameter = command.CreateParameter();
-            (parameter.ParameterName, parameter.Value) = (name, value);
+            parameter.ParameterName = name;
+            parameter.Value = value;
             command.Parameters.Add(parameter);
         }
     }

@@ -48,7 +48,8 @@ public static class RaftMigrationExtensions
     {
         ArgumentNullException.ThrowIfNull(context);
         ArgumentException.ThrowIfNullOrEmpty(provider);
-        var (services, owners) = (context.Services, new RowOwners(context));
+        var services = context.Services;
+        var owners = new RowOwners(context);
         var service = services.GetProviderClusterOptions(provider).Value.ServiceId;
         return services.GetRequiredKeyedService<IGrainStorage>(provider) switch
         {

@@ -25,7 +25,8 @@ internal static class RedisListing
 
         var (redis, isShared) = await options.CreateMultiplexer(options);
         await using var owned = isShared ? null : redis;
-        var (database, prefix) = (redis.GetDatabase(), $"{service}/state/");
+        var database = redis.GetDatabase();
+        var prefix = $"{service}/state/";
         var pattern = string.Concat(prefix.Select(static one => char.IsAscii(one) ? $"\\{one}" : $"{one}")) + "*";
 
         // In a Redis cluster, each primary has a part of the keys. One that is down fails the listing.

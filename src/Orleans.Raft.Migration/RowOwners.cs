@@ -46,7 +46,8 @@ internal sealed class RowOwners(RaftMoveContext context)
     /// <summary>The ids for a row of ADO.NET, by its state's name and class, and the kind of its key.</summary>
     public IEnumerable<RaftStateId> OfRow(AdoNetRow row)
     {
-        var (shape, keys) = ((row.StateName, row.ClassName, row.IsScalar), row.ReadKeys().ToList());
+        var shape = (row.StateName, row.ClassName, row.IsScalar);
+        var keys = row.ReadKeys().ToList();
         var types = _types[shape] = _types.GetValueOrDefault(shape) ?? [.. TypesOf(row)];
         return keys.SelectMany(key =>
                 Choose(

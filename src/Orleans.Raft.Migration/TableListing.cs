@@ -23,7 +23,8 @@ internal static class TableListing
     {
         var client = options.TableServiceClient ?? await ProviderConnections.CreateAsync<TableServiceClient>(options);
         var stored = KeyFolding.WithoutSigns(service);
-        var (first, end) = ($"{stored}_", $"{stored}{(char)('_' + 1)}");
+        var first = $"{stored}_";
+        var end = $"{stored}{(char)('_' + 1)}";
         var rows = client
             .GetTableClient(options.TableName)
             .QueryAsync<TableEntity>(

@@ -157,7 +157,8 @@ public sealed class RaftTestCluster : IAsyncDisposable
     )
     {
         ArgumentNullException.ThrowIfNull(grain);
-        var (id, stored) = (grain.GetGrainId(), new GrainState<T>());
+        var id = grain.GetGrainId();
+        var stored = new GrainState<T>();
         var (storage, name) = _data.Locate<T>(id, stateName, provider);
         await _silos.DeactivateAsync(id, cancellationToken);
         WriteFaults.ExemptCaller();
@@ -177,7 +178,8 @@ public sealed class RaftTestCluster : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(grain);
 
-        var (id, stored) = (grain.GetGrainId(), new GrainState<T>());
+        var id = grain.GetGrainId();
+        var stored = new GrainState<T>();
         var (storage, name) = _data.Locate<T>(id, stateName, provider);
         await storage.ReadStateAsync(name, id, stored, cancellationToken);
         return stored.RecordExists ? stored.State : default;

@@ -37,7 +37,8 @@ internal sealed class TestSilos
         Action<IClientBuilder>? client
     )
     {
-        (_names, _waits) = ([.. Enumerable.Range(1, count).Select(static number => $"s{number}")], waits);
+        _names = [.. Enumerable.Range(1, count).Select(static number => $"s{number}")];
+        _waits = waits;
         _stopped = new(_names);
         var builder = new InProcessTestClusterBuilder((short)count);
         builder.Options.ConfigureFileLogging = false;
@@ -249,8 +250,11 @@ internal sealed class TestSilos
             FindDifferences(one).Concat(SubscriptionLog.FindDifferences()).Concat(Crashes.FindDifferences())
         );
         services.PostConfigure<RaftOptions>(raft =>
-            (raft.InMemory, raft.InitialSilos, raft.ReplacementDelay) = (true, [.. _names], TimeSpan.Zero)
-        );
+        {
+            raft.InMemory = true;
+            raft.InitialSilos = [.. _names];
+            raft.ReplacementDelay = TimeSpan.Zero;
+        });
 
         // A purge would make the effect of a fault depend on how long the cluster has run.
         services.PostConfigureAll<RaftGrainStorageOptions>(static one => one.ClearedStateRetention = TimeSpan.MaxValue);
@@ -290,7 +294,8 @@ internal sealed class TestSilos
         var names = running.Select(static silo => silo.Name).ToHashSet();
         foreach (var silo in running)
         {
-            var (services, raft) = (silo.ServiceProvider, silo.ServiceProvider.GetRequiredService<LocalRaft>());
+            var services = silo.ServiceProvider;
+            var raft = silo.ServiceProvider.GetRequiredService<LocalRaft>();
             var members = services.GetRequiredService<IClusterMembershipService>().CurrentSnapshot.Members.Values;
             if (members.Count(static member => member.Status != SiloStatus.Dead) != running.Length)
             {

@@ -149,7 +149,8 @@ internal static class Recovery
             return ExitCode.Failed;
         }
 
-        var (engine, none) = (new StorageEngine(new RaftEngineOptions()), CancellationToken.None);
+        var engine = new StorageEngine(new RaftEngineOptions());
+        var none = CancellationToken.None;
         try
         {
             var survivors = Array.ConvertAll(named, Identify);
@@ -277,7 +278,8 @@ internal static class Recovery
             return $"{bare.Option.Name} has no value.";
         }
 
-        var (directories, silos) = (given[Directory].Count(), given[Silo].Count());
+        var directories = given[Directory].Count();
+        var silos = given[Silo].Count();
         var most = Math.Max(directories, silos);
         return given[Service].Count() > 1 ? $"{Service} is given twice."
             : silos > 0 && directories != silos && most > 1

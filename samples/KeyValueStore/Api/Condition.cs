@@ -66,7 +66,8 @@ internal sealed record Condition([property: Id(0)] string[]? IfMatch, [property:
             return true;
         }
 
-        var (found, count) = (new List<string>(), 0);
+        var found = new List<string>();
+        var count = 0;
         while ((rest = rest.TrimStart(" \t,")).Length > 0)
         {
             var isWeak = rest.StartsWith("W/");

@@ -34,7 +34,8 @@ internal static class LineFormat
     /// <summary>Takes a line apart; the error says what is wrong with it.</summary>
     public static string? TryParse(ReadOnlySpan<byte> line, out byte[] key, out byte[] value)
     {
-        (key, value) = ([], []);
+        key = [];
+        value = [];
         var tab = line.IndexOf((byte)'\t');
         if (tab < 0)
         {
@@ -46,7 +47,8 @@ internal static class LineFormat
             return "a backslash or tab that is not written as \\\\ or \\t";
         }
 
-        (key, value) = (unescapedKey, unescapedValue);
+        key = unescapedKey;
+        value = unescapedValue;
         return key.Length is 0 or > KeyCodec.MaxKeyBytes
                 ? $"a key of {key.Length} bytes; 1 to {KeyCodec.MaxKeyBytes} are allowed"
             : value.Length > HttpApi.MaxValueBytes

@@ -63,7 +63,8 @@ internal sealed class RequestTargets
         }
 
         var isThird = _state is State.RequestLine && _beforeLast == '%' && _last == '0';
-        (_beforeLast, _last) = (_last, value);
+        _beforeLast = _last;
+        _last = value;
 
         // Who sends the stand-in itself means no key of ours, and gets an escape that is none.
         return (byte)(
@@ -84,7 +85,8 @@ internal sealed class RequestTargets
         {
             case State.RequestLine:
                 // An empty line before a request is allowed; anything but HTTP/1 is not ours to follow.
-                (_bodyLeft, _isChunked) = (0, false);
+                _bodyLeft = 0;
+                _isChunked = false;
                 Begin(
                     line.StartsWith("PRI ", StringComparison.Ordinal) ? State.Unsure
                     : line.Length == 0 ? State.RequestLine
@@ -150,6 +152,7 @@ internal sealed class RequestTargets
     {
         _state = state;
         _line.Clear();
-        (_beforeLast, _last) = ('\0', '\0');
+        _beforeLast = '\0';
+        _last = '\0';
     }
 }

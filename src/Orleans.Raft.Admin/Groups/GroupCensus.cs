@@ -42,7 +42,9 @@ internal sealed partial class GroupCensus(
     /// <summary>The last counts by group, and whether more are under way. Starts those that are due.</summary>
     public (Dictionary<string, GroupContent> Counts, bool IsCounting) Read()
     {
-        var (opened, counts, due) = (raft.Opened, new Dictionary<string, GroupContent>(), new List<(Replica, int)>());
+        var opened = raft.Opened;
+        var counts = new Dictionary<string, GroupContent>();
+        var due = new List<(Replica, int)>();
         foreach (var group in opened.Groups.All)
         {
             var id = group.Descriptor.Id;
@@ -128,7 +130,9 @@ internal sealed partial class GroupCensus(
 
     private async Task<Count> CountAsync(RaftSilo opened, Replica replica, int slots)
     {
-        var (began, bytes, states) = (raft.Time.GetTimestamp(), 0L, 0L);
+        var began = raft.Time.GetTimestamp();
+        var bytes = 0L;
+        var states = 0L;
         var hasStates = StateStore.IsProvider(services, replica.Group.Name);
         var usage = new GroupUsage(replica.Group.Name, hasStates);
         using var view = opened.OpenView(replica);

@@ -22,7 +22,8 @@ internal sealed class GroupRates(TimeProvider time)
     {
         lock (_gate)
         {
-            var (before, seconds) = (_counts, Math.Max(0.001, time.GetElapsedTime(_sampledAt).TotalSeconds));
+            var before = _counts;
+            var seconds = Math.Max(0.001, time.GetElapsedTime(_sampledAt).TotalSeconds);
             _counts = groups.ToDictionary(group => group.Descriptor.Id, group => group.Client.Done);
             _sampledAt = time.GetTimestamp();
 

@@ -85,7 +85,8 @@ internal sealed class GroupUsage(string family, bool hasStates)
         }
 
         _kinds.Add(new(family, $"{grain.Type}", name, 0, 0));
-        (_prefix, _open) = (RecordKey.Create(new GrainId(grain.Type, default), name), default);
+        _prefix = RecordKey.Create(new GrainId(grain.Type, default), name);
+        _open = default;
         return true;
     }
 }

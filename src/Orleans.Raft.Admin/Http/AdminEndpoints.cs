@@ -77,7 +77,8 @@ internal sealed partial class AdminEndpoints(AdminAccess access, Func<AdminSilo?
     private async Task GuardAsync(HttpContext context, Func<Task> answer)
     {
         var headers = context.Response.Headers;
-        (headers.CacheControl, headers.XContentTypeOptions) = ("no-store", "nosniff");
+        headers.CacheControl = "no-store";
+        headers.XContentTypeOptions = "nosniff";
         headers.ContentSecurityPolicy =
             "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
         try
@@ -86,7 +87,8 @@ internal sealed partial class AdminEndpoints(AdminAccess access, Func<AdminSilo?
         }
         catch (Exception exception) when (!context.Response.HasStarted)
         {
-            var (method, path) = (context.Request.Method, context.Request.Path.ToUriComponent());
+            var method = context.Request.Method;
+            var path = context.Request.Path.ToUriComponent();
             var problem = AdminProblem.Of(exception, isChange: !HttpMethods.IsGet(method));
             if (problem.Status == StatusCodes.Status401Unauthorized)
             {

@@ -12,7 +12,8 @@ internal sealed record IndexChoice(string Provider, IRaftIndexManagement Managem
     /// <param name="name">If providers declare an index of this name, the others are not asked: they may be down.</param>
     public static async Task<List<IndexChoice>> ListAsync(AdminCall call, string? name = null)
     {
-        var (services, all) = (call.Silo.Services, new List<IndexChoice>());
+        var services = call.Silo.Services;
+        var all = new List<IndexChoice>();
         var stores = StateStore.Select(services, call.Optional("provider")).ToList();
         var declaring = stores.FindAll(store =>
             services.GetKeyedService<LocalIndexes>(store.Provider)?.All.Any(one => one.Stored.Name == name) is true
@@ -34,7 +35,8 @@ internal sealed record IndexChoice(string Provider, IRaftIndexManagement Managem
     /// <exception cref="AdminException">No index matches the arguments, or several do.</exception>
     public static async Task<IndexChoice> FindAsync(AdminCall call, bool isDrop = false)
     {
-        var (name, version) = (call.Required("index"), call.Number("version", 1, int.MaxValue, fallback: 0));
+        var name = call.Required("index");
+        var version = call.Number("version", 1, int.MaxValue, fallback: 0);
         var all = await ListAsync(call, name);
         var found = all.Where(one => one.Status.Name == name && (version == 0 || one.Status.Version == version))
             .OrderBy(one => one.Status.IsDeclared == isDrop)

@@ -66,11 +66,9 @@ internal sealed class TransferRelay(AdminSilo silo, JobView job)
 
     private async Task UploadAsync(int step, HttpContext context)
     {
-        var (body, buffer, aborted) = (
-            context.Request.Body,
-            new byte[BackupTransfer.ChunkBytes],
-            context.RequestAborted
-        );
+        var body = context.Request.Body;
+        var buffer = new byte[BackupTransfer.ChunkBytes];
+        var aborted = context.RequestAborted;
         while (await body.ReadAtLeastAsync(buffer, buffer.Length, false, aborted) is > 0 and var length)
         {
             var push = new TransferMessage(job.Id, TransferOperation.Push, step, Data: buffer[..length]);

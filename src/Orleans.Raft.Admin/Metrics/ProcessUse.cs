@@ -11,7 +11,8 @@ internal sealed class ProcessUse(TimeProvider time)
     {
         lock (_gate)
         {
-            var (before, now) = (_last, _last = (time.GetTimestamp(), Environment.CpuUsage.TotalTime));
+            var before = _last;
+            var now = _last = (time.GetTimestamp(), Environment.CpuUsage.TotalTime);
             var available = time.GetElapsedTime(before.At, now.At) * Environment.ProcessorCount;
             return available > TimeSpan.Zero
                 ? Math.Round(Math.Min(100, 100 * ((now.Used - before.Used) / available)), 1)

@@ -68,7 +68,8 @@ public sealed class RaftPrometheusExporter : IDisposable
                     .OrderBy(same => same.Key, StringComparer.Ordinal)
             )
             {
-                var (name, first) = (same.Key, same.First());
+                var name = same.Key;
+                var first = same.First();
                 text.Append(CultureInfo.InvariantCulture, $"# HELP {name} {first.Help}\n# TYPE {name} {first.Type}\n");
                 foreach (var series in same.OrderBy(series => series.Silo, StringComparer.Ordinal))
                 {

@@ -55,7 +55,10 @@ internal sealed partial class SiloHistory
         CancellationToken stopping
     )
     {
-        (_time, _logger, _readLevels, _began) = (time, logger, readLevels, time.GetTimestamp());
+        _time = time;
+        _logger = logger;
+        _readLevels = readLevels;
+        _began = time.GetTimestamp();
         var listener = new MeterListener();
         listener.InstrumentPublished = (instrument, _) =>
         {
@@ -106,7 +109,8 @@ internal sealed partial class SiloHistory
 
         lock (_samples)
         {
-            var (began, now) = (_began, _began = _time.GetTimestamp());
+            var began = _began;
+            var now = _began = _time.GetTimestamp();
             _samples.Enqueue(
                 new SiloSample(
                     (_time.GetUtcNow().ToUnixTimeSeconds() + (IntervalSeconds / 2)) / IntervalSeconds * IntervalSeconds,

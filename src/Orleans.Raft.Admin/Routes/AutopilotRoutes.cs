@@ -33,7 +33,8 @@ internal sealed class AutopilotRoutes : IAdminRoutes
     private static async Task<object?> ReadEventsAsync(AdminCall call)
     {
         var asking = call.Silo.ReadComingsAsync();
-        var (steps, events) = (await call.Silo.Management.GetEventsAsync(), new List<object>());
+        var steps = await call.Silo.Management.GetEventsAsync();
+        var events = new List<object>();
         var comings = new Stack<SiloEvent>((await asking).Events);
         foreach (var step in Enumerable.Reverse(steps))
         {

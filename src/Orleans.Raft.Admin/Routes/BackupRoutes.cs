@@ -46,7 +46,8 @@ internal sealed class BackupRoutes : IAdminRoutes
         }
 
         var families = call.Silo.Status.Known.Select(id => id.Name).Where(name => name[0] != '$').Distinct().ToArray();
-        var (places, notes) = (await service.Peers.ListAsync(), silo.Ledger.Known);
+        var places = await service.Peers.ListAsync();
+        var notes = silo.Ledger.Known;
         return new
         {
             IsEnabled = true,
@@ -120,7 +121,8 @@ internal sealed class BackupRoutes : IAdminRoutes
 
     private static Task<object?> Create(AdminCall call)
     {
-        var (service, transfer) = (ServiceOf(call), TransferOf(call, isUpload: false));
+        var service = ServiceOf(call);
+        var transfer = TransferOf(call, isUpload: false);
         var name = call.Optional("name") is { } given ? BackupNames.Require(given) : null;
         var sink = transfer ?? service.Silo.RequireSink();
         var place = transfer is null ? $", in {sink} on {service.Silo.Name}" : "";
@@ -133,7 +135,9 @@ internal sealed class BackupRoutes : IAdminRoutes
 
     private static Task<object?> Verify(AdminCall call)
     {
-        var (service, name, id) = (ServiceOf(call), NameOf(call), IdOf(call));
+        var service = ServiceOf(call);
+        var name = NameOf(call);
+        var id = IdOf(call);
         return Start(call, "backup-verify", $"Verify the backup {name}", null, "Nothing was changed.", async job =>
         {
             var backup = await service.VerifyAsync(name, id, job, job.Token);
@@ -144,7 +148,8 @@ internal sealed class BackupRoutes : IAdminRoutes
     private static async Task<object?> DownloadAsync(AdminCall call)
     {
         // A caller that does not ask to resume may be of an earlier release, which takes only one folder.
-        var (name, resumes) = (NameOf(call), IsSet(call, "resume"));
+        var name = NameOf(call);
+        var resumes = IsSet(call, "resume");
         var transfer = new BackupTransfer(canRead: resumes, call.Silo.Time);
         var source = await ServiceOf(call).Peers.FindAsync(name, IdOf(call), call.Aborted);
         return await Start(call, "backup-download", $"Download the backup {name}", transfer, "", async job =>
@@ -164,8 +169,11 @@ internal sealed class BackupRoutes : IAdminRoutes
     private static Task<object?> Restore(AdminCall call)
     {
         const string Aftermath = "If it had begun to write, grains are rejected until you run it again.";
-        var (service, name, transfer) = (ServiceOf(call), NameOf(call), TransferOf(call, isUpload: true));
-        var (skip, id) = (call.Words("skip"), IdOf(call));
+        var service = ServiceOf(call);
+        var name = NameOf(call);
+        var transfer = TransferOf(call, isUpload: true);
+        var skip = call.Words("skip");
+        var id = IdOf(call);
         return Start(call, "restore", $"Restore the backup {name}", transfer, Aftermath, async job =>
         {
             try
@@ -187,8 +195,11 @@ internal sealed class BackupRoutes : IAdminRoutes
     // The job's title and messages name no key, because callers without the right to read states see them.
     private static Task<object?> ReadState(AdminCall call)
     {
-        var (service, name, id) = (ServiceOf(call), NameOf(call), IdOf(call));
-        var (transfer, choice) = (TransferOf(call, isUpload: true), StateChoice.Of(call, "stateId", "stateName"));
+        var service = ServiceOf(call);
+        var name = NameOf(call);
+        var id = IdOf(call);
+        var transfer = TransferOf(call, isUpload: true);
+        var choice = StateChoice.Of(call, "stateId", "stateName");
         var search = new BackedUpStates(call.Silo.Services, choice);
         return Start(call, "backup-state", $"Read a state from the backup {name}", transfer, "", async job =>
         {

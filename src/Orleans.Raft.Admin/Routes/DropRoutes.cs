@@ -62,7 +62,8 @@ internal sealed class DropRoutes : IAdminRoutes
 
     private static async Task<object?> DropAsync(AdminCall call)
     {
-        var (name, drops) = (call.Required("family"), call.Silo.Local.Opened.Drops);
+        var name = call.Required("family");
+        var drops = call.Silo.Local.Opened.Drops;
         call.Silo.Status.FindFamily(name);
         call.Silo.Jobs.RequireRoom();
         await RequireNoMoveAsync(call, name);

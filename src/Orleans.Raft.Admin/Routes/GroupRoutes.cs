@@ -33,14 +33,16 @@ internal sealed class GroupRoutes : IAdminRoutes
 
     private static async Task<object?> ListAsync(AdminCall call)
     {
-        var (family, silo) = (call.Optional("family"), call.Optional("silo"));
+        var family = call.Optional("family");
+        var silo = call.Optional("silo");
         if (family is not null)
         {
             call.Silo.Status.FindFamily(family);
         }
 
         var asking = GroupFigures.ReadAsync(call.Silo, call.Aborted);
-        var (groups, figures) = (await call.Silo.Status.ReadGroupsAsync(call.Aborted), await asking);
+        var groups = await call.Silo.Status.ReadGroupsAsync(call.Aborted);
+        var figures = await asking;
         return new
         {
             Groups = groups
@@ -55,7 +57,8 @@ internal sealed class GroupRoutes : IAdminRoutes
 
     private static async Task<object?> ShowAsync(AdminCall call)
     {
-        var (id, asking) = (GroupOf(call), GroupFigures.ReadAsync(call.Silo, call.Aborted));
+        var id = GroupOf(call);
+        var asking = GroupFigures.ReadAsync(call.Silo, call.Aborted);
         return GroupFigures.Complete(await call.Silo.Status.ReadGroupAsync(id), await asking);
     }
 
@@ -68,7 +71,10 @@ internal sealed class GroupRoutes : IAdminRoutes
 
     private static async Task<object?> MoveAsync(AdminCall call)
     {
-        var (admin, id, from, to) = (call.Silo, GroupOf(call), call.Required("from"), call.Required("to"));
+        var admin = call.Silo;
+        var id = GroupOf(call);
+        var from = call.Required("from");
+        var to = call.Required("to");
         await RequireSiloAsync(call, to, isTarget: true);
         admin.Jobs.RequireRoom();
         await admin.Management.ReplaceReplicaAsync(id.Name, id.Index, from, to);
@@ -81,7 +87,8 @@ internal sealed class GroupRoutes : IAdminRoutes
 
     private static async Task<object?> SplitAsync(AdminCall call)
     {
-        var (admin, id) = (call.Silo, GroupOf(call));
+        var admin = call.Silo;
+        var id = GroupOf(call);
         admin.Jobs.RequireRoom();
         var target = new RaftGroupId(id.Name, await admin.Management.SplitGroupAsync(id.Name, id.Index));
         return call.StartJob("group-split", $"Split {id} into {id} and {target}", async job =>
@@ -98,7 +105,8 @@ internal sealed class GroupRoutes : IAdminRoutes
 
     private static async Task<object?> PlaceAsync(AdminCall call, bool isAdding)
     {
-        var (admin, (ids, name)) = (call.Silo, GroupsOf(call));
+        var admin = call.Silo;
+        var (ids, name) = GroupsOf(call);
         var silo = call.Required("silo");
         await RequireSiloAsync(call, silo, isTarget: isAdding);
         admin.Jobs.RequireRoom();

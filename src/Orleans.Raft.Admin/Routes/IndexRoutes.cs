@@ -33,7 +33,8 @@ internal sealed class IndexRoutes : IAdminRoutes
     private static async Task<object?> QueryAsync(AdminCall call)
     {
         var limit = (int)call.Number("limit", 1, StateRoutes.MaxLimit, StateRoutes.DefaultLimit);
-        var (index, keys) = (await IndexChoice.FindAsync(call), new GrainKeys(call.Silo.Services));
+        var index = await IndexChoice.FindAsync(call);
+        var keys = new GrainKeys(call.Silo.Services);
         var page = await ReaderOf(call, index)
             .ReadAsync(index.QueryOf(call), limit, call.Optional("after"), call.Aborted);
         var columns = index.Status.Columns;
@@ -68,7 +69,8 @@ internal sealed class IndexRoutes : IAdminRoutes
     // Every viewer sees a job, so the grains that it finds are kept apart from its message and its result.
     private static async Task<object?> VerifyAsync(AdminCall call)
     {
-        var (index, keys) = (await FindDeclaredAsync(call), new GrainKeys(call.Silo.Services));
+        var index = await FindDeclaredAsync(call);
+        var keys = new GrainKeys(call.Silo.Services);
         call.Silo.Jobs.RequireRoom();
         return call.StartJob("index-verify", $"Verify the index {index}", async job =>
         {
@@ -101,7 +103,9 @@ internal sealed class IndexRoutes : IAdminRoutes
     private static async Task<object?> RebuildAsync(AdminCall call)
     {
         var index = await FindDeclaredAsync(call);
-        var (management, name, version) = (index.Management, index.Status.Name, index.Status.Version);
+        var management = index.Management;
+        var name = index.Status.Name;
+        var version = index.Status.Version;
         call.Silo.Jobs.RequireRoom();
         try
         {

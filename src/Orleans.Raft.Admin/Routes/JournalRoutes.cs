@@ -17,11 +17,10 @@ internal sealed class JournalRoutes : IAdminRoutes
             ? Array.Find(all, one => one.Name == name)
                 ?? throw new AdminException(404, $"There is no Raft storage of journals named '{name}'.")
             : all.FirstOrDefault();
-        var (limit, after) = (
-            (int)call.Number("limit", 1, StateRoutes.MaxLimit, StateRoutes.DefaultLimit),
-            call.Optional("after")
-        );
-        var (keys, written) = (new GrainKeys(call.Silo.Services), call.Optional("programKey"));
+        var limit = (int)call.Number("limit", 1, StateRoutes.MaxLimit, StateRoutes.DefaultLimit);
+        var after = call.Optional("after");
+        var keys = new GrainKeys(call.Silo.Services);
+        var written = call.Optional("programKey");
         var found = storage is null
             ? []
             : await storage

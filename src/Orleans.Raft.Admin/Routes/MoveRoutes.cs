@@ -240,7 +240,8 @@ internal sealed class MoveRoutes : IAdminRoutes
 
     private static Task<object?> Abandon(AdminCall call)
     {
-        var (provider, services) = (Confirmed(call, "abandon").Required("provider"), call.Silo.Services);
+        var provider = Confirmed(call, "abandon").Required("provider");
+        var services = call.Silo.Services;
         var move = new UndeclaredMove(StateStore.Select(services, provider).Single().Provider, services);
         return Run(call, "abandon", $"Give up the move of '{provider}'", async job =>
         {
@@ -300,7 +301,8 @@ internal sealed class MoveRoutes : IAdminRoutes
             await run(host.Management, job);
 
             // Not from the groups, whose failure would make a completed switch look as if it had failed.
-            var (move, note) = (host.Move, host.Move.Note);
+            var move = host.Move;
+            var note = host.Move.Note;
             return SummaryOf(note.Phase, note.IsSettled, move.Declared.IsOutward, move.Other.Name)
                 + (note.HasCopies ? KeepsCopies : "")
                 + string.Concat(remarks ?? []);

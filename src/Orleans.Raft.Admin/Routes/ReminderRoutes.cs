@@ -20,8 +20,10 @@ internal sealed class ReminderRoutes : IAdminRoutes
             };
         }
 
-        var (type, prefix) = (call.Optional("type"), call.Optional("prefix") ?? "");
-        var (keys, written) = (new GrainKeys(call.Silo.Services), call.Optional("programKey"));
+        var type = call.Optional("type");
+        var prefix = call.Optional("prefix") ?? "";
+        var keys = new GrainKeys(call.Silo.Services);
+        var written = call.Optional("programKey");
         var limit = (int)call.Number("limit", 1, StateRoutes.MaxLimit, StateRoutes.DefaultLimit);
         var skipped = (int)call.Number("after", 0, int.MaxValue - StateRoutes.MaxLimit, fallback: 0);
         var found = await catalog

@@ -19,7 +19,8 @@ internal sealed class RepairRoutes : IAdminRoutes
     // One group at a time, because each replica reads its whole state.
     private static Task<object?> VerifyAsync(AdminCall call, (RaftGroupId[] Groups, string Name) what)
     {
-        var (admin, (ids, name)) = (call.Silo, what);
+        var admin = call.Silo;
+        var (ids, name) = what;
         admin.Jobs.RequireRoom();
         var started = call.StartJob("verify", $"Compare the replicas of {name}", async job =>
         {
@@ -81,7 +82,8 @@ internal sealed class RepairRoutes : IAdminRoutes
     private static async Task<object?> SkipAsync(AdminCall call)
     {
         var id = GroupRoutes.GroupOf(call);
-        var (entry, command) = (call.Number("entry", 1, long.MaxValue), (int)call.Number("command", 0, int.MaxValue));
+        var entry = call.Number("entry", 1, long.MaxValue);
+        var command = (int)call.Number("command", 0, int.MaxValue);
         try
         {
             await call.Silo.Management.SkipCommandAsync(id.Name, id.Index, entry, command);

@@ -14,10 +14,12 @@ internal sealed class ReplicaRebuild(AdminSilo admin, RaftGroupId id, string sil
 {
     public static async Task<object?> StartAsync(AdminCall call)
     {
-        var (admin, id) = (call.Silo, GroupRoutes.GroupOf(call));
+        var admin = call.Silo;
+        var id = GroupRoutes.GroupOf(call);
         var silo = await admin.Status.ReadSiloAsync(call.Required("silo"), call.Aborted);
         await admin.Status.RequireCatalogAsync(call.Aborted);
-        var (group, source) = (await admin.Status.ReadGroupAsync(id), call.Optional("from"));
+        var group = await admin.Status.ReadGroupAsync(id);
+        var source = call.Optional("from");
         if (FindObstacle(group, silo, source) is { } obstacle)
         {
             throw new AdminException(409, $"{obstacle} Nothing was changed.");

@@ -25,14 +25,16 @@ internal sealed class SiloRoutes : IAdminRoutes
 
     private static async Task<object?> CheckAsync(AdminCall call)
     {
-        var (management, silo) = (call.Silo.Management, call.Required("silo"));
+        var management = call.Silo.Management;
+        var silo = call.Required("silo");
         var checks = await Task.WhenAll(management.CheckCanStopAsync(silo), management.CheckRemovableAsync(silo));
         return new { CanStop = checks[0], CanRemove = checks[1] };
     }
 
     private static async Task<object?> AddAsync(AdminCall call)
     {
-        var (admin, silo) = (call.Silo, await ReadAsync(call));
+        var admin = call.Silo;
+        var silo = await ReadAsync(call);
         await admin.Status.RequireCatalogAsync(call.Aborted);
         admin.Jobs.RequireRoom();
         var expected = (silo.Replicas ?? 0) + await admin.Management.AddSiloAsync(silo.Name);
@@ -62,7 +64,8 @@ internal sealed class SiloRoutes : IAdminRoutes
 
     private static async Task<object?> DrainAsync(AdminCall call)
     {
-        var (admin, silo) = (call.Silo, await ReadAsync(call));
+        var admin = call.Silo;
+        var silo = await ReadAsync(call);
         await RequireMovableAsync(call, silo);
         admin.Jobs.RequireRoom();
         await admin.Management.RemoveSiloAsync(silo.Name);
@@ -120,7 +123,8 @@ internal sealed class SiloRoutes : IAdminRoutes
 
     private static async Task<object?> RemoveAsync(AdminCall call)
     {
-        var (admin, (silo, successor)) = (call.Silo, await PlanRemovalAsync(call));
+        var admin = call.Silo;
+        var (silo, successor) = await PlanRemovalAsync(call);
         var isVoter = successor is not null;
         admin.Jobs.RequireRoom();
         if (silo.IsHolder || silo.Replicas is not 0)

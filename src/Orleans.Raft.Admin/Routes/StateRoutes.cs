@@ -38,7 +38,8 @@ internal sealed class StateRoutes : IAdminRoutes
     // The kinds that match the arguments provider, type and name, in the order of their keys.
     private static async Task<List<StateKind>> KindsAsync(AdminCall call)
     {
-        var (type, name) = (call.Optional("type"), call.Optional("name"));
+        var type = call.Optional("type");
+        var name = call.Optional("name");
         var kinds = new List<StateKind>();
         foreach (var store in StateStore.Select(call.Silo.Services, call.Optional("provider")))
         {
@@ -64,8 +65,10 @@ internal sealed class StateRoutes : IAdminRoutes
 
     private static async Task<object?> ExportAsync(AdminCall call)
     {
-        var (limit, keys) = (call.Number("limit", 1, MaxLimit, DefaultLimit), new GrainKeys(call.Silo.Services));
-        var (states, bytes) = (new List<ShownState>(), 0L);
+        var limit = call.Number("limit", 1, MaxLimit, DefaultLimit);
+        var keys = new GrainKeys(call.Silo.Services);
+        var states = new List<ShownState>();
+        var bytes = 0L;
         await foreach (var (store, view, (key, stored)) in ScanAsync(call, keys))
         {
             if (states.Count == limit || bytes > MaxExportBytes)
@@ -92,7 +95,8 @@ internal sealed class StateRoutes : IAdminRoutes
     )
     {
         var after = call.Optional("after") is { } cursor ? StateId.Parse(cursor) : null;
-        var (prefix, written) = (call.Optional("prefix") ?? "", call.Optional("programKey"));
+        var prefix = call.Optional("prefix") ?? "";
+        var written = call.Optional("programKey");
         foreach (var kind in await KindsAsync(call))
         {
             var order = after is null ? 1 : string.CompareOrdinal(kind.Provider, after.Provider);
@@ -142,7 +146,8 @@ internal sealed class StateRoutes : IAdminRoutes
 
     private static async Task<object?> ClearAsync(AdminCall call)
     {
-        var (etag, choice) = (call.Required("etag"), StateChoice.Of(call));
+        var etag = call.Required("etag");
+        var choice = StateChoice.Of(call);
         var (store, id, record) = await FindAsync(call, choice);
         if (record.ETag != etag)
         {

@@ -30,7 +30,8 @@ internal sealed class StateWriteRoutes : IAdminRoutes
 
     private static async Task<object?> PutAsync(AdminCall call)
     {
-        var (choice, etag) = (StateChoice.Of(call), call.Required("etag"));
+        var choice = StateChoice.Of(call);
+        var etag = call.Required("etag");
         var given = JsonInput.Parse(await ReadBodyAsync(call));
         var (target, type) = await FindDeclaredAsync(call, choice, etag);
         RequireETag(target, etag);
@@ -126,7 +127,8 @@ internal sealed class StateWriteRoutes : IAdminRoutes
         string etag
     )
     {
-        var (kind, stores) = (choice.Forms.KindOf(choice.Type), StateStore.Select(call.Silo.Services, choice.Provider));
+        var kind = choice.Forms.KindOf(choice.Type);
+        var stores = StateStore.Select(call.Silo.Services, choice.Provider);
         var found = new List<(StateId Id, (Target Target, Type Type) Value)>();
         foreach (var declared in StateJson.FindDeclared(choice.Forms.ClassOf(choice.Type)))
         {

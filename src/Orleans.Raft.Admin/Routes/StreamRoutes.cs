@@ -135,7 +135,8 @@ internal sealed class StreamRoutes : IAdminRoutes
     // The id is that of a failing delivery, or with a stream that of a subscription.
     private static async Task<object?> UnsubscribeAsync(AdminCall call)
     {
-        var (streams, id) = (Manage(call), call.Required("id"));
+        var streams = Manage(call);
+        var id = call.Required("id");
         var (stream, subscription) =
             Guid.TryParse(id, out var given) ? (StreamOf(call), given)
             : (await streams.ListFailingAsync(call.Aborted)).FirstOrDefault(one => one.Id == id) is { } failing

@@ -12,7 +12,8 @@ internal sealed class UsageRoutes : IAdminRoutes
         // Starts the counts that are due, and waits for those of small groups.
         await GroupFigures.ReadAsync(call.Silo, call.Aborted);
         var (answers, silent) = await call.Silo.PollAsync<SiloUsage>(SiloTopic.Usage);
-        var (silos, keys) = (answers.Values, new GrainKeys(call.Silo.Services));
+        var silos = answers.Values;
+        var keys = new GrainKeys(call.Silo.Services);
         var countable = call
             .Silo.Status.Known.Where(id => call.Silo.Local.HasSlots(id.Name))
             .Select(id => id.ToString());

@@ -40,7 +40,8 @@ internal sealed class VoterRoutes : IAdminRoutes
         IReadOnlyList<RaftClusteringVoter> voters
     )
     {
-        var (admin, successor) = (call.Silo, call.Optional("successor"));
+        var admin = call.Silo;
+        var successor = call.Optional("successor");
         RequireAddress(call.Optional("address"));
         if (successor is not null)
         {
@@ -153,9 +154,12 @@ internal sealed class VoterRoutes : IAdminRoutes
 
     private static async Task<object?> ReplaceAsync(AdminCall call)
     {
-        var (name, successor, address) = (call.Required("voter"), call.Required("successor"), call.Optional("address"));
+        var name = call.Required("voter");
+        var successor = call.Required("successor");
+        var address = call.Optional("address");
         RequireAddress(address);
-        var (admin, voters) = (call.Silo, await ReadAsync(call.Silo));
+        var admin = call.Silo;
+        var voters = await ReadAsync(call.Silo);
         if (!voters.Any(voter => IsNamed(voter, name)))
         {
             throw new AdminException(
@@ -170,7 +174,8 @@ internal sealed class VoterRoutes : IAdminRoutes
         if (!successor.Equals(name, StringComparison.OrdinalIgnoreCase))
         {
             // The leading voter is connected to a spare, so it needs no address.
-            (successor, address) = (await ChooseSuccessorAsync(call, name, voters), null);
+            successor = await ChooseSuccessorAsync(call, name, voters);
+            address = null;
         }
 
         admin.Jobs.RequireRoom();

@@ -38,7 +38,8 @@ internal sealed class AbsenceLog
                 Follow(silo, address, membership, now);
                 if (found.IsDown || address is null)
                 {
-                    var (known, counted) = (_absent.GetValueOrDefault(silo)?.Since ?? now, now - found.DownFor);
+                    var known = _absent.GetValueOrDefault(silo)?.Since ?? now;
+                    var counted = now - found.DownFor;
                     absent[silo] = new(known < counted ? known : counted, found.DownFor.TotalSeconds);
                 }
             }

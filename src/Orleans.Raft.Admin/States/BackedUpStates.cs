@@ -21,7 +21,8 @@ internal sealed class BackedUpStates(IServiceProvider services, StateChoice choi
         CancellationToken cancellationToken
     )
     {
-        var (found, hasOther) = (new List<(StateId, (StateId, RaftStateRecord))>(), false);
+        var found = new List<(StateId, (StateId, RaftStateRecord))>();
+        var hasOther = false;
         var silo = services.GetRequiredService<BackupSilo>();
         source = new ReadAheadSink(source);
         var chain = await BackupChain.ReadAsync(source, backup.Name, silo.Keys, progress, cancellationToken);

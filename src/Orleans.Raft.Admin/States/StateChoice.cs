@@ -26,7 +26,9 @@ internal sealed class StateChoice
             return;
         }
 
-        (Type, Name, Provider) = (call.Required("type"), call.Optional(nameArgument), call.Optional("provider"));
+        Type = call.Required("type");
+        Name = call.Optional(nameArgument);
+        Provider = call.Optional("provider");
         _programKey = call.Optional("programKey");
         _key = _programKey is null ? call.Required("key") : call.Optional("key");
         var readings = GrainKeys.ToStored(Forms.KindOf(Type), _key ?? _programKey!);

@@ -36,7 +36,8 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
         CancellationToken cancellationToken
     )
     {
-        var (places, notes) = (await _service.Peers.ListAsync(), _service.Silo.Ledger.Known);
+        var places = await _service.Peers.ListAsync();
+        var notes = _service.Silo.Ledger.Known;
         var listed = OfOwnLineage([.. places.SelectMany(place => place.Backups)], notes).ToArray();
         var own = listed
             .Where(one => one.Problem is null)
@@ -104,7 +105,8 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
     // A backup whose manifest cannot be read may be of any cluster.
     private IEnumerable<RaftBackup> OfOwnLineage(RaftBackup[] all, BackupNotes notes)
     {
-        var (clusters, own) = (new HashSet<Guid>(), _service.Silo.Cluster);
+        var clusters = new HashSet<Guid>();
+        var own = _service.Silo.Cluster;
         var lineages = Lineage.AllOf(all.Select(BackupTrace.Of), DateTimeOffset.MaxValue);
         for (Guid? next = own; next is { } cluster && clusters.Add(cluster); )
         {
@@ -117,10 +119,8 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
     // Up to the first link that cannot be read, since no later one could be restored.
     private async Task SearchAsync(RaftBackup backup, CancellationToken cancellationToken)
     {
-        var (sink, keys) = (
-            await _service.Peers.FindAsync(backup.Name, backup.Id, cancellationToken),
-            _service.Silo.Keys
-        );
+        var sink = await _service.Peers.FindAsync(backup.Name, backup.Id, cancellationToken);
+        var keys = _service.Silo.Keys;
         var listing = await ChainListing.ReadAsync(sink, backup.Name, cancellationToken);
         var kept = await new ChainInspector(sink, keys).InspectAsync(
             backup.Name,

@@ -130,7 +130,8 @@ internal static class StateJson
             {
                 if (member.IsDefined(typeof(IdAttribute)) && info.Properties.All(shown => shown.Name != member.Name))
                 {
-                    var (field, property) = (member as FieldInfo, member as PropertyInfo);
+                    var field = member as FieldInfo;
+                    var property = member as PropertyInfo;
                     var added = info.CreateJsonPropertyInfo(field?.FieldType ?? property!.PropertyType, member.Name);
                     added.Get = field is null ? property!.GetValue : field.GetValue;
                     added.AttributeProvider = member;

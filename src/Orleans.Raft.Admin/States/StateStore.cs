@@ -81,7 +81,8 @@ internal sealed class StateStore(IServiceProvider services, string provider)
 
         // Without the two bytes that give the length of the state name.
         var prefix = type is null ? [] : new StateKind(this, type, "").KeyOf("")[..^2];
-        var (owners, found) = (await _router.OwnersAsync(cancellationToken), new List<List<StateKind>>());
+        var owners = await _router.OwnersAsync(cancellationToken);
+        var found = new List<List<StateKind>>();
         foreach (var parts in owners.PartsOf(SlotMap.All).Chunk(ParallelGroups))
         {
             found.AddRange(
@@ -196,7 +197,8 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         CancellationToken cancellationToken
     )
     {
-        var (kinds, after) = (new List<StateKind>(), Before(prefix));
+        var kinds = new List<StateKind>();
+        var after = Before(prefix);
         while (
             await ListAsync(slots, prefix, after, pageBytes: 1, cancellationToken)
                 .Select(found => found.Item)

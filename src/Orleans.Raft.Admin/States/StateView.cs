@@ -39,7 +39,8 @@ internal sealed record StateView(string Id, string Provider, string Type, string
     public static StateView Of(StateId id, GrainKeys keys)
     {
         RecordKey.TryParse(id.Key, out var grain, out var name);
-        var (type, key) = ($"{grain.Type}", $"{grain.Key}");
+        var type = $"{grain.Type}";
+        var key = $"{grain.Key}";
         return new($"{id}", id.Provider, type, key, name)
         {
             ProgramKey = keys.ProgramKeyOf(type, key),

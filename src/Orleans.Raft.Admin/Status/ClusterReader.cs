@@ -174,8 +174,10 @@ internal sealed class ClusterReader(AdminSilo silo)
     // A group's replicas don't know what their silos' disks are like, so the survey adds that.
     private Func<RaftGroupStatus, GroupView> ViewsBy(CopyFindings findings)
     {
-        var (stopped, unwritable) = (findings.WithoutMajority.ToHashSet(), findings.Unwritable.ToHashSet());
-        var (unregistered, seen) = (findings.Unregistered.ToHashSet(), silo.Local.Opened.Survey.Seen);
+        var stopped = findings.WithoutMajority.ToHashSet();
+        var unwritable = findings.Unwritable.ToHashSet();
+        var unregistered = findings.Unregistered.ToHashSet();
+        var seen = silo.Local.Opened.Survey.Seen;
         return group =>
         {
             var id = new RaftGroupId(group.Name, group.Index);
@@ -205,7 +207,8 @@ internal sealed class ClusterReader(AdminSilo silo)
     private Finding DescribeStart(string reason)
     {
         var health = silo.Local.GetHealth();
-        var (name, voters) = (silo.Local.Silo, health.Voters);
+        var name = silo.Local.Silo;
+        var voters = health.Voters;
         if (health.RejectingVoters.Count > 0 && silo.Services.GetService<ClusteringNode>() is { HasTable: false })
         {
             return Diagnosis.OfRejections(health.RejectingVoters, isShutOut: true);
@@ -260,11 +263,15 @@ internal sealed class ClusterReader(AdminSilo silo)
 
     private async Task<ClusterStatus> ReadStartedAsync(string serviceId, CancellationToken cancellationToken)
     {
-        var (askGroups, askSilos) = (SurveyAsync(cancellationToken), silo.Management.GetSilosAsync());
-        var (askFigures, askVoters) = (silo.AskAllAsync<SiloFigures>(SiloTopic.Figures), TryReadVotersAsync());
+        var askGroups = SurveyAsync(cancellationToken);
+        var askSilos = silo.Management.GetSilosAsync();
+        var askFigures = silo.AskAllAsync<SiloFigures>(SiloTopic.Figures);
+        var askVoters = TryReadVotersAsync();
         var askComings = silo.ReadComingsAsync();
         await Task.WhenAll(askGroups, askSilos, askFigures, askVoters, askComings);
-        var ((groups, copies), figures, voters) = (await askGroups, await askFigures, await askVoters);
+        var (groups, copies) = await askGroups;
+        var figures = await askFigures;
+        var voters = await askVoters;
         var unreported = figures.SelectMany(one => one.Value.FindUnreported(one.Key, copies));
         var health = silo.Local.Judge(
             WithGroups(copies, groups) with
@@ -276,10 +283,8 @@ internal sealed class ClusterReader(AdminSilo silo)
         var voting = (
             survey?.Voters.Select(voter => voter.Name) ?? (voters ?? _lastVoters).Select(voter => voter.Name)
         ).ToHashSet(StringComparer.OrdinalIgnoreCase);
-        var (known, used) = (
-            await askSilos,
-            Array.FindAll(groups, group => group.Health is not GroupHealth.Unregistered)
-        );
+        var known = await askSilos;
+        var used = Array.FindAll(groups, group => group.Health is not GroupHealth.Unregistered);
         var absent = voting
             .Except(known.Select(one => one.Silo), StringComparer.OrdinalIgnoreCase)
             .Select(name => new RaftSiloStatus(name, null, nameof(SiloStatus.Dead), false, 0, 0, ""));
@@ -310,7 +315,8 @@ internal sealed class ClusterReader(AdminSilo silo)
 
     private SiloView[] Forecast(SiloView[] silos, GroupView[] groups, SiloComings comings)
     {
-        var (now, settings) = (silo.Time.GetUtcNow(), silo.Local.Opened.Survey.Seen.Settings);
+        var now = silo.Time.GetUtcNow();
+        var settings = silo.Local.Opened.Survey.Seen.Settings;
         return
         [
             .. from one in silos

@@ -111,7 +111,8 @@ internal sealed record GroupView(
                 .Replicas.Select(replica => ReplicaView.Of(replica, leaving.Contains(replica.Replica)))
                 .Select(view => canWrite?.Invoke(view.Silo) is false ? view with { IsWorking = false } : view),
         ];
-        var (working, wanted) = (replicas.Count(one => one.IsWorking), replicas.Count(one => !one.IsLeaving));
+        var working = replicas.Count(one => one.IsWorking);
+        var wanted = replicas.Count(one => !one.IsLeaving);
         var health =
             lacksMajority && working <= replicas.Length / 2 ? GroupHealth.Unavailable
             : working < wanted ? GroupHealth.UnderReplicated

@@ -32,16 +32,16 @@ public sealed class RaftStateChange : IOnDeserialized
         string? etag,
         ReadOnlyMemory<byte> payload,
         uint serializer
-    ) =>
-        (StorageName, GrainId, StateName, Kind, ETag, Payload, _serializer) = (
-            storageName,
-            grainId,
-            stateName,
-            kind,
-            etag,
-            payload,
-            serializer
-        );
+    )
+    {
+        StorageName = storageName;
+        GrainId = grainId;
+        StateName = stateName;
+        Kind = kind;
+        ETag = etag;
+        Payload = payload;
+        _serializer = serializer;
+    }
 
     /// <summary>The name of the grain storage provider.</summary>
     [Id(0)]

@@ -45,8 +45,13 @@ internal sealed class StreamBatch : IBatchContainer, IOnDeserialized
     [NonSerialized]
     private InvalidDataException? _contextError;
 
-    public StreamBatch(StreamId stream, BatchPart[] parts, ReadOnlyMemory<byte> context, Serializer serializer) =>
-        (_stream, _parts, _context, _serializer) = (stream, parts, context, serializer);
+    public StreamBatch(StreamId stream, BatchPart[] parts, ReadOnlyMemory<byte> context, Serializer serializer)
+    {
+        _stream = stream;
+        _parts = parts;
+        _context = context;
+        _serializer = serializer;
+    }
 
     /// <inheritdoc/>
     public StreamId StreamId => _stream;

@@ -263,7 +263,8 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
     )
     {
         var read = SchemaBytes.Read<Schema.Sealed>(message);
-        var (content, proof) = (read.Content.Memory, read.Proof.Memory);
+        var content = read.Content.Memory;
+        var proof = read.Proof.Memory;
         var nonce = clientNonce ?? SchemaBytes.Read<Schema.Hello>(content).Nonce.ToByteArray();
         return nonce.Length == NonceBytes && Array.Find(keys, IsProven) is { } proven
             ? (content, nonce, proven)

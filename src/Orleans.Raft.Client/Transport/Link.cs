@@ -179,7 +179,8 @@ internal sealed partial class Link(
     {
         var reasons = new List<string>();
         var failures = new List<Exception>();
-        var (isLasting, isUnanswered) = (false, false);
+        var isLasting = false;
+        var isUnanswered = false;
         string[] first = Interlocked.Exchange(ref _nextAddress, null) is { } next ? [next] : [];
         foreach (var address in first.Union(addresses(Name)))
         {
@@ -251,7 +252,8 @@ internal sealed partial class Link(
 
         var (connected, remote) = await Dialer.DialAsync(host, port, _stopping.Token).ConfigureAwait(false);
         using var socket = connected;
-        (_acceptedAt, _isUnanswered) = (time.GetTimestamp(), true);
+        _acceptedAt = time.GetTimestamp();
+        _isUnanswered = true;
         await using var network = new NetworkStream(socket, ownsSocket: false);
         await using Stream stream = tls is null ? network : new SslStream(network, leaveInnerStreamOpen: true);
         if (stream is SslStream ssl)
@@ -267,7 +269,9 @@ internal sealed partial class Link(
             .RunAsync(token => ShakeHandsAsync(frames, token))
             .ConfigureAwait(false);
         var connection = new ClientConnection(frames, peer, time) { OnAddresses = OnAddresses };
-        (Failure, _failures, _isUnanswered) = ("", [], false);
+        Failure = "";
+        _failures = [];
+        _isUnanswered = false;
         _connecting.TrySetResult(connection);
         _startLogs.End();
         LogConnected(peer.ToString(), address == $"{remote}" ? address : $"{address} ({remote})");

@@ -138,7 +138,8 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
                 || _membership.CurrentSnapshot.GetSiloStatus(owner) != SiloStatus.Active
             )
             {
-                (retries, mayGiveUp) = (Deadline.After(OpeningTime, _time), false);
+                retries = Deadline.After(OpeningTime, _time);
+                mayGiveUp = false;
                 if (!Far.IsFar(start))
                 {
                     CheckShardsSoon();
@@ -151,7 +152,9 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
             else if (Far.IsFar(start) && JobShards.IsClosed(metadata) && claim != $"{owner}")
             {
                 // That silo may just be opening or releasing the shard.
-                (claim, retries, mayGiveUp) = ($"{owner}", Deadline.After(OpeningTime, _time), false);
+                claim = $"{owner}";
+                retries = Deadline.After(OpeningTime, _time);
+                mayGiveUp = false;
             }
             else if (mayGiveUp && retries.HasPassed && !(isAhead && IsAdopting))
             {

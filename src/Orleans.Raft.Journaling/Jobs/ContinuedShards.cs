@@ -72,7 +72,8 @@ internal sealed partial class ContinuedShards(IServiceProvider services, ILocalD
         using var limit = new CancellationTokenSource(WaitLimit, storage.Time);
         try
         {
-            var (end, stripe) = (start + _options.ShardDuration, 0);
+            var end = start + _options.ShardDuration;
+            var stripe = 0;
             await foreach (var journal in storage.SummarizeAsync(JobShards.PrefixOf(start), null, limit.Token))
             {
                 if (journal.Bytes > MostBytes || !JobShards.RunsUntil(journal.Properties, end))

@@ -22,7 +22,8 @@ internal sealed class FirstStartCheck(
 
     private async Task CheckAsync(CancellationToken cancellationToken)
     {
-        var (options, data) = (clustering.Value, raft.Value.DataDirectory);
+        var options = clustering.Value;
+        var data = raft.Value.DataDirectory;
         var name = options.SiloName ?? silo.Name;
         if (ClusteringNodeSettings.OwnKey(options, name) is not { } own)
         {

@@ -21,7 +21,8 @@ internal static class FormerVoters
         LogStoreSettings folder
     )
     {
-        var (id, none) = (CatalogGroups.MetaId, CancellationToken.None);
+        var id = CatalogGroups.MetaId;
+        var none = CancellationToken.None;
         folder = folder with { IsSmall = true };
         await using var store = await logs.OpenAsync(folder, none).ConfigureAwait(false);
         if (

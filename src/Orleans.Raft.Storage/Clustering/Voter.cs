@@ -51,8 +51,12 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         ILoggerFactory loggers
     )
     {
-        (_settings, _store, _voters, _time) = (settings, store, node.Links, node.Time);
-        (_node, _address) = (node, settings.Process.Voters.GetValueOrDefault(Name, ""));
+        _settings = settings;
+        _store = store;
+        _voters = node.Links;
+        _time = node.Time;
+        _node = node;
+        _address = settings.Process.Voters.GetValueOrDefault(Name, "");
         _logger = new(loggers.CreateLogger<Voter>(), _time, RepeatingEvents.Subjects, RepeatingEvents.Contains);
         _listener = new Listener(node.Handshake, this, settings.ServerTls, _time, loggers.CreateLogger<Listener>());
         _turns = new WriterTurns(WriterTurn, _time);
@@ -571,7 +575,8 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             if (own is not null)
             {
                 _settings.StartListening(_listener, VoterSettings.Bind(_settings.BindAddress, own.Address));
-                (_address, _unreachable) = (own.Address, null);
+                _address = own.Address;
+                _unreachable = null;
             }
         }
         catch (InvalidOperationException failure)

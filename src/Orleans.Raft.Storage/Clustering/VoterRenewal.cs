@@ -43,14 +43,16 @@ internal sealed class VoterRenewal(
 
     private RenewalCheck NewCheck(ClusteringNode node)
     {
-        var (own, members) = (Describe(node), new VoterMembers(node));
+        var own = Describe(node);
+        var members = new VoterMembers(node);
         return new(own, members, new PeerClient(own, members, members, static _ => Task.FromResult(new PeerAnswer())));
     }
 
     // For a renewal that was just confirmed. The result continues where its last call has failed.
     private VoterOpener Renew(string damage)
     {
-        var (isConfirmed, renewal) = (true, (string?)null);
+        var isConfirmed = true;
+        var renewal = (string?)null;
         return async (node, token) =>
         {
             if (

@@ -334,11 +334,9 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
 
     private byte[] ListPage(GenerationRows rows, in GrainQuery query)
     {
-        var (owned, builder, after) = (
-            new OwnedRows(this, rows),
-            new PageBuilder(query.PageBytes, rows.Get),
-            query.Key
-        );
+        var owned = new OwnedRows(this, rows);
+        var builder = new PageBuilder(query.PageBytes, rows.Get);
+        var after = query.Key;
         GrainPage? full = null;
         owned.Scan(RecordRow.KeyOf(after.Span), default, row =>
             RecordRow.IsRecord(row.Key)

@@ -158,7 +158,9 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
     // Null if the other storage takes the call at once, or would store more than these bytes have.
     private SerializedState? TakeSnapshot<T>(Call<T> call)
     {
-        var (phase, state, writer) = (move.Note.Phase, call.State.State, move.Serializers.LikelyWriter);
+        var phase = move.Note.Phase;
+        var state = call.State.State;
+        var writer = move.Serializers.LikelyWriter;
         if (
             phase is RaftMovePhase.InOther
             && move.Other.IsHeld
@@ -293,7 +295,8 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
 
     private async Task ReadFromRaftAsync<T>(Call<T> call, CancellationToken cancellationToken)
     {
-        var (id, state) = (call.Id, call.State);
+        var id = call.Id;
+        var state = call.State;
         var copies = Expectation.Parse(state.ETag).Operations;
         state.ETag = MoveETags.WithoutCopies(state.ETag);
         try
@@ -414,7 +417,8 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         }
 
         var found = await move.Other.ReadAsync<T>(call.Id, cancellationToken);
-        var (etag, hash) = (passed.ETag, MoveETags.HashOf(found.ETag));
+        var etag = passed.ETag;
+        var hash = MoveETags.HashOf(found.ETag);
         (passed.ETag, passed.RecordExists) =
             MoveETags.StandsFor(etag, hash, move.Held.Find(call.Id))
             || MoveETags.StandsFor(etag, hash, (await move.Groups.ReadAsync(call.Id, cancellationToken)).Mirrored)
@@ -442,7 +446,8 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
                 State.State = same.State;
             }
 
-            (State.ETag, State.RecordExists) = (passed.ETag, passed.RecordExists);
+            State.ETag = passed.ETag;
+            State.RecordExists = passed.RecordExists;
         }
     }
 }

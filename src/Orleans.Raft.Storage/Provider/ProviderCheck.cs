@@ -95,7 +95,8 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
 
     private void CheckClass<T>(Type grain, RaftGrainStorageOptions options)
     {
-        var (serializer, sample) = (options.SiloSerializer ?? options.GrainStorageSerializer, new StateSample());
+        var serializer = options.SiloSerializer ?? options.GrainStorageSerializer;
+        var sample = new StateSample();
         try
         {
             if (sample.Create(typeof(T)) is not T state)

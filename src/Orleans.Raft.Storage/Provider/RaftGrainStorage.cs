@@ -574,7 +574,8 @@ internal sealed partial class RaftGrainStorage(
 
     private ReadOnlyMemory<byte> Limited(BinaryData payload, StateId id)
     {
-        var (bytes, limit) = (payload.ToMemory(), options.MaxStateSize);
+        var bytes = payload.ToMemory();
+        var limit = options.MaxStateSize;
         if (bytes.Length > limit)
         {
             LogTooLarge(name, id.Grain.Type, id.Name, id.Grain, bytes.Length, limit);

@@ -105,7 +105,8 @@ internal static class RaftGrainStorageFactory
     public static IBackupFamily CreateBackupFamily(IServiceProvider services, string name)
     {
         var (options, router, serializers) = PartsOf(services, name);
-        var (catalog, time) = ((RaftStorageCatalog)CreateCatalog(services, name), SiloTime.Of(services));
+        var catalog = (RaftStorageCatalog)CreateCatalog(services, name);
+        var time = SiloTime.Of(services);
         var indexes = new RestoredIndexes(
             services.GetRequiredKeyedService<IndexGroups>(name),
             services.GetRequiredKeyedService<LocalIndexes>(name),

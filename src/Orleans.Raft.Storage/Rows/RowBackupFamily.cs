@@ -20,7 +20,8 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
     public static RowAnswer Restore(in SlotRows rows, in RowCommand command)
     {
         var reader = new ByteReader(command.Content);
-        var (approved, value) = (reader.UInt64(), reader.Rest());
+        var approved = reader.UInt64();
+        var value = reader.Rest();
         if (reader.IsBroken)
         {
             return RowAnswer.Of(RowVerdict.Malformed);

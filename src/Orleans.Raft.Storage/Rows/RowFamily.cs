@@ -59,7 +59,8 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterL
         CancellationToken cancellationToken
     )
     {
-        var (ring, encoded) = (await RingAsync(cancellationToken), command.Encode());
+        var ring = await RingAsync(cancellationToken);
+        var encoded = command.Encode();
         var hash = RowKey.HashOf(command.Key.Span);
         for (SlotWait? wait = null; ; )
         {

@@ -82,7 +82,8 @@ internal sealed class CallWatch(RaftFaults faults, TestSilos silos) : IOutgoingG
         work.Enter(call.TargetId);
         try
         {
-            var (effects, crash) = (work.EffectsOf(call.TargetId), Crashes.Of(call.TargetContext));
+            var effects = work.EffectsOf(call.TargetId);
+            var crash = Crashes.Of(call.TargetContext);
             var handling = crash.IsCompleted ? crash : call.Invoke();
             await Task.WhenAny(handling, crash);
             await (crash.IsCompleted ? throw Crashes.ErrorOf(call.TargetContext) : handling);

@@ -41,7 +41,8 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
             .Intersect(second.Select(static one => one.Grain))
             .ToHashSet();
         var varying = first.Where(one => !stable.Contains(one.Grain)).Select(static one => one.Grain.Type).ToHashSet();
-        var (passed, unreached) = (new List<FaultPlan>(), new List<(FaultPlan Plan, bool IsOptional)>());
+        var passed = new List<FaultPlan>();
+        var unreached = new List<(FaultPlan Plan, bool IsOptional)>();
         var open = new Queue<(FaultPlan Plan, bool IsOptional)>(
             Extend(FaultPlan.None, first)
                 .UnionBy(Extend(FaultPlan.None, second).Select(static one => (one.Item1, true)), static one =>
@@ -159,7 +160,8 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
     private async Task<StoryRun> TellAndCheckAsync(FaultPlan plan, RunWork work, CancellationToken cancellationToken)
     {
         var run = new StoryRun(plan, silos.IsOfApplication, work, waits);
-        var (stage, givenUp) = ("The story has failed", "");
+        var stage = "The story has failed";
+        var givenUp = "";
         try
         {
             test.Faults.Run = run;

@@ -85,10 +85,12 @@ internal sealed class RunWork
     public async Task WaitForRestAsync(TimeSpan rest, CancellationToken cancellationToken)
     {
         var deadline = Deadline.After(LongestWait, Waits.Time);
-        var (idle, writes) = (TimeSpan.Zero, Writes);
+        var idle = TimeSpan.Zero;
+        var writes = Writes;
         while (idle < rest && await deadline.TryPauseAsync(Pause, cancellationToken))
         {
-            var (isBusy, latest) = (Volatile.Read(ref _underWay) > 0, Writes);
+            var isBusy = Volatile.Read(ref _underWay) > 0;
+            var latest = Writes;
             idle = latest != writes ? TimeSpan.Zero : idle + (isBusy ? TimeSpan.Zero : Pause);
             writes = latest;
         }

@@ -32,10 +32,8 @@ internal static class Crashes
     public static async Task CrashAsync(IGrainContext activation)
     {
         using var limit = new CancellationTokenSource(DeactivationTime, Waits.Time);
-        var (token, reason) = (
-            limit.Token,
-            new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The test crashes it.")
-        );
+        var token = limit.Token;
+        var reason = new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The test crashes it.");
         if (SetInstance!.DeclaringType!.IsInstanceOfType(activation))
         {
             // In one turn, and before the running calls end, so that no further call meets the replaced instance.

@@ -41,7 +41,8 @@ internal sealed class DeliveryFaults(RaftFaults faults, TestSilos silos) : IOutg
     private async Task HoldAsync(IOutgoingGrainCallContext call, RaftFault fault)
     {
         const TaskCreationOptions Options = TaskCreationOptions.RunContinuationsAsynchronously;
-        var (released, handled) = (new TaskCompletionSource(Options), new TaskCompletionSource<bool>(Options));
+        var released = new TaskCompletionSource(Options);
+        var handled = new TaskCompletionSource<bool>(Options);
         fault.OnReached(() =>
         {
             released.SetResult();

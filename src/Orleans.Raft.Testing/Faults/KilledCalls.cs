@@ -16,7 +16,8 @@ internal sealed class KilledCalls : IOutgoingGrainCallFilter
     /// <inheritdoc/>
     public async Task Invoke(IOutgoingGrainCallContext context)
     {
-        var (kill, call) = (Volatile.Read(ref _nextKill).Task, context.Invoke());
+        var kill = Volatile.Read(ref _nextKill).Task;
+        var call = context.Invoke();
         if (
             await Task.WhenAny(call, kill) == kill
             && !await call.CompletesWithinAsync(Grace, Waits.Time, CancellationToken.None)

@@ -11,8 +11,12 @@ public sealed class RaftFault
     private readonly Lock _gate = new();
     private Task<bool>? _released;
 
-    internal RaftFault(string description, FaultKind kind, Waits waits) =>
-        (_description, Kind, _waits) = (description, kind, waits);
+    internal RaftFault(string description, FaultKind kind, Waits waits)
+    {
+        _description = description;
+        Kind = kind;
+        _waits = waits;
+    }
 
     internal FaultKind Kind { get; }
 

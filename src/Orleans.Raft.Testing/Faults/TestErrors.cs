@@ -17,7 +17,11 @@ internal sealed class TestErrors
     public Exception? Last => _last.Value;
 
     /// <summary>Watches the rest of the calling async method, and what that calls.</summary>
-    public void Watch() => (Flow.Value, _last.Value) = (_last, null);
+    public void Watch()
+    {
+        Flow.Value = _last;
+        _last.Value = null;
+    }
 
     private static AsyncLocal<StrongBox<Exception?>?> Subscribe()
     {

@@ -30,7 +30,8 @@ internal sealed class WriteFaults(RaftFaults faults, TestSilos silos, IGrainCont
         CancellationToken cancellationToken
     )
     {
-        var (work, writer) = (faults.Work, contexts.GrainContext);
+        var work = faults.Work;
+        var writer = contexts.GrainContext;
         await Crashes.HaltAsync(writer);
         work?.OnEffect(write.Grain);
         if (faults.Run is null)

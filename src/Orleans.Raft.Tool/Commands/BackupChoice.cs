@@ -27,7 +27,9 @@ internal sealed class BackupChoice
     /// <summary>The backup that the command line names, or the mark for its time, which is then shown.</summary>
     public async Task<ChosenBackup> ReadAsync(Session session)
     {
-        var (name, from, id) = (session.Get(Name), session.Get(From), session.Get(Id));
+        var name = session.Get(Name);
+        var from = session.Get(From);
+        var id = session.Get(Id);
         if (HasTime(session, name))
         {
             return await ChosenBackup.AtAsync(session, Time, from);

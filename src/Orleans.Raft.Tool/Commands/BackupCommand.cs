@@ -136,7 +136,8 @@ internal sealed class BackupCommand : IRemoteCommand
         CancellationToken stopping
     )
     {
-        var (listing, found) = (await ChainListing.ReadAsync(sink, stopping), new List<KeptBackup>());
+        var listing = await ChainListing.ReadAsync(sink, stopping);
+        var found = new List<KeptBackup>();
         foreach (var backup in backups.Where(static one => one.Problem is null))
         {
             progress.Report(new(found.Count, backups.Count, $"Checking the files of {backup.Name}."));
@@ -328,11 +329,13 @@ internal sealed class BackupCommand : IRemoteCommand
 
     private async Task<int> DownloadAsync(Session session)
     {
-        var (name, target) = (RequireName(session.Get(_copied)), BackupPlace.Open(session.Get(_target)!));
+        var name = RequireName(session.Get(_copied));
+        var target = BackupPlace.Open(session.Get(_target)!);
         var backup = _backup.HasTime(session, name)
             ? await ChosenBackup.AtAsync(session, _backup.Time, place: null)
             : new(name!, session.Get(_backup.Id), Sink: null);
-        var (route, transfer) = (backup.Route, await FileTransfer.DownloadAsync(session, target, backup.Name));
+        var route = backup.Route;
+        var transfer = await FileTransfer.DownloadAsync(session, target, backup.Name);
         return await transfer.RunAsync(
             await session.Client.PostAsync($"{route}/download", ("id", backup.Id), ("resume", "true"))
         );
@@ -340,15 +343,14 @@ internal sealed class BackupCommand : IRemoteCommand
 
     private async Task<int> DeleteAsync(Session session)
     {
-        var (name, route) = (RequireName(session.Get(_stored))!, $"backups/{session.Segment(_stored)}/delete");
-        var (id, all) = (
-            session.Get(_backup.Id),
-            await LocalWork.RunAsync(() =>
-            {
-                RaftBackupSinkExtensions.RequireNoIncrement(name);
-                return session.Client.GetAsync("backups");
-            })
-        );
+        var name = RequireName(session.Get(_stored))!;
+        var route = $"backups/{session.Segment(_stored)}/delete";
+        var id = session.Get(_backup.Id);
+        var all = await LocalWork.RunAsync(() =>
+        {
+            RaftBackupSinkExtensions.RequireNoIncrement(name);
+            return session.Client.GetAsync("backups");
+        });
         var found = all.Items("backups")
             .FirstOrDefault(one => one.Text("name") == name && (id is null || one.Text("id") == id));
         var backup = found is null ? null : Mark.Of(found);

@@ -337,7 +337,9 @@ internal sealed class GroupCommand : IRemoteCommand
 
     private async Task<int> RebuildAsync(Session session)
     {
-        var (group, silo, source) = (session.Get(_group)!, session.Get(_silo), session.Get(_source));
+        var group = session.Get(_group)!;
+        var silo = session.Get(_silo);
+        var source = session.Get(_source);
         await session.ConfirmAsync(
             $"The replica of {group} on {silo} will be deleted, and copied again from {source ?? "the leader"}. The group "
                 + "has one copy fewer meanwhile."
@@ -349,7 +351,9 @@ internal sealed class GroupCommand : IRemoteCommand
 
     private async Task<int> SkipAsync(Session session)
     {
-        var (group, entry, command) = (session.Get(_group)!, session.Get(_entry), session.Get(_command));
+        var group = session.Get(_group)!;
+        var entry = session.Get(_entry);
+        var command = session.Get(_command);
         await session.ConfirmAsync(
             $"Command {command} of entry {entry} in {group} will never take effect, on any replica."
         );

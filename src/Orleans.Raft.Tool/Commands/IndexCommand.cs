@@ -153,7 +153,8 @@ internal sealed class IndexCommand : IRemoteCommand
     private async Task<int> VerifyAsync(Session session)
     {
         var starting = session.Client.PostAsync("indexes/verify", Choice(session));
-        var (id, isWrong) = ((await starting).Text("id"), false);
+        var id = (await starting).Text("id");
+        var isWrong = false;
         try
         {
             return await session.RunJobAsync(starting, result => isWrong = result.Number("wrongStates") > 0);

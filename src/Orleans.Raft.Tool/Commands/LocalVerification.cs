@@ -36,10 +36,8 @@ internal static class LocalVerification
         });
 
         var manifest = JsonSerializer.SerializeToNode(backup, JsonSerializerOptions.Web)!;
-        var (subject, holdings) = (
-            MarkTexts.Subject(name),
-            MarkTexts.Holdings(backup, BackupCommand.Describe(manifest))
-        );
+        var subject = MarkTexts.Subject(name);
+        var holdings = MarkTexts.Holdings(backup, BackupCommand.Describe(manifest));
         var message = (backup.Encryption, keys.Count) switch
         {
             ({ } encryption, 0) =>

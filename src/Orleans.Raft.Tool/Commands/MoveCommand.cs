@@ -146,7 +146,8 @@ internal sealed class MoveCommand : IRemoteCommand
 
     private static async Task<int> RunAsync(Session session, Task<JsonNode> starting)
     {
-        var (id, hasProblems) = ((await starting).Text("id"), false);
+        var id = (await starting).Text("id");
+        var hasProblems = false;
         try
         {
             return await session.RunJobAsync(starting, result => hasProblems = result.Number("failed") > 0);

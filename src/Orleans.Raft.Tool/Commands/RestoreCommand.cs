@@ -32,7 +32,8 @@ internal sealed class RestoreCommand : IRemoteCommand
             BackupCommand.RequireWait(session, commands);
         }
 
-        var (cluster, full) = (await session.Client.GetAsync("backups"), IncrementName.BaseOf(name));
+        var cluster = await session.Client.GetAsync("backups");
+        var full = IncrementName.BaseOf(name);
         var backup = Find(
             full,
             full == name ? id : null,

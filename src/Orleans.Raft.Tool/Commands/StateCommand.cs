@@ -199,7 +199,8 @@ internal sealed class StateCommand : IRemoteCommand
 
     private async Task<ChosenBackup> ChooseBackupAsync(Session session)
     {
-        var (from, id) = (session.Get(_from), session.Get(_backupId));
+        var from = session.Get(_from);
+        var id = session.Get(_backupId);
         if (_time.HasTime(session))
         {
             return id is null
@@ -224,7 +225,8 @@ internal sealed class StateCommand : IRemoteCommand
 
     private async Task<JsonNode> FindInBackupAsync(Session session)
     {
-        var (state, backup) = (Choice(session, "stateId", "stateName"), await ChooseBackupAsync(session));
+        var state = Choice(session, "stateId", "stateName");
+        var backup = await ChooseBackupAsync(session);
         var job = await session.Client.PostAsync(
             $"{backup.Route}/state",
             [.. state, ("id", backup.Id), ("transfer", backup.Sink is null ? null : "true")]
@@ -311,7 +313,8 @@ internal sealed class StateCommand : IRemoteCommand
 
     private async Task<int> ExportAsync(Session session)
     {
-        var (count, withoutJson) = (0L, 0L);
+        var count = 0L;
+        var withoutJson = 0L;
         var path = session.Get(_to);
         await (path is null ? WriteLinesAsync(session.Terminal.Output) : OutputFile.WriteAsync(path, async file =>
                 {
@@ -342,7 +345,8 @@ internal sealed class StateCommand : IRemoteCommand
                 foreach (var found in page.Items("states"))
                 {
                     await lines.WriteAsync($"{LineOf(found).PrintLine()}\n");
-                    (count, withoutJson) = (count + 1, withoutJson + (found["note"] is null ? 0 : 1));
+                    count = count + 1;
+                    withoutJson = withoutJson + (found["note"] is null ? 0 : 1);
                 }
 
                 next = page["next"]?.ToString();

@@ -30,7 +30,8 @@ internal sealed class StatusCommand : IRemoteCommand
     private async Task<int> RunAsync(Session session)
     {
         using var timer = new PeriodicTimer(Interval);
-        var (isWatching, waited) = (session.Get(_watch), Stopwatch.StartNew());
+        var isWatching = session.Get(_watch);
+        var waited = Stopwatch.StartNew();
         var limit = session.Get(_wait) ?? (isWatching ? uint.MaxValue : 0);
         while (true)
         {
@@ -88,7 +89,9 @@ internal sealed class StatusCommand : IRemoteCommand
 
     private static void PrintText(Session session, JsonNode status)
     {
-        var (silos, groups, disk) = (status.Items("silos"), status["groups"]!, status["disk"]);
+        var silos = status.Items("silos");
+        var groups = status["groups"]!;
+        var disk = status["disk"];
         session.Line(Coloured.State(status.Text("verdict").ToUpperInvariant()), $"  {status.Text("summary")}");
         session.Line();
         session.Line(

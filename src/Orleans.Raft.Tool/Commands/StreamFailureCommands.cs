@@ -203,7 +203,8 @@ internal sealed class StreamFailureCommands
 
     private async Task<List<(string? Provider, string Id)>> ListAllAsync(Session session)
     {
-        var (letters, next) = (new List<(string?, string)>(), (string?)null);
+        var letters = new List<(string?, string)>();
+        var next = (string?)null;
         do
         {
             var page = await session.Client.GetAsync("letters", Provider(session), ("limit", "1000"), ("after", next));

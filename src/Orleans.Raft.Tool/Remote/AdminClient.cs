@@ -29,7 +29,9 @@ internal sealed class AdminClient : IDisposable
     public AdminClient(string? urls, string? token, CancellationToken interrupted, TlsSettings? tls = null)
     {
         var parts = (urls ?? "").Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
-        (_consoles, _interrupted, token) = (Array.ConvertAll(parts, Parse), interrupted, token?.Trim() ?? "");
+        _consoles = Array.ConvertAll(parts, Parse);
+        _interrupted = interrupted;
+        token = token?.Trim() ?? "";
         if (_consoles.Length == 0 || token.AsSpan().ContainsAnyExceptInRange('!', '~'))
         {
             throw new CommandException(
@@ -127,7 +129,8 @@ internal sealed class AdminClient : IDisposable
 
     private async Task<JsonNode> SendAsync(HttpMethod method, string route, Func<HttpContent>? body)
     {
-        var (failures, isChange) = (new List<string>(), body is not null);
+        var failures = new List<string>();
+        var isChange = body is not null;
 
         // From silos that cannot serve a read now. They count only if no other silo does better.
         (JsonNode? Starting, CommandException? Refusal) fallback = default;
@@ -179,7 +182,8 @@ internal sealed class AdminClient : IDisposable
 
     private async Task<(string Text, bool MayHaveArrived)> ExplainAsync(Uri console, Exception exception)
     {
-        var (cause, mayHaveArrived) = (exception.GetBaseException(), MayHaveArrived(exception));
+        var cause = exception.GetBaseException();
+        var mayHaveArrived = MayHaveArrived(exception);
         var text =
             $"{console} does not answer: {(exception is HttpRequestException ? cause.Message.TrimEnd('.') : "timed out")}.";
         return exception switch
@@ -217,7 +221,8 @@ internal sealed class AdminClient : IDisposable
 
     private static JsonNode Read(Uri console, HttpResponseMessage response, string text, bool isChange)
     {
-        var (status, answer) = ((int)response.StatusCode, TryParse(text));
+        var status = (int)response.StatusCode;
+        var answer = TryParse(text);
         if (response.IsSuccessStatusCode && answer is not null)
         {
             return answer;

@@ -26,7 +26,13 @@ internal sealed class FileTransfer
         IRaftBackupSink sink,
         FolderWriter? writer,
         Func<string, string, bool?> offers
-    ) => (_session, _sink, _writer, _offers) = (session, sink, writer, offers);
+    )
+    {
+        _session = session;
+        _sink = sink;
+        _writer = writer;
+        _offers = offers;
+    }
 
     /// <inheritdoc cref="JobWatch.IsStep"/>
     private bool IsStep { get; init; }
@@ -110,7 +116,8 @@ internal sealed class FileTransfer
         CancellationToken stopping
     )
     {
-        var (listing, links) = (await ChainListing.ReadAsync(sink, full, stopping), new List<RaftBackup>());
+        var listing = await ChainListing.ReadAsync(sink, full, stopping);
+        var links = new List<RaftBackup>();
         foreach (var name in listing.Increments[full].Select(static one => one.Text).Append(full))
         {
             links.AddRange(await sink.DescribeAsync(name, stopping) is { Problem: null } link ? [link] : []);

@@ -95,7 +95,8 @@ internal sealed class FolderWriter(IRaftBackupSink sink, string? download)
 
     private static async Task<byte[]> ReadAsync(Stream content, CancellationToken stopping)
     {
-        var (bytes, buffer) = (new MemoryStream(), new byte[4096]);
+        var bytes = new MemoryStream();
+        var buffer = new byte[4096];
         while (bytes.Length <= MaxManifestBytes && await content.ReadAsync(buffer, stopping) is > 0 and var read)
         {
             bytes.Write(buffer, 0, read);

@@ -83,23 +83,28 @@ internal sealed class JobWatch(Session session, JsonNode first)
                 var bar = context.AddTask("Starting");
                 return FollowAsync(job =>
                 {
-                    var (total, message) = (job.Number("total") ?? 0, Describe(job));
+                    var total = job.Number("total") ?? 0;
+                    var message = Describe(job);
                     bar.Description = Markup.Escape(Terminal.Printable(message.Length > 0 ? message : "Starting"));
-                    (bar.IsIndeterminate, bar.MaxValue) = (total == 0, Math.Max(1, total));
+                    bar.IsIndeterminate = total == 0;
+                    bar.MaxValue = Math.Max(1, total);
                     bar.Value = job.Number("done") ?? 0;
                 });
             });
 
     private Task<JsonNode> WithLinesAsync()
     {
-        var (last, done, quiet) = ("", default(long?), Stopwatch.StartNew());
+        var last = "";
+        var done = default(long?);
+        var quiet = Stopwatch.StartNew();
         return FollowAsync(job =>
         {
             var message = job.Text("message");
             if (message != last || (job.Number("done") != done && quiet.Elapsed >= LineInterval))
             {
                 session.Note(job.Number("total") > 0 ? $"[{job["done"]}/{job["total"]}] {Describe(job)}" : message);
-                (last, done) = (message, job.Number("done"));
+                last = message;
+                done = job.Number("done");
                 quiet.Restart();
             }
         });
@@ -108,7 +113,8 @@ internal sealed class JobWatch(Session session, JsonNode first)
     private async Task<JsonNode> FollowAsync(Action<JsonNode> report)
     {
         using var timer = new PeriodicTimer(Interval);
-        var (job, silence) = (first, Stopwatch.StartNew());
+        var job = first;
+        var silence = Stopwatch.StartNew();
         while (job.Text("state") == "running")
         {
             report(job);

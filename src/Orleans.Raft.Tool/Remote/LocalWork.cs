@@ -38,12 +38,12 @@ internal static class LocalWork
 
     private sealed class Bar(ProgressTask task) : IProgress<RaftBackupProgress>
     {
-        public void Report(RaftBackupProgress value) =>
-            (task.Description, task.MaxValue, task.Value) = (
-                Markup.Escape(JobWatch.Describe(value.Message, value.TimeLeft)),
-                Math.Max(1, value.Total),
-                value.Done
-            );
+        public void Report(RaftBackupProgress value)
+        {
+            task.Description = Markup.Escape(JobWatch.Describe(value.Message, value.TimeLeft));
+            task.MaxValue = Math.Max(1, value.Total);
+            task.Value = value.Done;
+        }
     }
 
     private sealed class Lines(Session session) : IProgress<RaftBackupProgress>

@@ -18,15 +18,14 @@ internal static class Mark
     /// clear.</exception>
     public static async Task<RaftBackup> ChooseAsync(Session session, MarkOptions options, IRaftBackupSink? sink)
     {
-        var (at, cluster, acceptsOlder) = (
-            session.Get(options.At)!,
-            session.Get(options.Cluster),
-            session.Get(options.AcceptOlder)
-        );
+        var at = session.Get(options.At)!;
+        var cluster = session.Get(options.Cluster);
+        var acceptsOlder = session.Get(options.AcceptOlder);
         var time = Parse(at);
         if (sink is null)
         {
-            var (older, restore) = (acceptsOlder ? "true" : null, options.IsForRestore ? "true" : null);
+            var older = acceptsOlder ? "true" : null;
+            var restore = options.IsForRestore ? "true" : null;
             return await AskAsync(
                 session,
                 ("at", at),

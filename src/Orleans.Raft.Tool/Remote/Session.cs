@@ -131,7 +131,9 @@ internal sealed class Session(
     )
     {
         const int PageSize = 1000;
-        var (items, next, name) = (new List<JsonNode>(), (string?)null, route.Split('/')[^1]);
+        var items = new List<JsonNode>();
+        var next = (string?)null;
+        var name = route.Split('/')[^1];
         do
         {
             var size = limit == 0 ? PageSize : Math.Min(PageSize, limit - items.Count);

@@ -48,7 +48,9 @@ internal sealed class HeadTable(int capacity)
             {
                 at = at < 0 ? Find(places, UInt128.Zero) : at;
                 ref var entry = ref places[at < 0 ? _turn = (_turn + 1) % Ways : at];
-                (entry.Name, entry.RowBytes, entry.HeadBytes) = (name, rowBytes, (byte)head.Length);
+                entry.Name = name;
+                entry.RowBytes = rowBytes;
+                entry.HeadBytes = (byte)head.Length;
                 head.CopyTo(entry.Head);
             }
             else if (at >= 0)

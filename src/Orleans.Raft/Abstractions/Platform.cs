@@ -108,7 +108,8 @@ internal class Platform
 
         private static void Run()
         {
-            var (processors, sinceShort) = (new ProcessorMeter(), ShortageMemory);
+            var processors = new ProcessorMeter();
+            var sinceShort = ShortageMemory;
             while (true)
             {
                 Thread.Sleep(Sleep);
@@ -116,7 +117,8 @@ internal class Platform
                 lock (Gate)
                 {
                     var now = Stopwatch.GetTimestamp();
-                    (_last, _woke) = (Measure(now), (now, GC.GetTotalPauseDuration()));
+                    _last = Measure(now);
+                    _woke = (now, GC.GetTotalPauseDuration());
                 }
 
                 sinceShort = processors.Measure(elapsed) ? TimeSpan.Zero : sinceShort + Sleep;

@@ -21,8 +21,11 @@ internal sealed class ProcessorMeter
     /// <summary>Whether the process was short in the time since the last call.</summary>
     public bool Measure(TimeSpan elapsed)
     {
-        var (used, collecting, ready) = (_used, _collecting, _ready);
-        (_used, _collecting) = (Environment.CpuUsage.TotalTime, GC.GetTotalPauseDuration());
+        var used = _used;
+        var collecting = _collecting;
+        var ready = _ready;
+        _used = Environment.CpuUsage.TotalTime;
+        _collecting = GC.GetTotalPauseDuration();
 
         // An idle process is spared the reading of a file for each thread.
         _ready = OperatingSystem.IsLinux() && ThreadPool.PendingWorkItemCount > 0 ? ReadReadyTime() : null;

@@ -77,7 +77,8 @@ public sealed class StateBatch
     public void Clear()
     {
         _rows.Clear();
-        (Applied, FreedBytes) = (null, 0);
+        Applied = null;
+        FreedBytes = 0;
     }
 }
 

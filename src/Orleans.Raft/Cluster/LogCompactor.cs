@@ -60,7 +60,8 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
     {
         var status = shared.Store.GetStatus();
         var budget = LogBudget.Of(settings, status, groups.Replicas.Count());
-        (shared.MaxLogBytes, shared.MaxHeldEntries) = (budget.Share, budget.HeldEntries);
+        shared.MaxLogBytes = budget.Share;
+        shared.MaxHeldEntries = budget.HeldEntries;
         shared.HasSpareLogBytes = LogBudget.HasSpare(settings, status);
         var isSweep = settings.Clock.Now >= _nextSweep;
         _nextSweep = isSweep ? settings.Clock.Now + SweepInterval : _nextSweep;

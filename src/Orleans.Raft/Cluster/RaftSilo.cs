@@ -50,8 +50,15 @@ internal sealed partial class RaftSilo
         SiloProgress progress
     )
     {
-        (_settings, _store, _states, _members, _transport) = (settings, store, states, members, transport);
-        (Progress, Groups, _calls, _stalls) = (progress, groups, new(settings.Clock), new(settings));
+        _settings = settings;
+        _store = store;
+        _states = states;
+        _members = members;
+        _transport = transport;
+        Progress = progress;
+        Groups = groups;
+        _calls = new(settings.Clock);
+        _stalls = new(settings);
         Router = NewRouter();
         Channels = new ChannelHub(settings.Clock, Router, Router);
         Peers = new PeerClient(settings, members, peers, AnswerItselfAsync);
@@ -401,7 +408,8 @@ internal sealed partial class RaftSilo
         };
         if (request.Forward is null)
         {
-            (answer.Claim, answer.Zone) = ((uint)Roster.OwnClaim, _settings.Placement().Zone);
+            answer.Claim = (uint)Roster.OwnClaim;
+            answer.Zone = _settings.Placement().Zone;
         }
 
         return answer;

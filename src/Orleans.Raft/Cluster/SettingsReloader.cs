@@ -19,7 +19,8 @@ internal abstract class SettingsReloader<TOptions, TSettings>
 
     protected SettingsReloader(TSettings first, IServiceProvider services)
     {
-        (_settings, Services) = (first, services);
+        _settings = first;
+        Services = services;
         _tokens = Watch();
     }
 

@@ -97,7 +97,9 @@ public sealed partial class RaftNode
             }
 
             var request = NewMessage(isPreElection ? MessageType.MsgPreVote : MessageType.MsgVote, peer.Id);
-            (request.Term, request.LogTerm, request.Index) = (term, last.Term, last.Index);
+            request.Term = term;
+            request.LogTerm = last.Term;
+            request.Index = last.Index;
             // Tells voters to vote although they have a working leader: that leader requested the election
             // (thesis §4.2.3, §3.10).
             request.IsCampaignTransfer = kind is CampaignKind.Transfer;
@@ -166,7 +168,8 @@ public sealed partial class RaftNode
     {
         if (_config.ExplainRefusals && _log.TryGetTerm(_log.Committed, out var term))
         {
-            (message.RejectHint, message.Commit) = (term, _log.Committed);
+            message.RejectHint = term;
+            message.Commit = _log.Committed;
         }
     }
 
@@ -181,7 +184,8 @@ public sealed partial class RaftNode
     {
         if (answer.Reject && _config.ExplainRefusals && _log.TryGetTerm(_log.Committed, out var term))
         {
-            (answer.LogTerm, answer.Index) = (term, _log.Committed);
+            answer.LogTerm = term;
+            answer.Index = _log.Committed;
         }
     }
 

@@ -95,12 +95,10 @@ public sealed partial class RaftNode
                 $"the hint {hint} is beyond what was refused: {slice}"
             );
             var answer = NewMessage(MessageType.MsgAppResp, message.From);
-            (answer.Index, answer.Reject, answer.RejectHint, answer.LogTerm) = (
-                slice.Previous.Index,
-                true,
-                hint.Index,
-                hint.Term
-            );
+            answer.Index = slice.Previous.Index;
+            answer.Reject = true;
+            answer.RejectHint = hint.Index;
+            answer.LogTerm = hint.Term;
             Send(answer);
             Trace(TraceKind.AppendRejected, message.From, hint);
         }
@@ -130,7 +128,8 @@ public sealed partial class RaftNode
         // Unlike answers to appends and votes, this answer does not wait for the disk. It says nothing about the log,
         // only that this replica is alive, follows and will not vote.
         var answer = NewMessage(MessageType.MsgHeartbeatResp, message.From);
-        (answer.Context, answer.Promise) = (message.Context, _config.VotePromise);
+        answer.Context = message.Context;
+        answer.Promise = _config.VotePromise;
         if (_log.Committed > message.Commit)
         {
             // The leader may have won in a joint configuration without knowing that it has ended, and may still wait
@@ -269,7 +268,8 @@ public sealed partial class RaftNode
                 message.Entries[^1].Index <= _log.Applying,
                 $"{message} was never handed out to be applied: {_log}"
             );
-            var (size, payload) = (0L, 0L);
+            var size = 0L;
+            var payload = 0L;
             for (var i = 0; i < message.Entries.Count; i++)
             {
                 var entry = message.Entries[i];

@@ -24,7 +24,8 @@ public sealed partial class RaftNode
         if (!_hasStarted)
         {
             // An earlier incarnation may have promised not to vote just before it ended.
-            (_hasStarted, _now) = (true, now);
+            _hasStarted = true;
+            _now = now;
             _promisedUntil = now + _config.VotePromise;
         }
 

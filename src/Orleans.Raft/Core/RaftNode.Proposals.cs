@@ -81,7 +81,8 @@ public sealed partial class RaftNode
         // Checks before appending anything: a refused proposal must have no effect, or the caller could not safely
         // retry.
         var replaced = RefusalReason.None;
-        var (first, conf) = (_log.LastIndex + 1, _pendingConfIndex);
+        var first = _log.LastIndex + 1;
+        var conf = _pendingConfIndex;
         for (var i = 0; i < entries.Count; i++)
         {
             if (entries[i].Type is EntryType.EntryNormal)

@@ -75,7 +75,8 @@ public sealed partial class RaftNode
     {
         Invariant.Holds(Leader != Id, $"a follower would ask itself for a read index: {this}");
         var message = NewMessage(MessageType.MsgReadIndex, Leader);
-        (message.From, message.Context) = (from, context);
+        message.From = from;
+        message.Context = context;
 
         // The term goes into LogTerm, not Term: the leader would drop a request with an old Term, instead of confirming
         // it by heartbeats. A replica that only forwards the request can't vouch for the reader's term.
@@ -175,7 +176,8 @@ public sealed partial class RaftNode
         }
 
         var answer = NewMessage(MessageType.MsgReadIndexResp, read.From);
-        (answer.Index, answer.Context) = (read.Index, read.Context);
+        answer.Index = read.Index;
+        answer.Context = read.Context;
         Send(answer);
     }
 
@@ -214,7 +216,8 @@ public sealed partial class RaftNode
     private void PostReadRefusal(ReplicaId to, long context)
     {
         var answer = NewMessage(MessageType.MsgReadIndexResp, to);
-        (answer.Reject, answer.Context) = (true, context);
+        answer.Reject = true;
+        answer.Context = context;
         Send(answer);
     }
 
@@ -246,7 +249,8 @@ public sealed partial class RaftNode
             // not commit.
             var commit = Math.Min(peer.Match, _log.Committed);
             var message = NewMessage(MessageType.MsgHeartbeat, peer.Id);
-            (message.Commit, message.Context) = (commit, round);
+            message.Commit = commit;
+            message.Context = round;
             Send(message);
             peer.SentCommit(commit);
         }

@@ -106,14 +106,17 @@ public sealed partial class RaftNode
     private Message NewMessage(MessageType type, ReplicaId to)
     {
         var message = _pool.Rent();
-        (message.Type, message.From, message.To) = (type, Id, to);
+        message.Type = type;
+        message.From = Id;
+        message.To = to;
         return message;
     }
 
     private void Post(MessageType type, ReplicaId to, long term, long index = 0)
     {
         var message = NewMessage(type, to);
-        (message.Term, message.Index) = (term, index);
+        message.Term = term;
+        message.Index = index;
         Send(message);
     }
 
@@ -347,7 +350,8 @@ public sealed partial class RaftNode
     private Message AppendAnswer(Ready ready)
     {
         var answer = NewMessage(MessageType.MsgStorageAppendResp, Id);
-        (answer.From, answer.Term) = (ReplicaId.AppendThread, Term);
+        answer.From = ReplicaId.AppendThread;
+        answer.Term = Term;
         if (_log.Unstable.Count > 0)
         {
             (answer.LogTerm, answer.Index) = _log.LastId;

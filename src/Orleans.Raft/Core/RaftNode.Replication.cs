@@ -129,7 +129,9 @@ public sealed partial class RaftNode
         );
 
         // Sends the full commit index; the follower caps it at the last entry that this message has matched.
-        (message.LogTerm, message.Index, message.Commit) = (previousTerm, previous, _log.Committed);
+        message.LogTerm = previousTerm;
+        message.Index = previous;
+        message.Commit = _log.Committed;
         Send(message);
         peer.SentEntries(entries.Count, EntrySize.PayloadOf(CollectionsMarshal.AsSpan(entries)));
         peer.SentCommit(_log.Committed);

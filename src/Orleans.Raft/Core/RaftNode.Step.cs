@@ -185,7 +185,8 @@ public sealed partial class RaftNode
                 message.Type is MessageType.MsgVote ? MessageType.MsgVoteResp : MessageType.MsgPreVoteResp,
                 message.From
             );
-            (answer.Term, answer.Reject) = (Term, true);
+            answer.Term = Term;
+            answer.Reject = true;
             SendCommit(answer);
             Send(answer);
         }

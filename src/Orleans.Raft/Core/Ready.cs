@@ -14,7 +14,11 @@ public sealed class Ready
     private readonly List<ReadState> _readStates = [];
     private List<Message> _messages = [];
 
-    internal Ready() => (EntryList, CommittedList) = (_entries, _committed);
+    internal Ready()
+    {
+        EntryList = _entries;
+        CommittedList = _committed;
+    }
 
     /// <summary>Set when leader or role changed.</summary>
     public SoftState? SoftState { get; internal set; }
@@ -61,12 +65,16 @@ public sealed class Ready
     // Also empties the lists, so the host must take their items before it asks for the next Ready.
     internal void Clear()
     {
-        (SoftState, HardState, Snapshot, MustSync) = (null, null, null, false);
+        SoftState = null;
+        HardState = null;
+        Snapshot = null;
+        MustSync = false;
         _entries.Clear();
         _committed.Clear();
         _readStates.Clear();
         _messages.Clear();
-        (EntryList, CommittedList) = (_entries, _committed);
+        EntryList = _entries;
+        CommittedList = _committed;
     }
 
     /// <summary>
@@ -74,7 +82,8 @@ public sealed class Ready
     /// </summary>
     internal List<Message> SwapMessages(List<Message> filled)
     {
-        (var emptied, _messages) = (_messages, filled);
+        var emptied = _messages;
+        _messages = filled;
         return emptied;
     }
 

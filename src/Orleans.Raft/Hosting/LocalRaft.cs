@@ -35,7 +35,9 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
 
     public LocalRaft(IServiceProvider services, IOptions<RaftOptions> options, SiloDirectory silos)
     {
-        (_services, _options, _silos) = (services, options.Value, silos);
+        _services = services;
+        _options = options.Value;
+        _silos = silos;
         _rejections = services.GetRequiredService<CallRejections>();
         _settings = services.GetRequiredService<RaftSiloSettings>();
         _lookup = new Lookup(_settings);
@@ -162,7 +164,8 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     /// <summary>The findings of a survey, with what membership and this silo's voter know of the silos.</summary>
     public Situation SituationOf(CopyFindings cluster)
     {
-        var (catalog, vote) = (_parts?.Opened.Catalog.Current, _settings.Vote);
+        var catalog = _parts?.Opened.Catalog.Current;
+        var vote = _settings.Vote;
         var holders = catalog is null ? [] : Holders.Of(catalog).ToHashSet(StringComparer.Ordinal);
         var members =
             from one in _silos.Members
@@ -316,7 +319,10 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
             throw;
         }
 
-        var (endpoints, groups, progress, former) = (NewPeers(), _lookup.Groups, _lookup.Progress, _parts);
+        var endpoints = NewPeers();
+        var groups = _lookup.Groups;
+        var progress = _lookup.Progress;
+        var former = _parts;
         var raft = new RaftSilo(_settings, store, stateStore, _silos, endpoints, endpoints, groups, Finder, progress);
         raft.Findings.Features = () => Features.Where(static feature => !feature.IsFromCatalog);
         Opening?.Invoke(raft);

@@ -36,7 +36,8 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
 
     public RaftHost(IServiceProvider services, LocalRaft raft)
     {
-        (_services, Local) = (services, raft);
+        _services = services;
+        Local = raft;
         raft.Opening += ConnectGrains;
     }
 

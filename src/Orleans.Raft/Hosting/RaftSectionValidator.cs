@@ -163,7 +163,8 @@ internal sealed partial class RaftSectionValidator(
         var present = services.GetRequiredService<IOptions<RaftOptions>>().Value;
         foreach (var name in names.Where(name => configured.GetSection(name).Exists()))
         {
-            var (option, key) = (typeof(RaftOptions).GetProperty(name)!, configured.GetSection(name));
+            var option = typeof(RaftOptions).GetProperty(name)!;
+            var key = configured.GetSection(name);
             if (name == nameof(RaftOptions.AllowClientManagement) && TypedValues.FindInSwitch(key.Value) is not null)
             {
                 // It is reported as mistyped, and binding the section would not help.

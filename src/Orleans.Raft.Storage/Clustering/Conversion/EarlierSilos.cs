@@ -19,7 +19,8 @@ internal sealed class EarlierSilos : ITransportHandler
         CancellationToken cancellationToken
     )
     {
-        var (silos, self) = (new EarlierSilos(), new PeerIdentity(node.Name, Guid.Empty, 0, Guid.Empty));
+        var silos = new EarlierSilos();
+        var self = new PeerIdentity(node.Name, Guid.Empty, 0, Guid.Empty);
         var handshake = new Handshake(node.ClusterId, settings.Process.Secret, () => self) { Protocol = 1 };
         await using var listener = new Listener(handshake, silos, settings.ServerTls, node.Time, NullLogger.Instance);
         settings.StartListening(listener, settings.Listen!);

@@ -63,7 +63,8 @@ internal sealed partial class EvictionGate(
             var watched = Look_NeedsLock(silo, row.SiloName, HearsVoters(table));
             if (watched.LastVote is not { } last || node.Time.GetElapsedTime(last) > BetweenVotes)
             {
-                (watched.FirstVote, watched.Logged) = (watched.LookedAt, null);
+                watched.FirstVote = watched.LookedAt;
+                watched.Logged = null;
             }
 
             watched.LastVote = watched.LookedAt;

@@ -15,7 +15,8 @@ internal static class EvictionRules
     /// <summary>Why the eviction has to wait; null if it may proceed.</summary>
     public static Reprieve? Judge(EvictionCase facts)
     {
-        var (contact, answers) = (facts.Contact, facts.Heard.Any(voter => IsOn(voter, facts.Target)));
+        var contact = facts.Contact;
+        var answers = facts.Heard.Any(voter => IsOn(voter, facts.Target));
 
         // The table lists replicas that do not vote yet. If it has long worked without the target, it does not need it.
         if (TableNeeds(facts) && (answers || facts.SuspectedFor < LongSilence))
@@ -62,7 +63,8 @@ internal static class EvictionRules
 
     private static bool TableNeeds(EvictionCase facts)
     {
-        var (table, target) = (facts.Table, facts.Target);
+        var table = facts.Table;
+        var target = facts.Target;
         var left = facts.Heard.Count(voter =>
             !IsOn(voter, target) && table.Rows.GetValueOrDefault(voter.OwnSilo) is not { HasEnded: true }
         );

@@ -24,7 +24,8 @@ internal sealed class DirectMappedCache : IGrainDirectoryCache, IAsyncDisposable
 
     public DirectMappedCache(IGrainDirectoryCache inner, GrainDirectoryOptions options, TimeProvider clock)
     {
-        (_inner, _slots) = (inner, new GrainAddress?[Math.Clamp(options.CacheSize, 1, MaxSlots)]);
+        _inner = inner;
+        _slots = new GrainAddress?[Math.Clamp(options.CacheSize, 1, MaxSlots)];
 
         // The inner cache expires entries by their last use. Clearing the array periodically lets it see which grains
         // are still in use.

@@ -29,12 +29,10 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
         IServiceProvider services
     )
     {
-        (_lease, _recoveries, _deactivations, _copier) = (
-            lease,
-            recoveries,
-            deactivations,
-            copier.GetCopier<Response>()
-        );
+        _lease = lease;
+        _recoveries = recoveries;
+        _deactivations = deactivations;
+        _copier = copier.GetCopier<Response>();
         _respond = (call, context) =>
             ((IIncomingGrainCallContext)context!).Response = CopyIfMutable(call.GetAwaiter().GetResult());
         _isOnlyFilter = new Lazy<bool>(() => services.GetServices<IIncomingGrainCallFilter>().Count() == 1);

@@ -295,7 +295,8 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
 
         // Clears the votes: Orleans stops a silo that finds enough votes in a row that is not Dead (see
         // UpdateRowAsync).
-        (entry.FaultZone, entry.SuspectTimes) = (mark.Value, []);
+        entry.FaultZone = mark.Value;
+        entry.SuspectTimes = [];
         if (!await _table.UpdateRowAsync(entry, etag, found.Version.Next(), cancellationToken).ConfigureAwait(false))
         {
             return false;

@@ -66,7 +66,9 @@ internal sealed class LeasedTimerRegistry(ITimerRegistry timers, SiloLease lease
             lock (_gate)
             {
                 Inner!.Change(dueTime, newPeriod);
-                (_changedAt, _dueTime, period) = (lease.Now(), dueTime, newPeriod);
+                _changedAt = lease.Now();
+                _dueTime = dueTime;
+                period = newPeriod;
             }
         }
 

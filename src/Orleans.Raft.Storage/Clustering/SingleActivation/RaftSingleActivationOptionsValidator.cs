@@ -20,7 +20,8 @@ internal sealed class RaftSingleActivationOptionsValidator(
     /// <inheritdoc/>
     public void ValidateConfiguration()
     {
-        var (lease, election) = (options.Value.Lease, clustering.Value.ElectionTimeout);
+        var lease = options.Value.Lease;
+        var election = clustering.Value.ElectionTimeout;
         var least = (2 * election) + AfterElection;
         if (lease < least || lease > MaxLease)
         {

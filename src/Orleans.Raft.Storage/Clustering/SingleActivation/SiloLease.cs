@@ -36,7 +36,10 @@ internal sealed partial class SiloLease
     /// <param name="logger">For the reason why calls are refused.</param>
     public SiloLease(TimeSpan length, TimeProvider clock, LeaseMetrics metrics, ILogger<SiloLease> logger)
     {
-        (Length, _clock, _metrics, _logger) = (length, clock, metrics, logger);
+        Length = length;
+        _clock = clock;
+        _metrics = metrics;
+        _logger = logger;
         metrics.Observe(() => Left.TotalSeconds);
     }
 
@@ -73,7 +76,8 @@ internal sealed partial class SiloLease
     {
         get
         {
-            var (now, end) = (_clock.GetTimestamp(), Volatile.Read(ref _end));
+            var now = _clock.GetTimestamp();
+            var end = Volatile.Read(ref _end);
             return end > now ? _clock.GetElapsedTime(now, end) : TimeSpan.Zero;
         }
     }
@@ -122,7 +126,9 @@ internal sealed partial class SiloLease
                 _suspectsFrom = Math.Max(_suspectsFrom, now + backlog);
             }
 
-            (_asked, _answered, _failure) = (asked, now, "");
+            _asked = asked;
+            _answered = now;
+            _failure = "";
             Volatile.Write(ref _end, asked + ToTimestamps(Length));
             refused = IsValid ? Interlocked.Exchange(ref _refused, 0) : 0;
         }

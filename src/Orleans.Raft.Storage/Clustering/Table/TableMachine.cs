@@ -29,7 +29,8 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     /// <param name="cluster">The cluster's id, which must not change with the data directory kept; null to read any table.</param>
     public TableMachine(MetaMachine catalog, string? cluster)
     {
-        (_catalog, _cluster) = (catalog, cluster);
+        _catalog = catalog;
+        _cluster = cluster;
         View = TableView.Empty;
         Publish();
     }

@@ -29,7 +29,8 @@ internal sealed class WriterTurns(TimeSpan turn, TimeProvider time)
                 left = turn - time.GetElapsedTime(_begun);
                 if (_holder.Length == 0 || _holder == silo || left <= TimeSpan.Zero)
                 {
-                    (_holder, _begun) = (silo, time.GetTimestamp());
+                    _holder = silo;
+                    _begun = time.GetTimestamp();
                     return;
                 }
 

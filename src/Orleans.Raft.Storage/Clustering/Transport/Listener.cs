@@ -115,7 +115,8 @@ internal sealed partial class Listener(
                 await SecureAsync(ssl, RestOfHandshake(begun)).ConfigureAwait(false);
             }
 
-            var (frames, readOnly) = (new FrameStream(secured), WhyReadOnly(secured));
+            var frames = new FrameStream(secured);
+            var readOnly = WhyReadOnly(secured);
             peer = await RestOfHandshake(begun)
                 .RunAsync(token => handshake.AcceptAsync(frames, one => Admit(one, readOnly), token))
                 .ConfigureAwait(false);

@@ -54,7 +54,8 @@ internal sealed partial class VoterPilot(
     /// <summary>Adds what the planners need to know of this candidate.</summary>
     public void Complete(VoteReport report)
     {
-        var (list, placement) = (settings.ReadList(), own.Placement());
+        var list = settings.ReadList();
+        var placement = own.Placement();
         lock (_gate)
         {
             _list = list.ToString() is var text && text != _list.Text ? (text, own.Clock.Now) : _list;
@@ -119,11 +120,14 @@ internal sealed partial class VoterPilot(
             : await SurveyAsync().WaitAsync(stopping).ConfigureAwait(false);
         if (!silo.Control.IsLeader || !silo.Progress.IsSettled || silo.Catalog.Current is not { } catalog)
         {
-            (_timers, _placed, _last) = (new(), null, null);
+            _timers = new();
+            _placed = null;
+            _last = null;
             return;
         }
 
-        var (now, placement) = (own.Clock.Now, catalog.PlacementOf(CatalogGroups.MetaId)!);
+        var now = own.Clock.Now;
+        var placement = catalog.PlacementOf(CatalogGroups.MetaId)!;
         _placed =
             _placed is { } placed && CatalogGroups.IsSame(placed.Placement, placement) ? placed : (placement, now);
 

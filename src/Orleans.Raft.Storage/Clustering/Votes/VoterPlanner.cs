@@ -231,7 +231,8 @@ internal static class VoterPlanner
             one is { IsSpare: true, IsRunning: true, IsResting: false }
         );
         var chosen = Choose(picture, agreed, [.. picture.Voters, .. spares]);
-        var (add, leave) = (chosen.Except(picture.Voters).ToArray(), picture.Voters.Except(chosen).ToArray());
+        var add = chosen.Except(picture.Voters).ToArray();
+        var leave = picture.Voters.Except(chosen).ToArray();
         var list = VoterList.Describe(agreed.Candidates, agreed.Count);
         var isListed = chosen.All(one => agreed.Candidates.Contains(one.Name));
 

@@ -46,11 +46,14 @@ internal sealed class LogScrub(IFileSystem files, WalPaths paths)
 
     private async Task<string?> ReadSegmentsAsync(ILogStore log, Func<long, Task> pace)
     {
-        var (durable, manifest) = (log.DurableSequence ?? 0, ReadManifest());
-        var (next, end) = (0L, (Segment: 0L, Damage: ""));
+        var durable = log.DurableSequence ?? 0;
+        var manifest = ReadManifest();
+        var next = 0L;
+        var end = (Segment: 0L, Damage: "");
         foreach (var listed in manifest.Segments.TakeWhile(_ => next <= durable))
         {
-            var (began, bytes) = (next, 0L);
+            var began = next;
+            var bytes = 0L;
             try
             {
                 using var file = files.Open(paths.Segment(listed.Segment), readOnly: true);
@@ -79,7 +82,8 @@ internal sealed class LogScrub(IFileSystem files, WalPaths paths)
             // The file of a released segment may have been reused while it was read. The sequence begins anew after it.
             if (!IsListed(listed.Segment))
             {
-                (next, end) = (0, (0, ""));
+                next = 0;
+                end = (0, "");
             }
 
             await pace(bytes).ConfigureAwait(false);

@@ -37,7 +37,9 @@ internal static class StateScrub
     /// <summary>Reads everything. Returns the damage, or null.</summary>
     public static async Task<string?> RunAsync(string path, Func<long, Task> pace)
     {
-        var (cursor, last, repeats) = (new Cursor(), "", 0);
+        var cursor = new Cursor();
+        var last = "";
+        var repeats = 0;
         while (!cursor.IsAtEnd)
         {
             try
@@ -73,7 +75,8 @@ internal static class StateScrub
         using (var database = RocksDb.OpenReadOnly(options, path, false))
         using (var iterator = database.NewIterator(null, reading))
         {
-            var (unpaid, read) = (0L, 0L);
+            var unpaid = 0L;
+            var read = 0L;
             cursor.Start ??= cursor.Key = ChooseStart(database);
             for (iterator.Seek(cursor.Key); cursor.Covers(iterator) && read < SliceBytes; iterator.Next())
             {
@@ -91,7 +94,8 @@ internal static class StateScrub
             if (!cursor.Covers(iterator))
             {
                 cursor.IsAtEnd = cursor.HasWrapped || cursor.Start is [0];
-                (cursor.Key, cursor.HasWrapped) = ([0], true);
+                cursor.Key = [0];
+                cursor.HasWrapped = true;
             }
         }
 

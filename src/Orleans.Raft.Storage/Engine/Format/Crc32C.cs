@@ -57,7 +57,8 @@ internal static class Crc32C
         var first = words[..StretchWords];
         var second = words.Slice(StretchWords, StretchWords);
         var third = words.Slice(2 * StretchWords, StretchWords);
-        var (next, last) = (0u, 0u);
+        var next = 0u;
+        var last = 0u;
         for (var i = 0; i < first.Length; i++)
         {
             running = BitOperations.Crc32C(running, first[i]);

@@ -37,7 +37,8 @@ internal static class IndexFile
     /// <summary>Reads the index if it is there, whole, and the one that the manifest names.</summary>
     public static IndexItem[]? TryRead(IFileSystem files, WalPaths paths, ManifestEntry listed, Guid storeId)
     {
-        var (path, checksum) = (paths.Index(listed.Segment), listed.IndexChecksum);
+        var path = paths.Index(listed.Segment);
+        var checksum = listed.IndexChecksum;
         if (checksum == 0 || !files.FileExists(path))
         {
             return null;

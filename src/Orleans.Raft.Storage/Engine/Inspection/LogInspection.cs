@@ -79,7 +79,8 @@ internal sealed class LogInspection : IDisposable
         for (var index = group.FirstIndex; group.TryGetSlot(index, out var slot); index++)
         {
             var payload = group.ReadRecord(in slot, index).AsSpan(RecordHeader.Size);
-            var (type, file) = (slot.Type.ToString(), Path.GetFileName(slot.Segment!.File.Path));
+            var type = slot.Type.ToString();
+            var file = Path.GetFileName(slot.Segment!.File.Path);
             entries.Add(new(slot.Term, index, type, slot.PayloadLength, file, slot.Offset, Crc32C.Of(payload)));
         }
 

@@ -51,7 +51,8 @@ internal sealed partial class SegmentStore
     /// <summary>Deletes spare files and segments without live entries. False if there are none.</summary>
     private bool TryFreeRoom()
     {
-        var (spares, unused) = (files.SpareBytes, CountUnused());
+        var spares = files.SpareBytes;
+        var unused = CountUnused();
         files.DeleteSpares();
         if (unused > 0)
         {

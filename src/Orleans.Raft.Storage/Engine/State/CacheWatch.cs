@@ -56,7 +56,8 @@ internal sealed class CacheWatch(long cacheBytes)
 
         // The estimate changes with each compaction, and each change of the verdict leaves a cache with the wrong rows.
         _heads = liveBytes() > (_heads is null ? cacheBytes : cacheBytes / 2) ? _table ??= CreateTable() : null;
-        var (misses, lookups) = (Interlocked.Exchange(ref _misses, 0), Interlocked.Exchange(ref _lookups, 0));
+        var misses = Interlocked.Exchange(ref _misses, 0);
+        var lookups = Interlocked.Exchange(ref _lookups, 0);
         _hits = lookups == 0 ? float.NaN : Math.Max(0, 1 - ((float)misses / lookups));
     }
 

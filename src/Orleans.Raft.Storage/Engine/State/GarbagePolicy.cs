@@ -92,6 +92,8 @@ internal sealed class GarbagePolicy(long leastBytes)
         _doubt = wasWorthIt
             ? TimeSpan.Zero
             : TimeSpan.FromTicks(Math.Clamp(4 * _doubt.Ticks, FirstDoubt.Ticks, LongestDoubt.Ticks));
-        (_freed, _restUntil, _doubtUntil) = (0, now + Spacing.After(duration), now + _doubt);
+        _freed = 0;
+        _restUntil = now + Spacing.After(duration);
+        _doubtUntil = now + _doubt;
     }
 }

@@ -97,7 +97,8 @@ internal sealed class KeyGaps
     // The place of the first gap that ends after a key.
     private static int FirstBeyond(Gap[] gaps, ReadOnlySpan<byte> key)
     {
-        var (low, high) = (0, gaps.Length);
+        var low = 0;
+        var high = gaps.Length;
         while (low < high)
         {
             var middle = (low + high) / 2;

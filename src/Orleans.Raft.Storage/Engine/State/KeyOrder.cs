@@ -106,7 +106,8 @@ internal sealed class KeyOrder
 
         private int CountBelow(ArenaSlice[] run, ReadOnlySpan<byte> key)
         {
-            var (low, high) = (0, run.Length);
+            var low = 0;
+            var high = run.Length;
             while (low < high)
             {
                 var middle = (low + high) / 2;

@@ -32,7 +32,8 @@ internal sealed class PendingGeneration
 
             if (_recent is null)
             {
-                (_recent, _spare) = (_spare ?? new PendingRows(), null);
+                _recent = _spare ?? new PendingRows();
+                _spare = null;
             }
 
             return _recent.Add(batch);
@@ -97,7 +98,8 @@ internal sealed class PendingGeneration
     {
         lock (_gate)
         {
-            (_taken, _recent) = (_recent, null);
+            _taken = _recent;
+            _recent = null;
             _isRemoved = _taken is null;
             return _taken;
         }
@@ -109,7 +111,8 @@ internal sealed class PendingGeneration
         lock (_gate)
         {
             _spare = _written?.TryClear() is true ? _written : null;
-            (_written, _taken) = (_taken, null);
+            _written = _taken;
+            _taken = null;
         }
     }
 

@@ -142,7 +142,9 @@ internal sealed class PendingRows
 
         _rows.Clear();
         _replaced.Clear();
-        (Applied, Bytes, _moment) = (null, 0, 0);
+        Applied = null;
+        Bytes = 0;
+        _moment = 0;
         return _arena.TryClear() && !HidesStored;
     }
 

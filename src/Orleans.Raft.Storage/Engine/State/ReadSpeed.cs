@@ -40,7 +40,8 @@ internal sealed class ReadSpeed(TimeProvider time)
         var share = _share = Math.Max(1e-6, _share + (((taken >= SlowRead ? 1 : 0) - _share) * Weight));
         if (share >= SlowFrom)
         {
-            (IsSlow, _slowAt) = (true, time.GetTimestamp());
+            IsSlow = true;
+            _slowAt = time.GetTimestamp();
         }
         else if (IsSlow && share < QuickFrom && time.GetElapsedTime(_slowAt) >= StaysSlow)
         {

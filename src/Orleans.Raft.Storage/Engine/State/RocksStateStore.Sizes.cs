@@ -17,7 +17,8 @@ internal sealed partial class RocksStateStore : ISizedStates
         {
             var path = Path.GetFullPath(_path);
             var volume = new DriveInfo(OperatingSystem.IsWindows() ? Path.GetPathRoot(path)! : path);
-            var (free, used) = (volume.AvailableFreeSpace, volume.TotalSize - volume.TotalFreeSpace);
+            var free = volume.AvailableFreeSpace;
+            var used = volume.TotalSize - volume.TotalFreeSpace;
             free = Quota.RoomOf(path) ?? free;
             return free + used > 0 ? (free, free + used) : null;
         }

@@ -346,7 +346,8 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
         using var use = _gate.Enter();
         try
         {
-            var (began, blocks) = (Stopwatch.GetTimestamp(), CacheWatch.CountBlockReads());
+            var began = Stopwatch.GetTimestamp();
+            var blocks = CacheWatch.CountBlockReads();
             var value = Read(whole, options);
             _speed.OnRead(began);
             _cache.OnLookup(hasReadFile: CacheWatch.CountBlockReads() != blocks);
@@ -539,7 +540,8 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
     {
         if (rows.HidesStored)
         {
-            var (first, end) = (StateKeys.FirstRow(generation), StateKeys.FirstRow(generation + 1));
+            var first = StateKeys.FirstRow(generation);
+            var end = StateKeys.FirstRow(generation + 1);
             into.Delete(StateKeys.Applied(generation));
             into.DeleteRange(first, (ulong)first.Length, end, (ulong)end.Length);
         }
@@ -680,7 +682,8 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
             }
 
             store._room.Look();
-            var (errors, cleared) = (store.CountBackgroundErrors(), store._handles.Quota.Cleared);
+            var errors = store.CountBackgroundErrors();
+            var cleared = store._handles.Quota.Cleared;
             var hasFailed = errors > _errors;
             _badPeriods = hasFailed && cleared == _cleared && !store._room.IsShort ? _badPeriods + 1 : 0;
             if (_badPeriods == MaxBadPeriods || (hasFailed && store._overlay.IsClosed))
@@ -695,7 +698,9 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
                 );
             }
 
-            (_period, _errors, _cleared) = (Stopwatch.GetTimestamp(), errors, cleared);
+            _period = Stopwatch.GetTimestamp();
+            _errors = errors;
+            _cleared = cleared;
         }
     }
 }

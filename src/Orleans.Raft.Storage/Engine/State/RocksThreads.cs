@@ -23,8 +23,10 @@ internal static class RocksThreads
         lock (Gate)
         {
             var native = Native.Instance;
-            var (flushes, most) = (Math.Max(1, Jobs / 4), 2 * Math.Max(Jobs, Environment.ProcessorCount));
-            var (high, low) = (Math.Min(++_databases * flushes, most), Math.Min(_databases * (Jobs - flushes), most));
+            var flushes = Math.Max(1, Jobs / 4);
+            var most = 2 * Math.Max(Jobs, Environment.ProcessorCount);
+            var high = Math.Min(++_databases * flushes, most);
+            var low = Math.Min(_databases * (Jobs - flushes), most);
             var pools = native.rocksdb_create_default_env();
             high = Math.Max(high, native.rocksdb_env_get_high_priority_background_threads(pools));
             low = Math.Max(low, native.rocksdb_env_get_low_priority_background_threads(pools));

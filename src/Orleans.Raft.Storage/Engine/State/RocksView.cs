@@ -77,9 +77,12 @@ internal sealed partial class RocksStateStore
             bool isBackward
         )
         {
-            var (first, end) = (RowKey(from), to.IsEmpty ? StateKeys.FirstRow(generation + 1) : RowKey(to));
+            var first = RowKey(from);
+            var end = to.IsEmpty ? StateKeys.FirstRow(generation + 1) : RowKey(to);
             var parts = KeyGaps.Around(_gaps, number, first, end);
-            var (last, skipped, seeks) = (default(byte[]), KeyGaps.SkippedDeletions, 0);
+            var last = default(byte[]);
+            var skipped = KeyGaps.SkippedDeletions;
+            var seeks = 0;
             foreach (var part in isBackward ? parts.Reverse() : parts)
             {
                 seeks++;
@@ -109,7 +112,9 @@ internal sealed partial class RocksStateStore
                     );
                 }
 
-                (last, skipped, seeks) = (key, now, 0);
+                last = key;
+                skipped = now;
+                seeks = 0;
             }
         }
 
@@ -155,8 +160,10 @@ internal sealed partial class RocksStateStore
             for (var next = first; next is not null; limit = IteratorBytes, reading.SetFillCache(false))
             {
                 using var iterator = store._database.NewIterator(null, reading);
-                var (began, bytes) = (Stopwatch.GetTimestamp(), 0L);
-                var (start, last) = (next, default(byte[]));
+                var began = Stopwatch.GetTimestamp();
+                var bytes = 0L;
+                var start = next;
+                var last = default(byte[]);
                 iterator.Seek(start);
                 store._speed.OnRead(began);
                 for (next = null; iterator.Valid(); iterator.Next())
@@ -168,7 +175,8 @@ internal sealed partial class RocksStateStore
                     }
 
                     store._reclaimer.OnRead();
-                    var (key, value) = (iterator.GetKeySpan()[StateKeys.PrefixSize..].ToArray(), iterator.Value());
+                    var key = iterator.GetKeySpan()[StateKeys.PrefixSize..].ToArray();
+                    var value = iterator.Value();
                     bytes += StateKeys.PrefixSize + key.Length + value.Length;
                     last = key;
                     yield return new StateRow(key, value);

@@ -80,7 +80,9 @@ internal sealed class RowArena
     {
         var isWorthKeeping = _bytes.Length <= Math.Clamp(4L * Length, AlwaysKept, MaxKept);
         _large.Clear();
-        (Length, _keyCount, _order) = (0, 0, null);
+        Length = 0;
+        _keyCount = 0;
+        _order = null;
         return isWorthKeeping;
     }
 

@@ -128,8 +128,10 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
 
     private void CompactIfDue()
     {
-        var (start, files) = (_clock.Elapsed, ReadFiles());
-        var (written, freed) = (Interlocked.Exchange(ref _written, 0), Interlocked.Exchange(ref _freed, 0));
+        var start = _clock.Elapsed;
+        var files = ReadFiles();
+        var written = Interlocked.Exchange(ref _written, 0);
+        var freed = Interlocked.Exchange(ref _freed, 0);
         var reads = Interlocked.Exchange(ref _reads, 0);
         if (_policy.IsDue(start, files, written, freed, Room, LeastFilesInStep * options.StateFileBytes, reads))
         {
@@ -164,13 +166,15 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
     /// <summary>Bytes of the files between two prefixes, roughly. The caller must have entered the gate.</summary>
     public unsafe long Measure(byte[] first, byte[] end)
     {
-        var (length, bytes) = ((nuint)StateKeys.PrefixSize, 0L);
+        var length = (nuint)StateKeys.PrefixSize;
+        var bytes = 0L;
         fixed (
             byte* from = first,
                 to = end
         )
         {
-            var (starts, ends) = ((nint)from, (nint)to);
+            var starts = (nint)from;
+            var ends = (nint)to;
             Native.Instance.rocksdb_approximate_sizes(
                 database.Handle,
                 1,
@@ -224,7 +228,10 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
     {
         var native = Native.Instance;
         var deletions = database.GetProperty("rocksdb.num-deletes-active-mem-table");
-        var (bytes, rows, oldRows, lastLevel) = (0L, long.Parse(deletions, CultureInfo.InvariantCulture), 0L, 1);
+        var bytes = 0L;
+        var rows = long.Parse(deletions, CultureInfo.InvariantCulture);
+        var oldRows = 0L;
+        var lastLevel = 1;
         var files = native.rocksdb_livefiles(database.Handle);
         try
         {

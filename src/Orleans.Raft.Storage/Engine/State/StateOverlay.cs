@@ -113,7 +113,8 @@ internal sealed class StateOverlay
             }
 
             // Rows are added before they are counted, so all that is counted here is taken below.
-            (_taken, _isUrgent) = (_added, false);
+            _taken = _added;
+            _isUrgent = false;
         }
 
         foreach (var (generation, pending) in _generations)
@@ -145,10 +146,12 @@ internal sealed class StateOverlay
         TaskCompletionSource? room = null;
         lock (_signal)
         {
-            (_written, _bytes) = (_taken, _bytes - bytes);
+            _written = _taken;
+            _bytes = _bytes - bytes;
             if (_bytes <= MaxBytes / 2)
             {
-                (room, _room) = (_room, null);
+                room = _room;
+                _room = null;
             }
 
             foreach (var (number, done) in _drains)
@@ -180,7 +183,9 @@ internal sealed class StateOverlay
     {
         lock (_signal)
         {
-            (_isClosed, _isEnded, _failure) = (true, true, failure);
+            _isClosed = true;
+            _isEnded = true;
+            _failure = failure;
             _room?.SetException(failure);
             _room = null;
             _drains.ForEach(drain => drain.Done.SetException(failure));

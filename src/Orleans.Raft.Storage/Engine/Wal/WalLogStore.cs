@@ -51,7 +51,8 @@ internal sealed class WalLogStore : ILogStore
 
     private WalLogStore(IFileSystem files, LogStoreSettings settings, RaftEngineOptions options, TimeProvider time)
     {
-        (_options, _time) = (options, time);
+        _options = options;
+        _time = time;
         _ballast = options.HasBallast ? new Ballast(files, settings.Directory) : null;
         _ballast?.ReleaseIfNeeded();
         var opener = new WalOpener(files, settings.Directory, options);
@@ -302,7 +303,8 @@ internal sealed class WalLogStore : ILogStore
     {
         if (_log.Segments.LastId is var last && last != _activeSegment)
         {
-            (_activeSegment, _activeSince) = (last, _time.GetTimestamp());
+            _activeSegment = last;
+            _activeSince = _time.GetTimestamp();
         }
 
         return _time.GetElapsedTime(_activeSince) >= _options.QuietTime;

@@ -154,7 +154,8 @@ internal sealed class WalRecovery(
 
     private bool TryUseIndex(int i, ref long next)
     {
-        var (segment, listed) = (segments[i], manifest.Segments[i]);
+        var segment = segments[i];
+        var listed = manifest.Segments[i];
         if (
             !listed.IsSealed
             || (next != 0 && listed.FirstSequence != next)

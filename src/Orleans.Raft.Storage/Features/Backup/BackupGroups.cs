@@ -44,7 +44,8 @@ internal sealed class BackupGroups(BackupSilo silo)
         var query = SplitCodec.Encode(new SplitQuery { View = ByteString.CopyFrom(mark.ToByteArray()) });
         foreach (var marked in groups.Where(id => silo.Local.HasSlots(id.Name)).GroupBy(static id => id.Name))
         {
-            var (first, slots) = ((await silo.Local.Groups.FindFamilyAsync(marked.Key, cancellationToken)).Groups, 0);
+            var first = (await silo.Local.Groups.FindFamilyAsync(marked.Key, cancellationToken)).Groups;
+            var slots = 0;
             await Parallel.ForEachAsync(marked, cancellationToken, async (id, stopping) =>
             {
                 // The state machine of a provider with a backing storage knows no splits.

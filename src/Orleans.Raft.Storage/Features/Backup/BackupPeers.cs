@@ -128,7 +128,8 @@ internal sealed class BackupPeers(BackupSilo silo)
     {
         if (IncrementName.Parse(BackupNames.Require(name)) is { } increment)
         {
-            (name, id) = (increment.Base, null);
+            name = increment.Base;
+            id = null;
         }
 
         // The own sink is asked for this one name, because a listing of a slow sink may time out.
@@ -344,7 +345,8 @@ internal sealed class BackupPeers(BackupSilo silo)
 
     private async Task<BackupAnswer> ReadHereAsync(BackupRequest request, CancellationToken cancellationToken)
     {
-        var (backup, file) = (BackupNames.Require(request.Backup), BackupNames.Require(request.File));
+        var backup = BackupNames.Require(request.Backup);
+        var file = BackupNames.Require(request.File);
         await using var stream = await silo.RequireSink().OpenReadAsync(backup, file, cancellationToken);
         if (stream is null)
         {

@@ -224,7 +224,9 @@ internal sealed class BackupRun(
 
     private async Task<(BackupMoment? Moment, string? Failure)> TryMarkAsync(CancellationToken cancellationToken)
     {
-        (BackupMoment? moment, string? failure, var isUsed) = (null, null, false);
+        BackupMoment? moment = null;
+        string? failure = null;
+        var isUsed = false;
         try
         {
             _groups = await _owners.ListAsync(cancellationToken);
@@ -281,7 +283,8 @@ internal sealed class BackupRun(
 
     private async Task<string[]> FindElsewhereAsync(CancellationToken cancellationToken)
     {
-        var (notes, names) = (silo.Ledger.Known, new List<string>());
+        var notes = silo.Ledger.Known;
+        var names = new List<string>();
         foreach (var family in silo.Families.Where(notes.IsElsewhere))
         {
             // Records that the family had before it declared its first move are its own.
@@ -388,7 +391,8 @@ internal sealed class BackupRun(
                 .Select(id => _owners.Open(id, mark, step?.Previous?.Round, _elsewhere.Contains(id.Name), SlotsOf(id))),
         ];
         var left = new RemainingTime(silo.Time);
-        var (before, message) = (_done, $"Saving the {family.Kind} of '{family.Name}'.");
+        var before = _done;
+        var message = $"Saving the {family.Kind} of '{family.Name}'.";
         var producing = family.WriteAsync(writer.AsStream(leaveOpen: true), groups, Report, cancellationToken);
 
         // The pipe ends only after the task has, so that a sink's failure can be told from the family's.

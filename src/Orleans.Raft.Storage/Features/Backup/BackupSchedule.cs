@@ -16,7 +16,9 @@ internal static class BackupSchedule
     /// <summary>Whether a silo should claim a backup, after one that has ended.</summary>
     public static bool IsDue(BackupClaim last, string silo, DateTimeOffset now, RaftBackupOptions options)
     {
-        var (interval, period, isOwn) = (options.Interval!.Value, PeriodOf(now, options), last.Silo == silo);
+        var interval = options.Interval!.Value;
+        var period = PeriodOf(now, options);
+        var isOwn = last.Silo == silo;
         if (last.Ended > now + interval + MaxRetryPause)
         {
             // That silo's clock was wrong. Waiting for its time to come might take years.

@@ -52,7 +52,9 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Clai
     {
         using var limit = new CancellationTokenSource(Silo.Options.Timeout, Silo.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stopping, limit.Token);
-        var (name, backup, failure) = (BackupNames.New(Silo.Time.GetUtcNow()), default(RaftBackup), default(string));
+        var name = BackupNames.New(Silo.Time.GetUtcNow());
+        var backup = default(RaftBackup);
+        var failure = default(string);
         var undeleted = own.Undeleted;
         var step = IncrementInterval is null ? null : new ChainStep(Silo, previous: null, own);
         try
@@ -72,7 +74,8 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Clai
                 : Shorten(exception);
         }
 
-        var (now, link) = (Silo.Time.GetUtcNow(), backup is null ? null : step?.LinkOf(backup));
+        var now = Silo.Time.GetUtcNow();
+        var link = backup is null ? null : step?.LinkOf(backup);
         await Silo.Ledger.ChangeAsync(
             notes =>
                 notes.Claim == own
@@ -112,7 +115,8 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Clai
         CancellationToken cancellationToken
     )
     {
-        var (sink, failure) = (Silo.RequireSink(), default(Exception));
+        var sink = Silo.RequireSink();
+        var failure = default(Exception);
         try
         {
             var cluster = (await Silo.RequireLevelAsync(cancellationToken)).Cluster;

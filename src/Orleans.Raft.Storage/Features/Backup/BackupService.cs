@@ -214,11 +214,13 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         CancellationToken cancellationToken
     )
     {
-        var (began, retired) = (silo.Time.GetUtcNow(), silo.Ledger.Known.Check?.Find(name)?.Retired);
+        var began = silo.Time.GetUtcNow();
+        var retired = silo.Ledger.Known.Check?.Find(name)?.Retired;
         try
         {
             var backup = await sink.CheckAsync(name, keys, progress, cancellationToken);
-            var (isFull, wasDamaged) = (backup.Increment is null, silo.Ledger.Known.IsDamaged(name));
+            var isFull = backup.Increment is null;
+            var wasDamaged = silo.Ledger.Known.IsDamaged(name);
             var isOwn = isFull && backup.Cluster == silo.Cluster;
             await (
                 isOwn || silo.Ledger.Known.FaultOf(IncrementName.BaseOf(name)) is not null
@@ -330,7 +332,8 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         copies = await listing.DescribeAsync(name, cancellationToken) is { Chain: not null } own
             ? copies.Append(own)
             : copies;
-        var (notes, now) = (await silo.Ledger.ReadAsync(cancellationToken), silo.Time.GetUtcNow());
+        var notes = await silo.Ledger.ReadAsync(cancellationToken);
+        var now = silo.Time.GetUtcNow();
         foreach (
             var backup in copies.Where(one =>
                 one.Problem is null && one.Cluster == silo.Opened.Catalog.Current?.Cluster
@@ -424,7 +427,8 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     {
         if (silo.Options.IncrementInterval is { } interval && silo.Opened.Catalog.Current is not null)
         {
-            var (chain, uptime) = (silo.Ledger.Known.ChainOrNone, silo.Time.GetElapsedTime(_started));
+            var chain = silo.Ledger.Known.ChainOrNone;
+            var uptime = silo.Time.GetElapsedTime(_started);
             yield return new(
                 IncrementSchedule.WhyOverdue(chain, silo.Time.GetUtcNow(), uptime, interval) is null ? 0 : 1
             );

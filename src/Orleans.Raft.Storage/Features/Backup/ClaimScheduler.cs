@@ -56,7 +56,8 @@ internal abstract class ClaimScheduler(BackupSilo silo, BackupPeers peers)
 
     private async Task RunOnceAsync(CancellationToken stopping)
     {
-        var (known, now) = (silo.Ledger.Known, silo.Time.GetUtcNow());
+        var known = silo.Ledger.Known;
+        var now = silo.Time.GetUtcNow();
         var last = ClaimOf(known);
         _seen = last == _seen.Claim ? _seen : (last, silo.Time.GetTimestamp());
         if (

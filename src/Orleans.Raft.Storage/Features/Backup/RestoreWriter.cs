@@ -75,7 +75,9 @@ internal sealed class RestoreWriter(
     {
         // The manifests also count the records that later links replace.
         var listed = backup.Parts.Take(_finished.Count).Sum(static one => one.Records);
-        var (before, skipped, written) = (_finished.Sum(static one => one.Records), 0L, 0L);
+        var before = _finished.Sum(static one => one.Records);
+        var skipped = 0L;
+        var written = 0L;
         var family = silo.Families.First(one => one.Name == part.Name);
         await family.RestoreAsync(records.SkipWhile(_ => TrySkip()), OnWrittenAsync, ApproveAsync, cancellationToken);
         return skipped + written;
@@ -105,7 +107,8 @@ internal sealed class RestoreWriter(
                 _nextCheckpoint = Deadline.After(CheckpointInterval, silo.Time);
             }
 
-            var (done, message) = (listed + skipped + written, $"Restoring the {part.Kind} of '{part.Name}'.");
+            var done = listed + skipped + written;
+            var message = $"Restoring the {part.Kind} of '{part.Name}'.";
             progress?.Report(new(done, _total, message) { TimeLeft = _left.After(done, _total) });
         }
 

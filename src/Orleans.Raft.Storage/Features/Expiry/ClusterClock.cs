@@ -103,9 +103,11 @@ internal sealed class ClusterClock(TimeProvider time, Func<ClockPoll> poll)
 
     private async Task<Sample> CollectAsync()
     {
-        var (began, own) = (time.GetTimestamp(), time.GetUtcNow());
+        var began = time.GetTimestamp();
+        var own = time.GetUtcNow();
         var (answers, majority) = poll();
-        var (waiting, readings) = (answers.ToList(), new List<DateTimeOffset>());
+        var waiting = answers.ToList();
+        var readings = new List<DateTimeOffset>();
         while (waiting.Count > 0 && ClockBounds.Of(readings, majority) is not { AreClose: true })
         {
             var answer = await Task.WhenAny(waiting);

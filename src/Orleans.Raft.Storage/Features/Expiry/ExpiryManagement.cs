@@ -70,7 +70,8 @@ internal sealed class ExpiryManagement(IServiceProvider services, ExpiryPause pa
             StateName = expiry.Declared.StateName,
             ExpireAfter = expiry.Declared.Lifetime!.Value,
         };
-        var (first, second) = (TermAfter(TimeSpan.Zero), TermAfter(within));
+        var first = TermAfter(TimeSpan.Zero);
+        var second = TermAfter(within);
         var reader = services.GetRequiredKeyedService<IIndexReader>(provider);
         try
         {

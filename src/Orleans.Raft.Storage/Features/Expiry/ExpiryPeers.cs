@@ -77,7 +77,8 @@ internal sealed class ExpiryPeers(
         var answer = new ExpiryAnswer();
         for (var position = 0; position < request.GrainKeys.Count; position++)
         {
-            var (type, key) = (request.GrainTypes[position], request.GrainKeys[position]);
+            var type = request.GrainTypes[position];
+            var key = request.GrainKeys[position];
             if (activations.IsActive(new GrainId(new GrainType(type.ToByteArray()), new IdSpan(key.ToByteArray()))))
             {
                 answer.Active.Add(position);

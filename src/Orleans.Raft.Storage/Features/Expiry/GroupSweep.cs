@@ -86,7 +86,8 @@ internal sealed partial class GroupSweep(
         {
             if (_nextPass is { HasPassed: true })
             {
-                (_cursor, _nextPass) = (default, null);
+                _cursor = default;
+                _nextPass = null;
             }
 
             if (_cursor.IsEmpty && expiry.Declared.CountsFromLastWrite)

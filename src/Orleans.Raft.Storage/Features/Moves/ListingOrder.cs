@@ -19,7 +19,8 @@ internal static class ListingOrder
     )
     {
         await using var states = move.ListAsync(cancellationToken).GetAsyncEnumerator(cancellationToken);
-        var (part, next) = (new PriorityQueue<RaftStateId, int>(), states.MoveNextAsync().AsTask());
+        var part = new PriorityQueue<RaftStateId, int>();
+        var next = states.MoveNextAsync().AsTask();
         var filling = default(Deadline);
         try
         {

@@ -65,7 +65,8 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 
         LogPhase(move.Logger, move.Provider, note.Phase, move.Other.Name);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        var (work, deadline) = (InsistAsync(note, ending.Token), Deadline.After(SwitchLimit, move.Time));
+        var work = InsistAsync(note, ending.Token);
+        var deadline = Deadline.After(SwitchLimit, move.Time);
         try
         {
             while (!await work.CompletesWithinAsync(Interval, move.Time, stopping) && Drives(note))
@@ -81,7 +82,10 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
         finally
         {
             await ending.CancelAsync();
-            (_copy, _failedCopy, _failure, _stuck) = (null, null, null, null);
+            _copy = null;
+            _failedCopy = null;
+            _failure = null;
+            _stuck = null;
         }
 
         peers.Announce();
@@ -165,7 +169,8 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
             await move.Groups.SweepAsync(gate, [MoveRows.Records], cancellationToken);
         }
 
-        var (probe, skipped) = (new StorageProbe(move, "copy"), 0L);
+        var probe = new StorageProbe(move, "copy");
+        var skipped = 0L;
         await pass.VisitListedAsync(
             ListingOrder.BySlotAsync(move, cancellationToken),
             note.IsOutward ? move.Transfer.RequireKnownAsync : CopyExactAsync,

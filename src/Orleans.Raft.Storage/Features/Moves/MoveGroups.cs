@@ -130,7 +130,8 @@ internal sealed class MoveGroups(GroupRouter router)
     /// <summary>Sends a message to the group that owns its slot.</summary>
     public async Task<MoveAnswer> SendAsync(MoveMessage message, CancellationToken cancellationToken)
     {
-        var (owners, bytes) = (await router.OwnersAsync(cancellationToken), message.Encode());
+        var owners = await router.OwnersAsync(cancellationToken);
+        var bytes = message.Encode();
         for (SlotWait? wait = null; ; )
         {
             var group = owners[message.Slot];
@@ -151,12 +152,10 @@ internal sealed class MoveGroups(GroupRouter router)
 
     private static MovedRecord RecordOf(StateLocation location, MoveAnswer answer)
     {
-        var (record, pending, mirrored, unlisted) = (
-            answer.Parts[0],
-            answer.Parts[1],
-            answer.Parts[2],
-            answer.Parts[3]
-        );
+        var record = answer.Parts[0];
+        var pending = answer.Parts[1];
+        var mirrored = answer.Parts[2];
+        var unlisted = answer.Parts[3];
         return new(
             location,
             answer.Gate,

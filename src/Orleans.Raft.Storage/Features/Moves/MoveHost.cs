@@ -19,7 +19,10 @@ internal sealed class MoveHost
     public MoveHost(ProviderMove move)
     {
         var peers = move.Peers;
-        (Move, Management, _driver, _mirror) = (move, new(move, peers), new(move, peers), new(move));
+        Move = move;
+        Management = new(move, peers);
+        _driver = new(move, peers);
+        _mirror = new(move);
     }
 
     public ProviderMove Move { get; }
@@ -126,7 +129,8 @@ internal sealed class MoveHost
     // The causes may name grains, so only the move's own status has them.
     private IEnumerable<Finding> Report()
     {
-        var (provider, other) = ($"'{Move.Provider}'", $"'{Move.Other.Name}'");
+        var provider = $"'{Move.Provider}'";
+        var other = $"'{Move.Other.Name}'";
         if (Move.Watch.Finding is var (cause, failsCalls, _))
         {
             var text = $"The move of {provider} is stuck, because {cause}.";

@@ -27,7 +27,8 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     /// <inheritdoc/>
     public async Task<RaftMoveStatus> GetStatusAsync(CancellationToken cancellationToken = default)
     {
-        var (note, silos) = (await move.ReadNoteAsync(cancellationToken), await peers.AskAsync());
+        var note = await move.ReadNoteAsync(cancellationToken);
+        var silos = await peers.AskAsync();
         var copy = silos.Select(static one => one.Activity?.Copy).FirstOrDefault(static one => one is not null);
         var hasRows = note.Phase is RaftMovePhase.Moving or RaftMovePhase.Returning;
         var skipped = hasRows ? note.Skipped : 0;
@@ -208,7 +209,8 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         ArgumentNullException.ThrowIfNull(ending);
         ArgumentOutOfRangeException.ThrowIfNegative(ending.AcceptedLosses);
         await RequireLevelAsync(cancellationToken);
-        var (note, report) = (await AwaitSwitchAsync(cancellationToken), new RaftMoveReport());
+        var note = await AwaitSwitchAsync(cancellationToken);
+        var report = new RaftMoveReport();
         var isOutward = note.Phase is RaftMovePhase.Moving ? note.IsOutward : move.Declared.IsOutward;
         var check = new MoveCheck(move, note, progress);
         var goal = isOutward == ending.GoesBack ? RaftMovePhase.InRaft : RaftMovePhase.InOther;
@@ -448,7 +450,9 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     // Waits for as long as the mirror gains. Under a load it never catches up, but it is faster once calls wait.
     private async Task CatchUpAsync(MoveNote note, CancellationToken cancellationToken)
     {
-        var (least, deadline, longest) = (int.MaxValue, default(Deadline), Deadline.After(StepLimit, move.Time));
+        var least = int.MaxValue;
+        var deadline = default(Deadline);
+        var longest = Deadline.After(StepLimit, move.Time);
         do
         {
             await move.Other.RequireOfMoveAsync((ulong)note.FirstEpoch, cancellationToken);
@@ -458,7 +462,8 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             // Beyond the largest count, a gain cannot be seen.
             if (pending < least - (least / 10) || (pending == RaftMoveStatus.MaxCount && works && !longest.HasPassed))
             {
-                (least, deadline) = (pending, Deadline.After(PatienceFor(pending), move.Time));
+                least = pending;
+                deadline = Deadline.After(PatienceFor(pending), move.Time);
             }
         } while (!deadline.HasPassed && move.Note.Epoch == note.Epoch);
     }

@@ -61,7 +61,8 @@ internal sealed partial class MoveMirror(ProviderMove move)
         var longest = isCopying ? LongestDuringCopy : LongestRest;
         var yielding = Deadline.After(isCopying && !_isWanted ? longest : TimeSpan.Zero, move.Time);
         _isWanted = false;
-        var (isReturning, began) = (note.Phase is RaftMovePhase.Returning, move.Time.GetTimestamp());
+        var isReturning = note.Phase is RaftMovePhase.Returning;
+        var began = move.Time.GetTimestamp();
         var pass = new MovePass(move)
         {
             Parallelism = isReturning ? ReturningParallelism : MovePass.DefaultParallelism,
@@ -94,7 +95,8 @@ internal sealed partial class MoveMirror(ProviderMove move)
 
         async Task<StateVisit> YieldingAsync(RaftStateId id, StateClass type, CancellationToken token)
         {
-            var (since, visit) = (move.Time.GetTimestamp(), await MirrorAsync(id, type, token));
+            var since = move.Time.GetTimestamp();
+            var visit = await MirrorAsync(id, type, token);
             await move.RestAsync(since, () => yielding.HasPassed || _isWanted || move.Note != note, token);
             return visit;
         }

@@ -75,7 +75,8 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
             var cause = problem.State is { } state
                 ? problem.Reason.Replace(state, "…", StringComparison.Ordinal)
                 : problem.Reason;
-            var (count, hasRoom) = (_causes.GetValueOrDefault(cause) + 1, all.Problems.Count < MaxProblems);
+            var count = _causes.GetValueOrDefault(cause) + 1;
+            var hasRoom = all.Problems.Count < MaxProblems;
             if (hasRoom || count > 1)
             {
                 _causes[cause] = count;

@@ -81,7 +81,8 @@ internal sealed partial class MoveWatch(ProviderMove move)
 
     private async Task RunRoundAsync(CancellationToken cancellationToken)
     {
-        var (note, leads) = (move.Note, move.Local.IsOpen && move.Local.Opened.Control.IsLeader);
+        var note = move.Note;
+        var leads = move.Local.IsOpen && move.Local.Opened.Control.IsLeader;
         if (note is { Epoch: 0, Phase: RaftMovePhase.InOther } && !_isRecorded)
         {
             _isRecorded = await move.TryRecordAsync(cancellationToken);
@@ -111,13 +112,15 @@ internal sealed partial class MoveWatch(ProviderMove move)
 
     private async Task CountAsync(MoveNote note, CancellationToken cancellationToken)
     {
-        var (id, row) = (Row, await CheckAsync(note, cancellationToken));
+        var id = Row;
+        var row = await CheckAsync(note, cancellationToken);
         if (!Interlocked.Exchange(ref _hasMirrored, false))
         {
             return;
         }
 
-        var (next, isWritten) = (new Counter(note.FirstEpoch, CountIn(row) + 1), false);
+        var next = new Counter(note.FirstEpoch, CountIn(row) + 1);
+        var isWritten = false;
         row.State = new() { Turn = next.Count };
         try
         {

@@ -50,14 +50,20 @@ internal sealed class ProviderMove
         IServiceProvider services
     )
     {
-        (Provider, Options, Declared, _services) = (provider, options, options.Move!, services);
+        Provider = provider;
+        Options = options;
+        Declared = options.Move!;
+        _services = services;
         (Router, Serializers, Foreign) = parts;
-        (Local, Ledger) = (services.GetRequiredService<LocalRaft>(), services.GetRequiredService<ClusterLedger>());
+        Local = services.GetRequiredService<LocalRaft>();
+        Ledger = services.GetRequiredService<ClusterLedger>();
         Logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(LogCategories.Moves);
         var other = services.GetRequiredKeyedService<IGrainStorage>(Declared.OtherProvider);
         Other = new(Declared.OtherProvider, other, provider, Time);
-        (Groups, Classes) = (new(Router), new(provider, Declared, services));
-        (Inserts, Watch) = (new(this), new(this));
+        Groups = new(Router);
+        Classes = new(provider, Declared, services);
+        Inserts = new(this);
+        Watch = new(this);
         Held = new(this, services.GetService<IGrainContextAccessor>());
         Transfer = new(this, services.GetRequiredService<Serialization.Serializers.IActivatorProvider>());
     }

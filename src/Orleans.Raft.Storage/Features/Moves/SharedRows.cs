@@ -35,7 +35,8 @@ internal sealed partial class SharedRows(ProviderMove move, StorageProbe probe)
                 var owners = new Dictionary<UInt128, UInt128>();
                 await foreach (var id in RecordsAsync(cancellationToken))
                 {
-                    var (row, own) = (folding.HashOf(id), default(KeyFolding).HashOf(id));
+                    var row = folding.HashOf(id);
+                    var own = default(KeyFolding).HashOf(id);
                     if (row % passes == pass && !owners.TryAdd(row, own) && owners[row] != own)
                     {
                         shared.Add(row);

@@ -71,8 +71,10 @@ internal sealed class StateClasses(string provider, RaftMove move, IServiceProvi
 
     private static RaftException Unknown(RaftStateId id)
     {
-        var (type, name) = ($"{id.GrainId.Type}", id.StateName);
-        var (rule, declare) = (nameof(RaftMove.WithOwners), nameof(RaftMove.WithState));
+        var type = $"{id.GrainId.Type}";
+        var name = id.StateName;
+        var rule = nameof(RaftMove.WithOwners);
+        var declare = nameof(RaftMove.WithState);
         return new(
             type.Contains(Alternative, StringComparison.Ordinal)
                 ? $"The row does not tell whether its grain type is {type}. For each type of this provider, say which "

@@ -25,7 +25,8 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
 
         async Task<KeyFolding> FindAsync()
         {
-            var (id, type) = (move.Other.RowOf($"0ab+a_{user}"), StateClass.Of<MoveMarker>());
+            var id = move.Other.RowOf($"0ab+a_{user}");
+            var type = StateClass.Of<MoveMarker>();
             var stored = await StoreAsync(id, type, new MoveMarker(), cancellationToken);
             var folding = new KeyFolding(
                 await ExistsAsync(
@@ -45,7 +46,8 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
 
         async Task<bool> ReplacesBackslashAsync()
         {
-            var (id, type) = (move.Other.RowOf($"slash\\{user}"), StateClass.Of<MoveMarker>());
+            var id = move.Other.RowOf($"slash\\{user}");
+            var type = StateClass.Of<MoveMarker>();
             var stored = await StoreAsync(id, type, new MoveMarker(), cancellationToken);
             var replaces = await TryFindAsync(move.Other.RowOf($"slash/{user}"), cancellationToken) is true;
             await ClearAsync(id, type, stored, cancellationToken);
@@ -86,7 +88,8 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
     /// <summary>Requires that no state so far would have the same row. A cleared one counts, since it clears the row.</summary>
     public async Task RequireOwnRowAsync(RaftStateId id, CancellationToken cancellationToken)
     {
-        var (folding, own) = (await FindFoldingAsync(cancellationToken), default(KeyFolding).HashOf(id));
+        var folding = await FindFoldingAsync(cancellationToken);
+        var own = default(KeyFolding).HashOf(id);
         if (folding != default && _owners.GetOrAdd(folding.HashOf(id), own) != own)
         {
             throw new RaftException(

@@ -25,10 +25,8 @@ internal sealed class UndeclaredMove(string provider, IServiceProvider services)
                     and var note
         )
         {
-            var (text, remedy) = (
-                $"The move of '{provider}' is not declared on {local.Silo}",
-                Remedies.MoveUndeclared(provider)
-            );
+            var text = $"The move of '{provider}' is not declared on {local.Silo}";
+            var remedy = Remedies.MoveUndeclared(provider);
             yield return note.Phase is RaftMovePhase.Moving
                 ? Finding.Degraded($"{text}, which therefore neither copies nor mirrors states.", remedy)
                 : Finding.Unavailable($"{text}, where calls fail because another storage has the states.", remedy);

@@ -88,7 +88,8 @@ internal sealed partial class MovingReminderTable(
     // Orleans gives up on a silo's reminders after a few errors, so failures are retried here.
     private async Task MoveAsync()
     {
-        var (goal, stopping) = (IsOutward ? RaftMovePhase.InOther : RaftMovePhase.InRaft, _stopping.Token);
+        var goal = IsOutward ? RaftMovePhase.InOther : RaftMovePhase.InRaft;
+        var stopping = _stopping.Token;
         for (var pauses = 0; ; pauses++)
         {
             try
@@ -140,10 +141,8 @@ internal sealed partial class MovingReminderTable(
             return;
         }
 
-        var (wanted, present) = (
-            await ReadAsync(source, cancellationToken),
-            await ReadAsync(target, cancellationToken)
-        );
+        var wanted = await ReadAsync(source, cancellationToken);
+        var present = await ReadAsync(target, cancellationToken);
         if (note is null && present.Count > 0 && (!IsOutward || wanted.Count == 0))
         {
             throw new RaftException(

@@ -65,7 +65,8 @@ public static class RaftReminderHostingExtensions
     {
         const string Source = nameof(RaftReminderOptions);
         var options = services.GetRequiredService<IOptionsMonitor<RaftReminderOptions>>().CurrentValue;
-        var (refresh, longest) = (options.RefreshTimeout, TimeSpan.FromMinutes(5));
+        var refresh = options.RefreshTimeout;
+        var longest = TimeSpan.FromMinutes(5);
         RowFamilyRegistration.Check(Source, nameof(options.RefreshTimeout), refresh, TimeSpan.Zero, longest);
         return new(Source, options.Groups, options.ReplicationFactor, options.RequestTimeout);
     }

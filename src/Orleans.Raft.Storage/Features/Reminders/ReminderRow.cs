@@ -32,8 +32,11 @@ internal readonly record struct ReminderRow(Guid ETag, DateTime StartAt, TimeSpa
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out ReminderRow row)
     {
         var reader = new ByteReader(bytes);
-        var (format, tag) = (reader.Byte(), reader.Guid());
-        var (start, kind, period) = (reader.UInt64(), reader.Byte(), unchecked((long)reader.UInt64()));
+        var format = reader.Byte();
+        var tag = reader.Guid();
+        var start = reader.UInt64();
+        var kind = reader.Byte();
+        var period = unchecked((long)reader.UInt64());
         var isRow =
             !reader.IsBroken
             && format == Format

@@ -35,7 +35,8 @@ internal sealed partial class SiloStreamAdapter
 
     public SiloStreamAdapter(IServiceProvider services, StreamQueues queues)
     {
-        (_services, _queues) = (services, queues);
+        _services = services;
+        _queues = queues;
         _serializer = services.GetRequiredService<Serializer>();
         _logger = services.GetSummarizedLog<SiloStreamAdapter>();
         var silo = services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
@@ -47,7 +48,8 @@ internal sealed partial class SiloStreamAdapter
         );
         _watch = new SubscriptionWatch(queues.Name, silo, OnSubscriptionEvent);
         services.GetRequiredService<StreamMetrics>().Add(queues);
-        var (abandoned, stopping) = (new AbandonedRegistrations(services, queues, _logger), _stopping.Token);
+        var abandoned = new AbandonedRegistrations(services, queues, _logger);
+        var stopping = _stopping.Token;
         Task.Run(() => abandoned.RunAsync(stopping), stopping).Ignore();
         var stalls = new QueueWatch(queues, queue => _agents.GetValueOrDefault(queue), _logger);
         Task.Run(() => stalls.RunAsync(stopping), stopping).Ignore();

@@ -17,7 +17,10 @@ internal sealed class StreamQueue
 
     public StreamQueue(RowFamily family, LocalRaft raft, int index, QueueLimits limits, Func<int> featureLevel)
     {
-        (_family, _raft, _limits, _featureLevel) = (family, raft, limits, featureLevel);
+        _family = family;
+        _raft = raft;
+        _limits = limits;
+        _featureLevel = featureLevel;
         Id = new RaftGroupId(family.Name, index);
         Keys = QueueKeys.Of(index, limits.Queues);
         Local = new LocalQueue(Keys, () => Replica?.Rows);

@@ -89,15 +89,13 @@ internal sealed partial class BackedStateMachine
             return answer;
         }
 
-        var (page, bytes) = (
-            new ChangePage
-            {
-                Index = facts.Index,
-                Next = facts.Next,
-                IsLast = facts.IsLast,
-            },
-            0L
-        );
+        var page = new ChangePage
+        {
+            Index = facts.Index,
+            Next = facts.Next,
+            IsLast = facts.IsLast,
+        };
+        var bytes = 0L;
         answer.Page = page;
         foreach (var chunk in facts.Rows.Chunk(Parallelism))
         {

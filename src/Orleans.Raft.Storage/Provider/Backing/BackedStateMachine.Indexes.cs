@@ -11,7 +11,8 @@ internal sealed partial class BackedStateMachine
     {
         var (page, index) = place.Rows.AtOneMoment(now =>
         {
-            var (facts, layout) = (_machine.Facts.Of(now), _machine.Layout);
+            var facts = _machine.Facts.Of(now);
+            var layout = _machine.Layout;
             var definition = IndexReads.Read(now, facts, layout, new IndexRead(IndexReadKind.Definition, read.Index));
             return (IndexReads.Read(now, facts, layout, read), definition.Index);
         });
@@ -48,7 +49,8 @@ internal sealed partial class BackedStateMachine
         bool areStates
     )
     {
-        var (filled, bytes) = (new List<IndexedRecord>(), 0L);
+        var filled = new List<IndexedRecord>();
+        var bytes = 0L;
         foreach (var some in records.Chunk(Parallelism))
         {
             var found = await Task.WhenAll(some.Select(FindAsync)).ConfigureAwait(false);

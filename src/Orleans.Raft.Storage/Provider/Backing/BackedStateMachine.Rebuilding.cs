@@ -217,7 +217,11 @@ internal sealed partial class BackedStateMachine
     private async Task<TimeSpan?> TryRebuildAsync(ReplicaPlace place)
     {
         var started = time.GetTimestamp();
-        var (rows, rebuilt, missing, unread, unanswered) = (0, 0, 0, 0, 0);
+        var rows = 0;
+        var rebuilt = 0;
+        var missing = 0;
+        var unread = 0;
+        var unanswered = 0;
         var missed = new ConcurrentDictionary<byte[], bool>(KeyComparer.Instance);
         var after = RecordRow.KeyOf(default);
         while (RowsAfter(place, after) is { Length: > 0 } keys)

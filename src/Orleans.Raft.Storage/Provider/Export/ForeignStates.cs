@@ -39,7 +39,8 @@ internal sealed partial class ForeignStates(
         CancellationToken cancellationToken
     )
     {
-        var (stateName, doubts) = (source.StateName, new ConcurrentDictionary<GrainType, string?>());
+        var stateName = source.StateName;
+        var doubts = new ConcurrentDictionary<GrainType, string?>();
         var counts = await ImportRun.RunAsync(grains, CopyAsync, progress, cancellationToken);
         if (counts.Read > 0 && counts.Absent == counts.Read)
         {

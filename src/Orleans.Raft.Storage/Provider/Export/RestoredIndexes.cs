@@ -35,7 +35,8 @@ internal sealed class RestoredIndexes(IndexGroups groups, LocalIndexes indexes, 
         CancellationToken cancellationToken
     )
     {
-        var (states, now) = (new List<RestoredState>(), default(TermList?));
+        var states = new List<RestoredState>();
+        var now = default(TermList?);
         foreach (var record in records)
         {
             var own = (groups.KnowLongValues ? indexes.Of(record.GrainId.Type, record.StateName) : null) ?? [];

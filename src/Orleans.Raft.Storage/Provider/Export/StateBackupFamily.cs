@@ -68,7 +68,8 @@ internal sealed class StateBackupFamily(
     {
         await foreach (var page in ChangePages.ReadAsync(group, since, cancellationToken))
         {
-            var (records, existing) = (new List<RaftStateRecord>(), new List<KeyedRecord>());
+            var records = new List<RaftStateRecord>();
+            var existing = new List<KeyedRecord>();
             foreach (var row in page.Rows)
             {
                 var key = row.Key.Memory[1..];
@@ -143,7 +144,8 @@ internal sealed class StateBackupFamily(
         // An existing state is from an earlier run, or from a writer that did not know the backup's state.
         async Task<bool> IsStrayAsync()
         {
-            var (grain, state) = (record.GrainId, record.StateName);
+            var grain = record.GrainId;
+            var state = record.StateName;
             var found = await catalog.ReadAsync(grain, state, RaftReadOptions.Linearizable, cancellationToken);
             if (found is not null && found.Payload.Span.SequenceEqual(record.Payload.Span))
             {

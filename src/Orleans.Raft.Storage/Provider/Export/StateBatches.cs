@@ -20,7 +20,9 @@ internal static class StateBatches
         CancellationToken cancellationToken
     )
     {
-        var (others, batches, open) = (new List<RestoredState>(), new List<Batch>(), new Dictionary<int, Batch>());
+        var others = new List<RestoredState>();
+        var batches = new List<Batch>();
+        var open = new Dictionary<int, Batch>();
         foreach (var state in states)
         {
             if (state.Record.Payload.Length >= MaxStateBytes)

@@ -27,7 +27,8 @@ internal sealed class RaftPlacement : PlacementStrategy
     /// <summary>For the attribute.</summary>
     public RaftPlacement(string stateName, string providerName)
     {
-        (StateName, ProviderName) = (stateName, providerName);
+        StateName = stateName;
+        ProviderName = providerName;
     }
 
     /// <summary>Name of the grain's main state.</summary>
@@ -52,14 +53,18 @@ internal sealed class RaftPlacement : PlacementStrategy
         );
 
     /// <summary>Writes the two names into the properties of a grain's type.</summary>
-    public void WriteTo(Dictionary<string, string> properties) =>
-        (properties[StateProperty], properties[ProviderProperty]) = (StateName, ProviderName);
+    public void WriteTo(Dictionary<string, string> properties)
+    {
+        properties[StateProperty] = StateName;
+        properties[ProviderProperty] = ProviderName;
+    }
 
     /// <inheritdoc/>
     public override void Initialize(GrainProperties properties)
     {
         base.Initialize(properties);
-        (StateName, ProviderName) = (properties.Properties[StateProperty], properties.Properties[ProviderProperty]);
+        StateName = properties.Properties[StateProperty];
+        ProviderName = properties.Properties[ProviderProperty];
     }
 
     /// <inheritdoc/>

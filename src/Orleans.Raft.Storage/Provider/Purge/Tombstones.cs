@@ -64,7 +64,9 @@ internal sealed class Tombstones(IRowLayout layout)
         }
 
         var from = pass?.Cursor.ToByteArray() ?? [Records];
-        var (step, scanned, taken) = (new PurgeStep { Pass = pass, Now = query.Now }, 0L, 0);
+        var step = new PurgeStep { Pass = pass, Now = query.Now };
+        var scanned = 0L;
+        var taken = 0;
         foreach (var row in rows.Scan(from, new[] { (byte)(from[0] + 1) }))
         {
             if (step.Keys.Count >= PageKeys || scanned >= ScannedBytes || taken >= KeyBytes)

@@ -26,7 +26,8 @@ internal sealed class FollowedReads
         _recent[hash % Memory] = hash;
         if (++_reads >= Memory)
         {
-            (_reads, _followed) = (_reads / 2, _followed / 2);
+            _reads = _reads / 2;
+            _followed = _followed / 2;
         }
     }
 

@@ -134,7 +134,8 @@ internal sealed class StateComparison
                 return one.AsSpan().SequenceEqual(other);
         }
 
-        var (shape, copyShape) = (ShapeOf(original.GetType()), ShapeOf(copy.GetType()));
+        var shape = ShapeOf(original.GetType());
+        var copyShape = ShapeOf(copy.GetType());
         if (shape.IsValue)
         {
             return AreEqual(original, copy);
@@ -174,7 +175,8 @@ internal sealed class StateComparison
 
     private bool ItemsMayMatch(IEnumerable original, IEnumerable copy, bool isUnordered, Place place)
     {
-        var (items, copies) = (ItemsOf(original), ItemsOf(copy));
+        var items = ItemsOf(original);
+        var copies = ItemsOf(copy);
         if (items.Count != copies.Count)
         {
             return false;

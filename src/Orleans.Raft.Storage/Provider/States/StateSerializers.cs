@@ -57,7 +57,9 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
         ILogger logger
     )
     {
-        (_provider, _services, _logger) = (provider, services, logger);
+        _provider = provider;
+        _services = services;
+        _logger = logger;
         _notes = new FamilyNotes(router);
         _wrappers = new StateWrappers(services);
         _own = new StateSerializer(configured.Own)

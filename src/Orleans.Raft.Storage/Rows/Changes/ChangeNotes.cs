@@ -98,10 +98,8 @@ internal sealed class ChangeNotes(ISlotMachine machine)
         }
 
         var rounds = Decode(rows.Get(ChangeKeys.Rounds));
-        var (from, end) = (
-            rows.Get(ChangeKeys.Swept) ?? ChangeKeys.NoteOf(0, []),
-            ChangeKeys.NoteOf(Math.Max(needed, rounds.Kept), [])
-        );
+        var from = rows.Get(ChangeKeys.Swept) ?? ChangeKeys.NoteOf(0, []);
+        var end = ChangeKeys.NoteOf(Math.Max(needed, rounds.Kept), []);
         return new()
         {
             Rounds = rounds,

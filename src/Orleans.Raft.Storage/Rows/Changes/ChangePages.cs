@@ -59,7 +59,8 @@ internal static class ChangePages
     )
     {
         var (keys, isAll) = NextKeys(view, query, lastRound);
-        var (page, bytes) = (new ChangePage { Index = view.Index, IsLast = isAll }, 0L);
+        var page = new ChangePage { Index = view.Index, IsLast = isAll };
+        var bytes = 0L;
         foreach (var key in keys)
         {
             if (owns(key))
@@ -101,7 +102,8 @@ internal static class ChangePages
     private static (IEnumerable<byte[]> Keys, bool IsAll) NextKeys(QueryView view, ChangeQuery query, uint lastRound)
     {
         var perRound = Math.Max(LeastNotesPerRound, Notes / (lastRound - query.Since + 1L));
-        var (keys, bound) = (new SortedSet<byte[]>(KeyComparer.Instance), default(byte[]));
+        var keys = new SortedSet<byte[]>(KeyComparer.Instance);
+        var bound = default(byte[]);
         byte[] from = query.After.IsEmpty ? [] : [.. query.After.Span, 0];
         for (var round = query.Since; round <= lastRound; round++)
         {

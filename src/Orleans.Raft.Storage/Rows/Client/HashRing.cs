@@ -31,7 +31,8 @@ internal sealed class HashRing(GroupFamily family)
         }
 
         // A group refuses what it does not own, so each is asked for its own slots only.
-        var (owners, parts) = (Owners.Current, new Dictionary<IRaftGroup, List<KeyRange>>());
+        var owners = Owners.Current;
+        var parts = new Dictionary<IRaftGroup, List<KeyRange>>();
         foreach (var (first, last) in Straight(begin, end))
         {
             var from = first;
@@ -58,7 +59,8 @@ internal sealed class HashRing(GroupFamily family)
 
     private IEnumerable<IRaftGroup> GroupsOf(uint begin, uint end)
     {
-        var (first, last) = (IndexOf(begin == uint.MaxValue ? begin : begin + 1), IndexOf(end));
+        var first = IndexOf(begin == uint.MaxValue ? begin : begin + 1);
+        var last = IndexOf(end);
         return _groups.Where(
             (_, group) => begin < end ? group >= first && group <= last : group >= first || group <= last
         );

@@ -28,7 +28,8 @@ internal static class SlotExport
         var (done, next) = before;
         for (SlotWait? wait = null; next < SlotMap.Count; )
         {
-            var (first, group) = (next, await owners.FindFirstAsync(next, cancellationToken));
+            var first = next;
+            var group = await owners.FindFirstAsync(next, cancellationToken);
             var reads = new LabelledReads(SeriesReads.Of(group), owners.Family.FirstSlotsOf(group.Id));
             await foreach (var page in pagesOf(reads))
             {
@@ -39,7 +40,8 @@ internal static class SlotExport
                     break;
                 }
 
-                (next, wait) = (slots.Last + 1, null);
+                next = slots.Last + 1;
+                wait = null;
                 var later = next < SlotMap.Count ? owners.PartsOf(SlotRange.Of(next, SlotMap.Count - 1)).Count : 0;
                 done = new RaftExportProgress(
                     group.Id,

@@ -94,15 +94,21 @@ internal sealed class SlotListing<T>(
     // Reads a cursor's next page. Returns the cursors of the slots that its group no longer has.
     private async Task<Cursor[]> FillAsync(Cursor cursor, CancellationToken cancellationToken)
     {
-        var (group, wanted, after) = (cursor.Group, cursor.Slots, cursor.Page.End);
-        var (query, options, wait) = (queryAfter(after), Options, (SlotWait?)null);
+        var group = cursor.Group;
+        var wanted = cursor.Slots;
+        var after = cursor.Page.End;
+        var query = queryAfter(after);
+        var options = Options;
+        var wait = (SlotWait?)null;
         while (true)
         {
             var bytes = await group.ReadAsync(query, options, cancellationToken);
             var shown = SplitCodec.TryUnlabel(ref bytes, out var named) ? named : owners.Family.FirstSlotsOf(group.Id);
             if (shown is { } slots && slots.Last <= wanted.Last)
             {
-                (cursor.Slots, cursor.Page, cursor.Position) = (slots, decode(group.Id, bytes), 0);
+                cursor.Page = decode(group.Id, bytes);
+                cursor.Slots = slots;
+                cursor.Position = 0;
                 if (slots.Last == wanted.Last)
                 {
                     return [];

@@ -27,10 +27,8 @@ internal readonly record struct KeyRange(ReadOnlyMemory<byte> From, ReadOnlyMemo
             }
 
             // If To extends beyond its hash, the range includes some keys of that hash.
-            var (first, next) = (
-                RowKey.HashesBefore(table, From.Span),
-                RowKey.HashesBefore(table, To.Span) + (To.Length > RowKey.HashEnd ? 1ul : 0)
-            );
+            var first = RowKey.HashesBefore(table, From.Span);
+            var next = RowKey.HashesBefore(table, To.Span) + (To.Length > RowKey.HashEnd ? 1ul : 0);
             return first < next
                 ? new SlotRange((ushort)(first >> RowKey.SlotShift), (ushort)((next - 1) >> RowKey.SlotShift))
                 : null;

@@ -83,8 +83,10 @@ internal readonly record struct RowAnswer(
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out RowAnswer answer)
     {
         var reader = new ByteReader(bytes);
-        var (format, verdict) = (reader.Byte(), (RowVerdict)reader.Byte());
-        var (view, index) = (reader.Guid(), unchecked((long)reader.UInt64()));
+        var format = reader.Byte();
+        var verdict = (RowVerdict)reader.Byte();
+        var view = reader.Guid();
+        var index = unchecked((long)reader.UInt64());
         var rows = new List<Row>();
         while (!reader.IsBroken && !reader.IsAtEnd)
         {

@@ -41,7 +41,8 @@ internal readonly record struct RowCommand(
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out RowCommand command)
     {
         var reader = new ByteReader(bytes);
-        var (format, kind) = (reader.Byte(), reader.Byte());
+        var format = reader.Byte();
+        var kind = reader.Byte();
         command = new RowCommand(kind, reader.Bytes(), reader.Bytes(), reader.Rest());
         return reader.IsAtEnd && format == Format && !command.Key.IsEmpty;
     }

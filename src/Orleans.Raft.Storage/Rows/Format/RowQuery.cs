@@ -74,8 +74,11 @@ internal readonly record struct RowQuery(
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out RowQuery query)
     {
         var reader = new ByteReader(bytes);
-        var (format, flags) = (reader.Byte(), reader.Byte());
-        var (view, pageBytes, after) = (reader.Guid(), reader.Int32(), reader.Bytes());
+        var format = reader.Byte();
+        var flags = reader.Byte();
+        var view = reader.Guid();
+        var pageBytes = reader.Int32();
+        var after = reader.Bytes();
         var ranges = new List<KeyRange>();
         while (!reader.IsBroken && !reader.IsAtEnd)
         {

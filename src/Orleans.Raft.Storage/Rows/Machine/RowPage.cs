@@ -18,7 +18,8 @@ internal readonly record struct RowPage(IReadOnlyList<Row> Rows, bool IsLast)
     public static RowPage Read(RowQuery query, RowScan scan, RowGet? get)
     {
         var rows = new List<Row>();
-        var (bytes, isLast) = (0L, true);
+        var bytes = 0L;
+        var isLast = true;
         foreach (var range in query.Ranges)
         {
             if (get is not null && range.Only is { IsEmpty: false } only)

@@ -26,7 +26,8 @@ internal abstract class Ledger<TNotes>(LocalRaft raft, bool waitsForRestore) : I
         get
         {
             // After a renewal of its directory, the silo serves grains for a moment without a catalog.
-            var (parsed, catalog) = (_parsed, raft.Opened.Catalog.Current);
+            var parsed = _parsed;
+            var catalog = raft.Opened.Catalog.Current;
             return
                 catalog is null
                 || (ReferenceEquals(catalog.BackupNotes, parsed.Text) && catalog.Dropped == parsed.Dropped)

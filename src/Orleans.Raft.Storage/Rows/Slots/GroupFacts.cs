@@ -84,7 +84,9 @@ internal sealed record GroupFacts(ulong Incarnation, ushort Groups, ImmutableArr
     {
         var reader = new ByteReader(bytes);
         var format = reader.Byte();
-        var (incarnation, groups, count) = (reader.UInt64(), reader.UInt16(), reader.UInt16());
+        var incarnation = reader.UInt64();
+        var groups = reader.UInt16();
+        var count = reader.UInt16();
         var slots = ImmutableArray.CreateBuilder<SlotRange>();
         for (var i = 0; i < count && !reader.IsBroken; i++)
         {

@@ -29,7 +29,8 @@ internal sealed class SlotOwners(GroupFamily family)
     /// <summary>The last known owners of some slots, in order.</summary>
     public List<(IRaftGroup Group, SlotRange Slots)> PartsOf(SlotRange slots)
     {
-        var (owners, parts) = (Refresh().Owners, new List<(IRaftGroup, SlotRange)>());
+        var owners = Refresh().Owners;
+        var parts = new List<(IRaftGroup, SlotRange)>();
         for (int first = slots.First, slot = first; slot <= slots.Last; slot++)
         {
             if (slot == slots.Last || owners[slot] != owners[slot + 1])
@@ -99,7 +100,8 @@ internal sealed class SlotOwners(GroupFamily family)
 
     private Map Refresh(int? taken = null)
     {
-        var (map, known) = (_map, family.Catalog.Find(family.Name));
+        var map = _map;
+        var known = family.Catalog.Find(family.Name);
         if (taken is null && (known is null || ReferenceEquals(known, map.Seen)))
         {
             return map;

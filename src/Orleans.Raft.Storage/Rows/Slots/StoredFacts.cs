@@ -53,7 +53,8 @@ internal sealed class StoredFacts(GroupOrigin origin)
         }
 
         // A group never has the same slots twice, so equal slots mean that the command's batch is visible.
-        var (known, facts) = (Known(own.Generation), Decode(rows.Get(GroupFacts.Key)));
+        var known = Known(own.Generation);
+        var facts = Decode(rows.Get(GroupFacts.Key));
         if (known is null)
         {
             _loaded = new KnownFacts(own.Generation, facts) { IsVisible = true };

@@ -22,8 +22,13 @@ internal sealed class OwnedRows
     public OwnedRows(ISlotMachine machine, QueryView view)
         : this(machine, machine.Facts.Of(view), view.Scan) { }
 
-    private OwnedRows(ISlotMachine machine, GroupFacts facts, RowPage.RowScan scan) =>
-        (_scan, _layout, _facts, _isSplit) = (scan, machine.Layout, facts, machine.Facts.IsSplit(facts));
+    private OwnedRows(ISlotMachine machine, GroupFacts facts, RowPage.RowScan scan)
+    {
+        _scan = scan;
+        _layout = machine.Layout;
+        _facts = facts;
+        _isSplit = machine.Facts.IsSplit(facts);
+    }
 
     /// <summary>The facts as of the same moment as the rows.</summary>
     public GroupFacts Facts => _facts;

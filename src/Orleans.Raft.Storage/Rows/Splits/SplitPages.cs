@@ -74,7 +74,8 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
             );
         }
 
-        (_page.IsLast, _page.IsCaughtUp) = (_page.Next.IsEmpty && isSealed, _page.Next.IsEmpty && !isSealed);
+        _page.IsLast = _page.Next.IsEmpty && isSealed;
+        _page.IsCaughtUp = _page.Next.IsEmpty && !isSealed;
         return EndAt(end);
     }
 
@@ -133,7 +134,8 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
             return false;
         }
 
-        (_taken, _seen) = (_taken + size, _seen + seen.Key.Length + seen.Value.Length + RowOverhead);
+        _taken = _taken + size;
+        _seen = _seen + seen.Key.Length + seen.Value.Length + RowOverhead;
         if (taken is not null)
         {
             _page.Rows.Add(taken);

@@ -11,7 +11,12 @@ internal readonly struct Deadline
     private readonly TimeProvider _time;
     private readonly long _began;
 
-    private Deadline(TimeSpan limit, TimeProvider time) => (_limit, _time, _began) = (limit, time, time.GetTimestamp());
+    private Deadline(TimeSpan limit, TimeProvider time)
+    {
+        _limit = limit;
+        _time = time;
+        _began = time.GetTimestamp();
+    }
 
     /// <summary>The time until the deadline; zero once it has passed.</summary>
     public TimeSpan Left =>

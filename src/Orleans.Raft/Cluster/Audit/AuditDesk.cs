@@ -83,7 +83,9 @@ internal sealed class AuditDesk(
             using var rows = state.OpenRows();
             job.Applied = applied;
             var digest = await Task.Run(() => DigestAsync(job, rows.Rows)).ConfigureAwait(false);
-            (digest.IsDone, digest.Applied, digest.Form) = (true, applied, (int)rows.Form);
+            digest.IsDone = true;
+            digest.Applied = applied;
+            digest.Form = (int)rows.Form;
             job.Done.TrySetResult(digest);
         }
         catch (Exception exception)

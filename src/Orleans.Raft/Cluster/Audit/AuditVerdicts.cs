@@ -91,7 +91,9 @@ internal static class AuditVerdicts
         AutopilotMode mode
     )
     {
-        var (parties, marked, before) = (FindParties(digests), FindMarked(group), group.Audit?.Strikes ?? 0);
+        var parties = FindParties(digests);
+        var marked = FindMarked(group);
+        var before = group.Audit?.Strikes ?? 0;
 
         // A replica that was made during a dispute is a copy of the leader, and proves nothing about the leader.
         var witnessesBelow = IsDisputed(group) ? group.Audit!.NextReplica : group.Placement.NextReplica;

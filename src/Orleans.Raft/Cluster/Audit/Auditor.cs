@@ -59,7 +59,8 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
     // Long audits continue into the next round.
     private async Task RunOnceAsync(CancellationToken stopping)
     {
-        var (due, steps) = (await FindDueAsync(stopping), new List<CatalogStep>());
+        var due = await FindDueAsync(stopping);
+        var steps = new List<CatalogStep>();
         var deadline = Deadline.After(PictureLife, settings.Time);
         while (!deadline.HasPassed && !steps.Exists(static step => step is CatalogStep.Note))
         {
@@ -129,7 +130,8 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
 
     private IEnumerable<RaftGroupId> FindDue(Catalog catalog)
     {
-        var (now, interval) = (settings.Clock.Now, Interval);
+        var now = settings.Clock.Now;
+        var interval = Interval;
         var retry = interval < LongestRetry ? interval : LongestRetry;
         return AuditVerdicts
             .FindDue(
@@ -153,7 +155,8 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
     // Returns the steps that record the result; none if there is no result.
     private async Task<CatalogStep[]> AuditAsync(PlannedGroup group, CancellationToken stopping)
     {
-        var (round, mode) = (new DigestRound(settings, silo.Peers, group), _mode);
+        var round = new DigestRound(settings, silo.Peers, group);
+        var mode = _mode;
         var digests = await round.RunAsync([], stopping);
         if (AuditVerdicts.Judge(group, digests, settings.Time.GetUtcNow(), mode) is not { } found)
         {

@@ -85,7 +85,8 @@ internal sealed partial class DirectoryWatch(
 
         if (silo.Progress.Damage is null)
         {
-            (silo.Progress.Damage, _foundAt) = (damage, settings.Clock.Now);
+            silo.Progress.Damage = damage;
+            _foundAt = settings.Clock.Now;
             LogDamaged(settings.Logger, settings.Silo, settings.DataDirectory, damage);
         }
 

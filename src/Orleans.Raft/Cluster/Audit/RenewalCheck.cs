@@ -92,7 +92,8 @@ internal sealed class RenewalCheck(RaftSiloSettings settings, IClusterMembers me
     /// </summary>
     public async Task<bool> ConfirmAtStartAsync(CancellationToken cancellationToken)
     {
-        var (deadline, logged) = (Deadline.After(StartLimit, settings.Time), "");
+        var deadline = Deadline.After(StartLimit, settings.Time);
+        var logged = "";
         while (true)
         {
             var obstacle = await FindObstacleAsync([], usableSince: null, cancellationToken);

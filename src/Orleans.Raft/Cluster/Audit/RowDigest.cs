@@ -38,7 +38,8 @@ internal sealed class RowDigest(IReadOnlyCollection<int> listed, int listBytes) 
         _hash.AppendData(row.Key);
         _hash.AppendData(row.Value);
         _hash.GetHashAndReset(bytes);
-        var (hash, bucket) = (BinaryPrimitives.ReadUInt64LittleEndian(bytes), BucketOf(row.Key));
+        var hash = BinaryPrimitives.ReadUInt64LittleEndian(bytes);
+        var bucket = BucketOf(row.Key);
         _sums[bucket] = unchecked(_sums[bucket] + hash);
         if (listed.Contains(bucket) && (_listed += row.Key.Length + HeadBytes + RowOverhead) <= listBytes)
         {

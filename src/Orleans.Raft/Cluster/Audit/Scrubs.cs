@@ -46,7 +46,8 @@ internal sealed class Scrubs(RaftSiloSettings settings, ILogStore log, Pacer pac
     {
         lock (_gate)
         {
-            var (now, within) = (settings.Clock.Now, TimeSpan.FromTicks(request.ScrubWithinTicks));
+            var now = settings.Clock.Now;
+            var within = TimeSpan.FromTicks(request.ScrubWithinTicks);
             var isCovered = now - (Running.IsCompleted ? _cleanAt : _beganAt) < within;
             if (within > TimeSpan.Zero && !isCovered && Damage is null && settings.Files is not null)
             {
@@ -62,7 +63,8 @@ internal sealed class Scrubs(RaftSiloSettings settings, ILogStore log, Pacer pac
 
     private void Begin_NeedsGate(int speed)
     {
-        var (earlier, began) = (Running, settings.Clock.Now);
+        var earlier = Running;
+        var began = settings.Clock.Now;
         _beganAt = began;
         Running = Task.Run(async () =>
         {
@@ -78,7 +80,8 @@ internal sealed class Scrubs(RaftSiloSettings settings, ILogStore log, Pacer pac
             var damage = await settings.Files!.ScrubAsync(log, WaitAsync);
             lock (_gate)
             {
-                (Damage, _cleanAt) = (Damage ?? damage, began);
+                Damage = Damage ?? damage;
+                _cleanAt = began;
             }
         }
         catch (OperationCanceledException)

@@ -93,7 +93,8 @@ internal sealed class BackupBarrier(PeerClient peers, Func<IEnumerable<string>> 
             Mark = mark.ToBytes(),
             Families = { groups.Select(static id => id.Name).Distinct() },
         };
-        var (leading, leaderless) = (new List<string>(), groups.Select(static id => id.ToString()).ToHashSet());
+        var leading = new List<string>();
+        var leaderless = groups.Select(static id => id.ToString()).ToHashSet();
         await foreach (var asked in Task.WhenEach(silos().Select(silo => AskAsync(silo, request, PeerClient.Timeout))))
         {
             if (await asked is (var silo, { Barrier.Groups: { Count: > 0 } led }))

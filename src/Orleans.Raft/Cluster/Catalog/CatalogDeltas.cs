@@ -92,7 +92,8 @@ internal sealed class CatalogDeltas
                 sum = unchecked(sum + note.Hash);
             }
 
-            (_values, _sum) = (values, sum);
+            _values = values;
+            _sum = sum;
             return sum;
         }
 

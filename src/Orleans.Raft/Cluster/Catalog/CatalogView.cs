@@ -65,7 +65,8 @@ internal sealed class CatalogView(
     /// <summary>Takes the catalog of the silo's own replica.</summary>
     public void Follow(Catalog catalog)
     {
-        (_own, _isSuspect) = (catalog, false);
+        _own = catalog;
+        _isSuspect = false;
         Volatile.Read(ref _changed).TrySetResult();
     }
 
@@ -96,7 +97,8 @@ internal sealed class CatalogView(
         {
             if (catalog.Version > TrustedVersion)
             {
-                (_fetched, _isSuspect) = (catalog, false);
+                _fetched = catalog;
+                _isSuspect = false;
             }
         }
     }

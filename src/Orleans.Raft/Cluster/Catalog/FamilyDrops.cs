@@ -68,7 +68,8 @@ internal sealed class FamilyDrops(
                 $"There are no groups {name}. The cluster has {Words.List(catalog.Families.Select(static one => one.Name))}"
             );
         var running = (members.Others ?? []).Where(silo => !members.IsGone(silo)).Append(settings.Silo);
-        var (holders, deadline) = (CatalogDrops.HoldersOf(catalog, family), Deadline.After(NoteLimit, settings.Time));
+        var holders = CatalogDrops.HoldersOf(catalog, family);
+        var deadline = Deadline.After(NoteLimit, settings.Time);
         var answers = await AskAsync(running.Distinct(), name);
         while (
             holders.Any(silo => answers.GetValueOrDefault(silo) is { IsRegistered: false, IsNoted: false })

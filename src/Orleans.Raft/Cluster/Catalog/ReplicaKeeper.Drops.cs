@@ -54,7 +54,8 @@ internal sealed partial class ReplicaKeeper
 
         // A drop that was planned before this silo's introduction is outdated by it.
         var isCurrent = known.BindingOf(settings.Silo)?.Process == settings.Process && open.Count == 0;
-        var (dropped, noted) = (record.Value.Dropped, record.Value.Unregistered);
+        var dropped = record.Value.Dropped;
+        var noted = record.Value.Unregistered;
         var live = CatalogDrops.Without(known, family =>
             dropped.Any(drop => drop.Covers(family)) || open.Contains(family.Name) || _outlived.Contains(family.Name)
         );
@@ -110,7 +111,8 @@ internal sealed partial class ReplicaKeeper
     // The logs go in one write with the note of the drop. Returns their generations.
     private async Task<HashSet<long>> RemoveLogsAsync(DroppedFamily drop, CancellationToken cancellationToken)
     {
-        var (batch, generations) = (new WriteBatch(), new HashSet<long>());
+        var batch = new WriteBatch();
+        var generations = new HashSet<long>();
         var value = record.Value with { Dropped = CatalogDrops.With(record.Value.Dropped, drop) };
         var later = finder.Created.Concat(_heldBack.Select(static stored => stored.Note.Family));
         if (!later.Any(family => family.Name == drop.Name && !drop.Covers(family)))
@@ -148,12 +150,15 @@ internal sealed partial class ReplicaKeeper
         RaftGroupId[] ids = [.. opened.Select(static group => group.Descriptor.Id)];
         foreach (var group in opened)
         {
-            (group.Replica, group.Log, group.IsReplaced) = (null, null, true);
+            group.Replica = null;
+            group.Log = null;
+            group.IsReplaced = true;
             group.Client.GiveUp($"the groups {name} were dropped");
             _followed.Remove(group.Descriptor.Id);
         }
 
-        (_idle, progress.IdleGroups) = (_idle.RemoveRange(ids), progress.IdleGroups.RemoveRange(ids));
+        _idle = _idle.RemoveRange(ids);
+        progress.IdleGroups = progress.IdleGroups.RemoveRange(ids);
         _made.Remove(name);
         groups.Remove(ids);
         finder.Remove(name);

@@ -52,7 +52,8 @@ internal sealed partial class ReplicaKeeper
         }
 
         await NoteSplitAsync(known, new(id.Name, family.OriginOf(id.Index)!.Source));
-        var (first, placement) = (new WriteBatch(), known.PlacementOf(id)!);
+        var first = new WriteBatch();
+        var placement = known.PlacementOf(id)!;
         var log = await store.OpenAsync(id, cancellationToken);
         AddFirst(first, log, known, family, placement, own.Replica);
         var created = record.Value.CreatedFamilies.Add(id.ToString());

@@ -235,7 +235,8 @@ internal sealed partial class ReplicaKeeper(
                 note.Members
             );
             var group = factory.NewGroup(descriptor);
-            (group.Skipped, group.Damaged) = (note.Skipped, note.Damaged);
+            group.Skipped = note.Skipped;
+            group.Damaged = note.Damaged;
             StartReplica(group, log, note.Replica);
             if (isLate && (progress.Refusal is not null || progress.Void.Contains(id, note.Replica)))
             {

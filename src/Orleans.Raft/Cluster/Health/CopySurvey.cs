@@ -199,7 +199,8 @@ internal sealed class CopySurvey(
         {
             if (_borrowing.IsCompleted && !(now - _borrowingBegan < LeastPause))
             {
-                (_borrowingBegan, _borrowing) = (now, Task.Run(() => BorrowAsync(rest)));
+                _borrowingBegan = now;
+                _borrowing = Task.Run(() => BorrowAsync(rest));
             }
 
             return _borrowing;
@@ -253,8 +254,10 @@ internal sealed class CopySurvey(
 
     private async Task AskAllAsync(Catalog known)
     {
-        var (began, occupied) = (settings.Clock.Now, roster.Occupied(known));
-        var (isCurrent, gone) = (catalog.IsComplete, FindGone(known));
+        var began = settings.Clock.Now;
+        var occupied = roster.Occupied(known);
+        var isCurrent = catalog.IsComplete;
+        var gone = FindGone(known);
         var watched = occupied.Union(Holders.Of(known)).ToArray();
         var unlisted = FindUnlisted(known).ToArray();
         var asked = watched
@@ -295,7 +298,8 @@ internal sealed class CopySurvey(
     private Round Conclude(Round round, string[] gone, bool mayShare)
     {
         // Later, the answers would not match a catalog in which replicas have moved since.
-        var (known, answers) = (catalog.Current!, new Dictionary<string, PeerAnswer>(_answers, StringComparer.Ordinal));
+        var known = catalog.Current!;
+        var answers = new Dictionary<string, PeerAnswer>(_answers, StringComparer.Ordinal);
         CopyFindings Find() => Compare(known, answers, round.Asked);
 
         var rest = SurveyPace.RestAfter(

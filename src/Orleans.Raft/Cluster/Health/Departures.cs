@@ -84,7 +84,8 @@ internal static class Departures
     /// <summary>Why the cluster still needs a silo, or may soon.</summary>
     public static IEnumerable<string> WhyNotRemove(Catalog catalog, Observations seen, string silo)
     {
-        var (binding, isDown) = (catalog.BindingOf(silo), seen[silo].IsDown);
+        var binding = catalog.BindingOf(silo);
+        var isDown = seen[silo].IsDown;
         var isHolder = binding is not null && Holders.Includes(binding);
         var held = CatalogGroups
             .Placements(catalog)

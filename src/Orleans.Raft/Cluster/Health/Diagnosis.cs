@@ -105,7 +105,8 @@ internal static class Diagnosis
 
     private static IEnumerable<Finding> OfMajorities(Situation situation)
     {
-        var (copies, precondition) = (situation.Copies, situation.Precondition);
+        var copies = situation.Copies;
+        var precondition = situation.Precondition;
         var thrown = precondition is null ? copies.Thrown : [];
         var lost = situation.Lost.Except(thrown.Select(static command => command.Group)).ToArray();
         if (lost.Length > 0 && situation.Isolation is { } isolation)
@@ -238,7 +239,8 @@ internal static class Diagnosis
         }
 
         // Neither an empty directory nor a removal helps while a majority is missing.
-        var (name, copies) = (silo.Name, situation.Copies);
+        var name = silo.Name;
+        var copies = situation.Copies;
         var isIrreplaceable = situation.Precondition is not null || situation.Lost.Count > 0;
         var isEmpty =
             situation.Voters?.Find(name) is { IsEmpty: true }

@@ -61,7 +61,8 @@ internal sealed class MarkKeeper(
 
         bool IsDue(SequenceMark mark)
         {
-            var (store, before) = (mark.Store.StoreId, saved[mark.Store.StoreId].FirstOrDefault());
+            var store = mark.Store.StoreId;
+            var before = saved[mark.Store.StoreId].FirstOrDefault();
             return mark != before
                 && silos.Contains(store)
                 && (

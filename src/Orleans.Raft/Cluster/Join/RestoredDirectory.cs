@@ -179,7 +179,8 @@ internal sealed partial class RestoredDirectory(
 
     private async Task TakeStepsAsync(Catalog known, CancellationToken stopping)
     {
-        var (before, isListing) = (record.Value.Copies, progress.Void.IsAll);
+        var before = record.Value.Copies;
+        var isListing = progress.Void.IsAll;
         var entries = isListing
             ? VoidReplicas.List(
                 known,

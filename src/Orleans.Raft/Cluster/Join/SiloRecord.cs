@@ -37,7 +37,8 @@ internal sealed class SiloRecord(string silo, ILogStore store)
             var log = await store.OpenAsync(CatalogGroups.MetaId, cancellationToken);
             if (!log.Metadata.IsEmpty)
             {
-                (_log, _value) = (log, MetaCodec.ReadRecord(log.Metadata));
+                _log = log;
+                _value = MetaCodec.ReadRecord(log.Metadata);
             }
         }
     }
@@ -54,7 +55,8 @@ internal sealed class SiloRecord(string silo, ILogStore store)
             && store.GetRemovedReplicas(CatalogGroups.MetaId).Count == 0
         )
         {
-            (_setAside, _value) = (record, null);
+            _setAside = record;
+            _value = null;
         }
     }
 
@@ -125,7 +127,8 @@ internal sealed class SiloRecord(string silo, ILogStore store)
     {
         var value = Value with { Replica = ReplicaId.None };
         await MetaRemoval.RunAsync(store, value, replica.EraseAsync);
-        (_log, _value) = (await store.OpenAsync(CatalogGroups.MetaId, CancellationToken.None), value);
+        _log = await store.OpenAsync(CatalogGroups.MetaId, CancellationToken.None);
+        _value = value;
     }
 
     // A replica that joins later starts from the first members, too: the log, or a snapshot, brings what has changed

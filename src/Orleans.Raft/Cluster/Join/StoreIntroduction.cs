@@ -134,7 +134,8 @@ internal sealed partial class StoreIntroduction(
         // catalog has shown it, and a repeated introduction changes nothing.
         if (known.BindingOf(settings.Silo) is null)
         {
-            (_hasSeenItself, IsDone) = (false, false);
+            _hasSeenItself = false;
+            IsDone = false;
         }
 
         if (progress.Refusal is not null || known.BindingOf(settings.Silo) is not { } binding)
@@ -258,7 +259,8 @@ internal sealed partial class StoreIntroduction(
     // silos ignore an earlier opening's messages, and a copy's own replica may take itself for the whole group.
     private string? WhyEarlierCopy(SiloBinding binding)
     {
-        var (mine, introduced) = (store.Identity, record.Value.Introduced);
+        var mine = store.Identity;
+        var introduced = record.Value.Introduced;
         return binding.Store != mine.StoreId || binding.Process == settings.Process ? null
             : binding.OpenCounter > introduced && binding.FeatureLevel >= FeatureLevels.NotedIntroductions
                 ? $"it last introduced itself in opening {introduced}, and the cluster knows opening "

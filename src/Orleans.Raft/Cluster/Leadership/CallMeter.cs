@@ -21,7 +21,8 @@ internal sealed class CallMeter(GroupRegistry groups, IReplicaClock clock)
     /// <summary>Whether the silo has been busy since the last question.</summary>
     public bool WasBusy()
     {
-        (var before, _last) = (_last, (clock.Now, Count(groups)));
+        var before = _last;
+        _last = (clock.Now, Count(groups));
         return _last.Count - before.Count - Own > BusyPerSecond * (_last.At - before.At).TotalSeconds;
     }
 

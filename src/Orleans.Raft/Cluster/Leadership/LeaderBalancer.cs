@@ -48,7 +48,8 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
         var plan = port.Plan;
         if (plan is null || !ReferenceEquals(plan, _plan))
         {
-            (_plan, _since) = (plan, clock.Now);
+            _plan = plan;
+            _since = clock.Now;
             return;
         }
 

@@ -77,7 +77,8 @@ internal sealed partial class LoadWatch(
     public void Watch(LogStoreStatus status, bool isCrowded)
     {
         var now = settings.Clock.Now;
-        var (elapsed, debt) = (now - _lastTick, Measure(now) * SiloLoad.MostDebt);
+        var elapsed = now - _lastTick;
+        var debt = Measure(now) * SiloLoad.MostDebt;
         _lastTick = now;
 
         // Both figures change gradually: callers are not jolted, and a peer learns of a wait that has just ended.
@@ -102,25 +103,30 @@ internal sealed partial class LoadWatch(
 
     private void WatchCallers(TimeSpan now, bool isCrowded)
     {
-        var (debt, ofOthers) = ((int)_debt, 0);
+        var debt = (int)_debt;
+        var ofOthers = 0;
         foreach (var (_, channel) in channels.Senders)
         {
             var load = channel.PeerLoad.GetValueOrDefault();
-            (debt, ofOthers) = (Math.Max(debt, load.Debt), Math.Max(ofOthers, load.Restraint));
+            debt = Math.Max(debt, load.Debt);
+            ofOthers = Math.Max(ofOthers, load.Restraint);
         }
 
         Callers.OnTick(now, ofOthers, isOverloaded: isCrowded || debt > 0);
-        (IsAnyInDebt, Restraint) = (debt > 0, Math.Max(ofOthers, Callers.Restraint));
+        IsAnyInDebt = debt > 0;
+        Restraint = Math.Max(ofOthers, Callers.Restraint);
     }
 
     // From 0 to 1: the worst of the store's own debt, the longest wait for it, and the bytes that are not applied yet.
     private double Measure(TimeSpan now)
     {
-        var (wait, unapplied) = (TimeSpan.Zero, 0L);
+        var wait = TimeSpan.Zero;
+        var unapplied = 0L;
         foreach (var replica in groups.IsIdle ? [] : groups.Replicas)
         {
             var behind = replica.Behind(now);
-            (wait, unapplied) = (behind.Wait > wait ? behind.Wait : wait, unapplied + behind.Bytes);
+            wait = behind.Wait > wait ? behind.Wait : wait;
+            unapplied = unapplied + behind.Bytes;
         }
 
         _wait = wait;

@@ -88,13 +88,15 @@ internal sealed partial class LinkWatch(
     /// </summary>
     public IEnumerable<LinkReport> Report(bool isComplete)
     {
-        var (all, slow) = (channels.Senders.Select(static one => one.Key), SlowPeers.ToArray());
+        var all = channels.Senders.Select(static one => one.Key);
+        var slow = SlowPeers.ToArray();
         var names = isComplete
             ? all.Union(_failed.Keys).Where(MayRun)
             : _failed.Keys.Where(peer => !IsOpen(peer)).Union(slow is [] ? slow : all.Where(IsOpen).Union(slow));
         foreach (var peer in names.Order(StringComparer.Ordinal))
         {
-            var (probe, channel) = (_failed.GetValueOrDefault(peer), channels.Find(peer));
+            var probe = _failed.GetValueOrDefault(peer);
+            var channel = channels.Find(peer);
             var (seconds, trip) = channel?.Slowness ?? default;
 
             // The channel of a slow link keeps breaking for a moment.
@@ -106,7 +108,9 @@ internal sealed partial class LinkWatch(
                     Error = probe?.Error ?? "it does not answer",
                     Witness = probe is { IsCut: true } ? probe.Witness : "",
                 };
-            (link.Peer, link.SlowSeconds, link.SlowTripTicks) = (peer, seconds, trip.Ticks);
+            link.Peer = peer;
+            link.SlowSeconds = seconds;
+            link.SlowTripTicks = trip.Ticks;
             yield return link;
         }
     }

@@ -71,7 +71,8 @@ internal sealed class PeerClient(
     /// <summary>Sends a request to the silo at an address; null where it runs without Raft.</summary>
     public Task<PeerAnswer?> AskAtAsync(string peerAddress, PeerRequest request, TimeSpan? timeout = null)
     {
-        (request.Silo, request.Address) = (settings.Silo, settings.Address);
+        request.Silo = settings.Silo;
+        request.Address = settings.Address;
         request.Protocol = ChannelCodec.ProtocolVersion;
         return WithinAsync(peers.AskAsync(peerAddress, request), timeout ?? Timeout);
     }

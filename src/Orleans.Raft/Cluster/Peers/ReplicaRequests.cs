@@ -58,7 +58,8 @@ internal sealed class ReplicaRequests(
 
     private async Task<SiloReport> ReportAsync(PeerRequest request)
     {
-        var (group, isBrief) = (request.Report, request.IsBrief);
+        var group = request.Report;
+        var isBrief = request.IsBrief;
         IEnumerable<Replica> asked =
             group.Length == 0 ? groups.Replicas
             : RaftGroupId.TryParse(group, out var id) && groups.ReplicaOf(id) is { } one ? [one]

@@ -59,7 +59,8 @@ internal sealed class SiloGauge(
     /// <summary>The silo as of now.</summary>
     public SiloFacts Read()
     {
-        var (placement, status) = (settings.Placement(), disk.Status);
+        var placement = settings.Placement();
+        var status = disk.Status;
         var failure =
             disk.Failure is not null ? StoreFailed
             : progress.Damage is not null ? "its data directory is damaged"

@@ -49,7 +49,8 @@ internal sealed class SiloRoster(
     /// </summary>
     public (SiloBinding Silo, bool IsLasting)[] FindAbsent(Catalog known)
     {
-        var (occupied, now) = (Occupied(known), settings.Time.GetTimestamp());
+        var occupied = Occupied(known);
+        var now = settings.Time.GetTimestamp();
         var gone = known
             .Silos.Where(silo =>
                 silo.Silo != settings.Silo && !occupied.Contains(silo.Silo) && members.IsGone(silo.Silo)

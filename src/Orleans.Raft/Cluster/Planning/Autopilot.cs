@@ -80,7 +80,8 @@ internal sealed partial class Autopilot(
     // Keeps for each obstacle when it appeared, or null once it is logged.
     private void LogObstacles(ClusterPlan plan)
     {
-        var (now, present) = (settings.Clock.Now, new Dictionary<string, TimeSpan?>(StringComparer.Ordinal));
+        var now = settings.Clock.Now;
+        var present = new Dictionary<string, TimeSpan?>(StringComparer.Ordinal);
         foreach (var obstacle in plan.Obstacles)
         {
             var since = _obstacles.GetValueOrDefault(obstacle.Reason, now);

@@ -69,7 +69,9 @@ internal sealed class SiloTimers
                     };
         }
 
-        (_last, _lastDown, _lastMajority) = (new(timed), lastDown, hasMajority ? now : null);
+        _last = new(timed);
+        _lastDown = lastDown;
+        _lastMajority = hasMajority ? now : null;
         _lastCatalog = catalog;
         return _last;
     }

@@ -65,7 +65,8 @@ internal static class RecoveryPlanner
         Func<string, bool> isGone
     )
     {
-        var (group, name) = (placement.Group, placement.Group.ToString());
+        var group = placement.Group;
+        var name = placement.Group.ToString();
         var found = placement
             .Replicas.SelectMany(placed =>
                 (reports.GetValueOrDefault(placed.Silo)?.Replicas ?? [])

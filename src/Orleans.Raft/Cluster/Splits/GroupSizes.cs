@@ -49,7 +49,8 @@ internal sealed class GroupSizes(
     {
         if (_sizes.TryGetValue(replica.Group, out var size))
         {
-            (report.RowBytes, report.RowSlots) = (size.Bytes, size.Slots);
+            report.RowBytes = size.Bytes;
+            report.RowSlots = size.Slots;
         }
     }
 
@@ -121,7 +122,10 @@ internal sealed class GroupSizes(
         try
         {
             using var view = states.OpenView(replica.Generation);
-            var (slots, total, largest, bytes) = (new long[SlotMap.Count], 0L, 0L, 0L);
+            var slots = new long[SlotMap.Count];
+            var total = 0L;
+            var largest = 0L;
+            var bytes = 0L;
             var took = await pacer.ScanAsync(GenerationRows.Scan(view, default, default), Add, stopping);
             return (bytes, view.Applied.Position.Index, took);
 
@@ -130,7 +134,8 @@ internal sealed class GroupSizes(
                 if (replica.SlotOf(row.Key) is var slot and >= 0)
                 {
                     var size = row.Key.Length + row.Value.Length;
-                    (total, largest) = (total + size, Math.Max(largest, slots[slot] += size));
+                    total = total + size;
+                    largest = Math.Max(largest, slots[slot] += size);
                     bytes = Math.Min(total, 2 * (total - largest));
                 }
 

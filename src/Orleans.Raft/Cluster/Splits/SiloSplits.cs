@@ -110,7 +110,8 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
             Math.Min(settings.MaxSplitPageBytes, Math.Min(settings.WindowBytes, settings.MaxRequestBytes) / 4);
         var pace = new SplitPace(FirstPageBytes, pageBytes, settings.TimeoutOf(target.Name) / 3);
         var driver = new SplitDriver(split, target.Index, port, pace);
-        var (begun, failing) = (settings.Clock.Now, (TimeSpan?)null);
+        var begun = settings.Clock.Now;
+        var failing = (TimeSpan?)null;
         await RoundLoop.RunAsync(WaitAsync, RunOnceAsync, OnFailed, stopping);
 
         async ValueTask<bool> WaitAsync(CancellationToken token)
@@ -230,7 +231,8 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
 
         public async Task<bool> IsEverywhereAsync(int group, long index)
         {
-            var (id, catalog) = (new RaftGroupId(source.Name, group), silo.Catalog.Current!);
+            var id = new RaftGroupId(source.Name, group);
+            var catalog = silo.Catalog.Current!;
             var placed = catalog.MayRun(id).Where(one => catalog.BindingOf(one.Silo) is { IsDead: false }).ToArray();
             var reports = await silo.Peers.ReportAsync(placed.Select(static one => one.Silo), id);
             var applied = reports.SelectMany(static report => report.Replicas).Where(one => one.Applied >= index);

@@ -121,7 +121,9 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
 
     private async Task<SplitAnswer> CopyAsync(SplitAnswer receiver)
     {
-        var (bytes, pages, turned) = (0L, 0, (TimeSpan?)null);
+        var bytes = 0L;
+        var pages = 0;
+        var turned = (TimeSpan?)null;
         Task<SplitAnswer>? ahead = null;
         while (port.IsDriving && receiver.Progress.Stage is SplitStage.Receiving)
         {
@@ -136,7 +138,9 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
             var storing = SendAsync(target, Kind.Put, receiver, page);
             ahead = page.IsCaughtUp || page.IsLast ? null : ReadRowsAsync(page.Next);
             await Task.WhenAll(storing, ahead ?? storing);
-            (receiver, bytes, pages) = (await storing, bytes + page.CalculateSize(), pages + 1);
+            receiver = await storing;
+            bytes = bytes + page.CalculateSize();
+            pages = pages + 1;
             if (!receiver.IsDone)
             {
                 break;
@@ -154,7 +158,9 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
             else if (page.IsCaughtUp)
             {
                 var isShort = pace.IsShort(pages, bytes, port.Now - turned);
-                (bytes, pages, turned) = (0, 0, port.Now);
+                bytes = 0;
+                pages = 0;
+                turned = port.Now;
                 if (!(await SendAsync(split.Source, isShort ? Kind.Seal : Kind.NextRound, source)).IsDone)
                 {
                     break;
@@ -210,7 +216,8 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
     // No writer competes with deletions, so those always yield.
     private async Task PaceAsync(TimeSpan took, bool isCopy, bool mayRest)
     {
-        var (began, weight) = (port.Now, isCopy ? pace.Weight : 1);
+        var began = port.Now;
+        var weight = isCopy ? pace.Weight : 1;
         if (!mayRest || weight == 0)
         {
             pace.OnFullPage(took, int.MaxValue);

@@ -63,7 +63,8 @@ internal sealed class SplitPace(int firstPageBytes, int maxPageBytes, TimeSpan l
     /// <summary>Takes the time of a copied page that has yielded, with its rest.</summary>
     public void OnYielded(TimeSpan took)
     {
-        (_hasYielded, _yielded) = (true, _yielded + took);
+        _hasYielded = true;
+        _yielded = _yielded + took;
         (_hurry, _yielded) = _yielded < MostYieldingInRound ? (_hurry, _yielded) : (_hurry + 1, TimeSpan.Zero);
     }
 
@@ -77,7 +78,8 @@ internal sealed class SplitPace(int firstPageBytes, int maxPageBytes, TimeSpan l
         var isSmall = pages == 1 && (bytes <= _smallBytes || PageBytes <= _smallBytes);
         if (_hasYielded)
         {
-            (_hurry, _yielded) = (_hurry + (bytes > _lastBytes * 0.6 ? 1 : 0), TimeSpan.Zero);
+            _hurry = _hurry + (bytes > _lastBytes * 0.6 ? 1 : 0);
+            _yielded = TimeSpan.Zero;
         }
         else if (took is not null && !isSmall && bytes > _lastBytes / 2)
         {
@@ -85,7 +87,8 @@ internal sealed class SplitPace(int firstPageBytes, int maxPageBytes, TimeSpan l
             _pause = bytes > _lastBytes * 0.9 && _pause * 2 <= longestPause ? _pause * 2 : _pause;
         }
 
-        (_lastBytes, _hasYielded) = (took is null && !_hasYielded ? _lastBytes : bytes, false);
+        _lastBytes = took is null && !_hasYielded ? _lastBytes : bytes;
+        _hasYielded = false;
         return took is not null && (isSmall || took <= _pause);
     }
 

@@ -91,7 +91,12 @@ internal sealed class InputRing
     /// Drops the recorded inputs when the node goes idle. They are heartbeats and their answers, which would explain no
     /// fault.
     /// </summary>
-    public void Shrink() => (_ring, _start, _kept) = ([], 0, 0);
+    public void Shrink()
+    {
+        _ring = [];
+        _start = 0;
+        _kept = 0;
+    }
 
     public IReadOnlyList<string> Describe()
     {

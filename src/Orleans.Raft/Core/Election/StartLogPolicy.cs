@@ -32,10 +32,16 @@ internal sealed class StartLogPolicy
             return false;
         }
 
-        (_said, _hasWarned) = (what, isWarning);
+        _said = what;
+        _hasWarned = isWarning;
         return true;
     }
 
     /// <summary>Nothing is waited for any more.</summary>
-    public void End() => (_since, _said, _hasWarned) = (null, null, false);
+    public void End()
+    {
+        _since = null;
+        _said = null;
+        _hasWarned = false;
+    }
 }

@@ -164,7 +164,9 @@ public sealed class MemoryLogStorage : ILogReader
     internal void ResetTo(EntryId position, ConfState confState)
     {
         _entries.Clear();
-        (_head, _before, _confState) = (0, position, confState);
+        _head = 0;
+        _before = position;
+        _confState = confState;
     }
 
     private int Position(long index) => _head + (int)(index - _before.Index - 1);

@@ -111,9 +111,20 @@ public sealed partial class Message
     /// <summary>Clears all fields. The lists keep their capacity, except an unusually large list of entries.</summary>
     internal void Clear()
     {
-        (Type, From, To, Vote) = (default, default, default, default);
-        (Term, LogTerm, Index, Commit, RejectHint, Context) = (0, 0, 0, 0, 0, 0);
-        (Reject, IsCampaignTransfer, Promise, Snapshot) = (false, false, default, null);
+        Type = default;
+        From = default;
+        To = default;
+        Vote = default;
+        Term = 0;
+        LogTerm = 0;
+        Index = 0;
+        Commit = 0;
+        RejectHint = 0;
+        Context = 0;
+        Reject = false;
+        IsCampaignTransfer = false;
+        Promise = default;
+        Snapshot = null;
         _ownEntries = _ownEntries?.Capacity > MaxKeptEntries ? null : _ownEntries;
         _ownEntries?.Clear();
         _ownResponses?.Clear();

@@ -98,7 +98,8 @@ internal struct Inflights(int maxMessages, long maxBytes)
     {
         Invariant.Holds(Count >= 0 && Count <= _ring.Length, $"{Count} of {_ring.Length}");
         Invariant.Holds(Count <= maxMessages, $"{Count} messages in flight, at most {maxMessages} may be");
-        var (before, bytes) = (match, 0L);
+        var before = match;
+        var bytes = 0L;
         for (var i = 0; i < Count; i++)
         {
             var (index, size) = _ring[(_start + i) & (_ring.Length - 1)];
@@ -106,7 +107,8 @@ internal struct Inflights(int maxMessages, long maxBytes)
                 index > before,
                 $"in flight up to {index} after {before}: acknowledged already, or out of order"
             );
-            (before, bytes) = (index, bytes + size);
+            before = index;
+            bytes = bytes + size;
         }
 
         Invariant.Holds(before < next, $"in flight up to {before}, sent up to {next - 1}");

@@ -83,7 +83,8 @@ internal sealed class PeerProgress
         EnterState(ProgressState.Probe);
         Match = match;
         Next = next;
-        (_sentCommit, _awaitedCommit) = (0, 0);
+        _sentCommit = 0;
+        _awaitedCommit = 0;
         IsRecentlyActive = false;
         AnsweredRound = 0;
         PromisedUntil = TimeSpan.MinValue;

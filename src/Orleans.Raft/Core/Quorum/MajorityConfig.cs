@@ -57,7 +57,8 @@ internal readonly struct MajorityConfig(ReplicaId[] voters)
     public VoteResult VoteResult<TVotes>(in TVotes votes)
         where TVotes : struct, IReplicaVotes
     {
-        var (granted, missing) = (0, 0);
+        var granted = 0;
+        var missing = 0;
         foreach (var voter in Voters)
         {
             switch (votes.VoteOf(voter))

@@ -177,7 +177,8 @@ internal sealed class ReadRounds
             );
         }
 
-        var (round, index) = (0L, 0L);
+        var round = 0L;
+        var index = 0L;
         foreach (var read in _confirming)
         {
             Invariant.Holds(
@@ -186,7 +187,8 @@ internal sealed class ReadRounds
             );
             Invariant.Holds(read.Round >= round, $"{read} would be confirmed after a later one");
             Invariant.Holds(read.Index >= index, $"{read} sees less than an earlier one");
-            (round, index) = (read.Round, read.Index);
+            round = read.Round;
+            index = read.Index;
         }
 
         Invariant.Holds(!HasGathered || IsConfirming, $"{_gathered.Count} reads wait for a round that nothing starts");

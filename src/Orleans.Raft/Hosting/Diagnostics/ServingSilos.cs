@@ -40,7 +40,8 @@ internal sealed class ServingSilos(LocalRaft raft)
     // Writes to a group without a majority fail on every silo, and an idle silo would still say that it serves.
     private bool ServesNothing(Catalog catalog)
     {
-        var (found, failsWrites) = (raft.Opened.Survey.Judge(), raft.Opened.Findings.FailsAllWrites);
+        var found = raft.Opened.Survey.Judge();
+        var failsWrites = raft.Opened.Findings.FailsAllWrites;
         return found.IsCatalogStopped
             ? !CatalogGroups.All(catalog).Except(found.WithoutMajority).Except(found.Unregistered).Any()
             : failsWrites && !found.WithoutMajority.Any();

@@ -54,7 +54,8 @@ internal sealed class JointReads(LocalRaft raft)
     )
         where T : class
     {
-        var (answers, ended) = (new T?[groups.Count], new TaskCompletionSource());
+        var answers = new T?[groups.Count];
+        var ended = new TaskCompletionSource();
         try
         {
             if (Interlocked.Increment(ref _open) > MaxOpen || Find(groups) is not [_, ..] own)
@@ -160,7 +161,8 @@ internal sealed class JointReads(LocalRaft raft)
             if (_next is null)
             {
                 // On the thread pool, because the round must not depend on the grain of its first caller.
-                var (round, previous) = (_next = new Round(), _latest);
+                var round = _next = new Round();
+                var previous = _latest;
                 _latest = Task.Run(() => RunAsync(round, previous));
             }
 

@@ -126,7 +126,8 @@ internal sealed class RaftManagement(
 
         var transfer = new LeaderTransfer { Group = group.Id.ToString(), Replica = target.Value };
         var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
-        var (last, round) = ("no leader is known", 0);
+        var last = "no leader is known";
+        var round = 0;
         do
         {
             var status = await GetStatusAsync(runtime, cancellationToken);

@@ -7,7 +7,8 @@ internal sealed class ClusteringPortTls : SslServerAuthenticationOptions
 {
     public ClusteringPortTls(PeerRights rights)
     {
-        (Rights, ClientCertificateRequired) = (rights, true);
+        Rights = rights;
+        ClientCertificateRequired = true;
         RemoteCertificateValidationCallback = (_, peer, chain, errors) =>
             Authorities.Accept(peer, chain, errors, rights.WhyNoClient);
     }

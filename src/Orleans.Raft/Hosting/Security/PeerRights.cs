@@ -27,7 +27,8 @@ internal sealed class PeerRights(RaftTlsOptions options)
     /// <summary>What is wrong with the names in the options; null if nothing is.</summary>
     public string? FindMistake()
     {
-        var (silos, clients) = (options.SiloNames, options.ClientNames);
+        var silos = options.SiloNames;
+        var clients = options.ClientNames;
         return !string.IsNullOrEmpty(options.SiloDnsName)
             && Uri.CheckHostName(options.SiloDnsName) is UriHostNameType.Unknown
                 ? $"SiloDnsName is '{options.SiloDnsName}', which is no DNS name."

@@ -40,7 +40,10 @@ internal sealed partial class TlsFiles : IDisposable
     /// <exception cref="OrleansConfigurationException">The options are incomplete, or the files are wrong.</exception>
     public TlsFiles(RaftTlsOptions options, bool isSilo, TimeProvider time, ILogger<TlsFiles> logger)
     {
-        (_options, _isSilo, _time, _logger) = (options, isSilo, time, logger);
+        _options = options;
+        _isSilo = isSilo;
+        _time = time;
+        _logger = logger;
         Server = new(new PeerRights(options));
         string?[] given =
         [
@@ -157,7 +160,8 @@ internal sealed partial class TlsFiles : IDisposable
             return;
         }
 
-        var (before, hash) = (_seen, (string?)null);
+        var before = _seen;
+        var hash = (string?)null;
         try
         {
             var files = ReadAll();

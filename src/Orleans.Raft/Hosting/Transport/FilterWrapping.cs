@@ -94,7 +94,8 @@ internal static class FilterWrapping
     // Properties come first: one may build its list when it is first read.
     private static IEnumerable<Func<object?, object?>> ListsOf<TFilter>(object? owner)
     {
-        var (type, list) = (owner?.GetType() ?? typeof(object), typeof(IList<TFilter>));
+        var type = owner?.GetType() ?? typeof(object);
+        var list = typeof(IList<TFilter>);
         var properties = type.GetProperties(Members).Where(property => property.PropertyType.IsAssignableTo(list));
         var fields = type.GetFields(Members).Where(field => field.FieldType.IsAssignableTo(list));
         return properties

@@ -14,9 +14,17 @@ internal sealed class BatchBytes
     private readonly Unencoded? _unencoded;
 
     /// <summary>Wraps a batch that is encoded already.</summary>
-    public BatchBytes(byte[] encoded) => (Encoded, Length) = (encoded, encoded.Length);
+    public BatchBytes(byte[] encoded)
+    {
+        Encoded = encoded;
+        Length = encoded.Length;
+    }
 
-    private BatchBytes(Unencoded unencoded, int length) => (_unencoded, Length) = (unencoded, length);
+    private BatchBytes(Unencoded unencoded, int length)
+    {
+        _unencoded = unencoded;
+        Length = length;
+    }
 
     /// <summary>The number of bytes.</summary>
     public int Length { get; }

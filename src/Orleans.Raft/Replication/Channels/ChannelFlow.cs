@@ -46,13 +46,15 @@ internal sealed class ChannelFlow(ChannelSettings settings, ChannelDeadline dead
         var time = now - sentAt;
         if (time <= _nearest)
         {
-            (_nearest, _nearestAt) = (time, now);
+            _nearest = time;
+            _nearestAt = now;
         }
         else if (isAlone && now - _nearestAt > NearestAge)
         {
             // In steps, because one late answer is more likely from a busy silo than from one that has moved away.
             var most = (1.5 * _nearest) + (BatchGap / 4);
-            (_nearest, _nearestAt) = (time < most ? time : most, now);
+            _nearest = time < most ? time : most;
+            _nearestAt = now;
         }
 
         if (isAlone)

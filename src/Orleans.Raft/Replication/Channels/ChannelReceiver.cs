@@ -75,7 +75,8 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
             // Nothing held is lost for good: a break of the channel loses messages, and Raft repeats them.
             _held.Clear();
             _skipped.Clear();
-            (_peerIncarnation, _peerIntroduced) = (from, header.FromIntroduced);
+            _peerIncarnation = from;
+            _peerIntroduced = header.FromIntroduced;
             if (header.FromProcess != _peerProcess)
             {
                 _peerProcess = header.FromProcess;

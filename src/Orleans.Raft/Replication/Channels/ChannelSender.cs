@@ -273,7 +273,8 @@ internal sealed class ChannelSender
     /// <param name="stretch">The factor by which heartbeats may be rarer.</param>
     public void OnTick(int stretch = 1)
     {
-        var (isOverdue, isLate) = (false, false);
+        var isOverdue = false;
+        var isLate = false;
         var hasAddress = _settings.HasAddress(_peer);
         var now = _clock.Now;
         lock (_gate)
@@ -320,7 +321,8 @@ internal sealed class ChannelSender
     public void OnBatch(in ChannelHeader header, bool isRefused, long shortOf = 0)
     {
         var incarnation = new StoreIdentity(header.FromStore, header.FromOpenCounter);
-        var (isLost, isReached) = (false, false);
+        var isLost = false;
+        var isReached = false;
         lock (_gate)
         {
             if (!_peerIncarnation.IsDefault && _peerIncarnation != incarnation)
@@ -514,7 +516,8 @@ internal sealed class ChannelSender
     {
         lock (_gate)
         {
-            (header, part) = (default, null!);
+            header = default;
+            part = null!;
             while (!_peerIncarnation.IsDefault && _parts.TryTake(_clock.Now, out part))
             {
                 if (!part.Frame.IsForAnotherIncarnationThan(_peerIncarnation))
@@ -546,7 +549,8 @@ internal sealed class ChannelSender
     private ChannelHeader Header_NeedsGate()
     {
         var isNamed = !_peerIncarnation.IsDefault || _received.IsUrgent;
-        var (to, receipt) = (_received.From, _received.Take());
+        var to = _received.From;
+        var receipt = _received.Take();
         return _settings.Header with
         {
             ToStore = isNamed ? to.StoreId : default,

@@ -42,7 +42,8 @@ internal sealed class HeartbeatPace(Func<IEnumerable<string>> findNeighbors)
         }
         else if (!(now - _updatedAt < UpdateInterval))
         {
-            (_distant, _updatedAt) = ([.. answering.Except(findNeighbors())], now);
+            _distant = [.. answering.Except(findNeighbors())];
+            _updatedAt = now;
             _neighbors = answering.Count - _distant.Count;
         }
     }

@@ -106,7 +106,8 @@ internal sealed class OpenBatches(long firstSession = 1)
         }
 
         _batches.Clear();
-        (AwaitedCount, AwaitedBytes) = (0, 0);
+        AwaitedCount = 0;
+        AwaitedBytes = 0;
         Session++;
         _sequence = 0;
     }

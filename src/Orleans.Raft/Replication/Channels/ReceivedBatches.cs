@@ -32,7 +32,8 @@ internal sealed class ReceivedBatches
     {
         if (from != From)
         {
-            (From, _receipt) = (from, default);
+            From = from;
+            _receipt = default;
         }
 
         // A batch with neither number is only a receipt, and gets none itself.

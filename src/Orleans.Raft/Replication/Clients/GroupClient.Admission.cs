@@ -53,7 +53,8 @@ internal sealed partial class GroupClient
             return null;
         }
 
-        var (line, what) = (LineOf_NeedsGate(isWrite), isWrite ? "commands" : "reads");
+        var line = LineOf_NeedsGate(isWrite);
+        var what = isWrite ? "commands" : "reads";
 
         // A group without a line is not to suffer for one that has filled the memory.
         var reason =
@@ -77,7 +78,8 @@ internal sealed partial class GroupClient
     // Requests also pile up behind a group that answers nothing, which is no overload.
     private Exception Busy_NeedsGate(RequestLine full, bool isWrite, string reason)
     {
-        var (now, error) = (_clock.Now, _settings.Errors.Busy($"{_group}: {reason} {OverloadAdvice}"));
+        var now = _clock.Now;
+        var error = _settings.Errors.Busy($"{_group}: {reason} {OverloadAdvice}");
         if (!IsCrowded || !full.IsMoving(now))
         {
             return Failed_NeedsGate(isWrite, TimeSpan.Zero, error);

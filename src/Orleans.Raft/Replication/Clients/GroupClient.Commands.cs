@@ -120,7 +120,8 @@ internal sealed partial class GroupClient
         }
 
         batch.Open = batch.Commands.Count;
-        (batch.SentAt, batch.ResendAt) = (now, now + ResendPauseOf(bytes, attempts));
+        batch.SentAt = now;
+        batch.ResendAt = now + ResendPauseOf(bytes, attempts);
         Tasks.Batches.Add(batch);
         return true;
     }

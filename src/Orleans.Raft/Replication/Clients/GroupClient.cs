@@ -111,7 +111,8 @@ internal sealed partial class GroupClient : IGroupClientPort
     {
         cancellationToken.ThrowIfCancellationRequested();
         RefuseIfTooLarge(command);
-        var (pending, caller) = (new PendingCommand(command, _clock.Now) { SkipsLine = skipsLine }, FindCaller());
+        var pending = new PendingCommand(command, _clock.Now) { SkipsLine = skipsLine };
+        var caller = FindCaller();
         lock (_gate)
         {
             var isUnderWay = Admit_NeedsGate(pending, caller);
@@ -205,7 +206,8 @@ internal sealed partial class GroupClient : IGroupClientPort
             }
 
             // The answer shows that a replica takes commands, although it does not say which.
-            (_isProbing, _shortage) = (false, null);
+            _isProbing = false;
+            _shortage = null;
             Settle_NeedsGate(command);
             if (!isExpired)
             {
@@ -244,7 +246,8 @@ internal sealed partial class GroupClient : IGroupClientPort
 
             if (refused.Shortage is not null)
             {
-                (_shortage, _shortageAt) = (refused.Shortage, _clock.Now);
+                _shortage = refused.Shortage;
+                _shortageAt = _clock.Now;
             }
 
             _registerAgainAt = default;
@@ -351,7 +354,10 @@ internal sealed partial class GroupClient : IGroupClientPort
         {
             reroute();
             RenewSession_NeedsGate();
-            (_leader, _leaderTerm, _givenUp, _givenUpTerm) = (ReplicaId.None, 0, ReplicaId.None, 0);
+            _leader = ReplicaId.None;
+            _leaderTerm = 0;
+            _givenUp = ReplicaId.None;
+            _givenUpTerm = 0;
             _registerAgainAt = default;
             _routes.NeedTicks();
         }
@@ -454,7 +460,8 @@ internal sealed partial class GroupClient : IGroupClientPort
     {
         if (!_leader.IsNone)
         {
-            (_givenUp, _givenUpTerm) = (_leader, _leaderTerm);
+            _givenUp = _leader;
+            _givenUpTerm = _leaderTerm;
         }
 
         _leader = ReplicaId.None;

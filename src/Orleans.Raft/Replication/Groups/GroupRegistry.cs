@@ -27,7 +27,8 @@ internal sealed class GroupRegistry
     /// <param name="errors">Makes the error for callers that have waited too long.</param>
     public GroupRegistry(TimeProvider time, IGroupErrors errors)
     {
-        (_time, _errors) = (time, errors);
+        _time = time;
+        _errors = errors;
         _slots = [.. Enumerable.Range(0, RaftTicker.Slots).Select(_ => new TickSlot(() => TicksNeeded?.Invoke()))];
     }
 
@@ -114,7 +115,8 @@ internal sealed class GroupRegistry
     )
         where T : class
     {
-        var (deadline, hasGrace) = (Deadline.After(budget, _time), false);
+        var deadline = Deadline.After(budget, _time);
+        var hasGrace = false;
         while (true)
         {
             // Read before the search, so that a group that is added afterwards is not missed.

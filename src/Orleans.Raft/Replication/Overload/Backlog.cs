@@ -60,8 +60,10 @@ internal sealed class Backlog(TimeSpan timeout)
         if (_answers > 0 && elapsed > 0)
         {
             var kept = Math.Exp(-elapsed / Memory.TotalSeconds);
-            (_answered, _seconds) = ((_answered * kept) + _answers, (_seconds * kept) + elapsed);
-            (_answers, _measuredAt) = (0, now);
+            _answered = (_answered * kept) + _answers;
+            _seconds = (_seconds * kept) + elapsed;
+            _answers = 0;
+            _measuredAt = now;
         }
 
         _rejections = now - _rejections?.Last < Memory ? _rejections : null;

@@ -16,7 +16,8 @@ internal sealed class OverloadMeter
         lock (_gate)
         {
             var sum = Read(now) ?? default;
-            (_costs, _seenAt) = ((sum.Reads + reads, sum.Writes + writes, wait > sum.Wait ? wait : sum.Wait), now);
+            _costs = (sum.Reads + reads, sum.Writes + writes, wait > sum.Wait ? wait : sum.Wait);
+            _seenAt = now;
         }
     }
 

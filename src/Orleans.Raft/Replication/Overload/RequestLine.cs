@@ -88,7 +88,8 @@ internal sealed class RequestLine(GroupClientSettings settings)
     public bool Enter(LinedRequest request, Caller caller)
     {
         settings.Admission?.Count(1, request.Bytes, lines: Count == 0 ? 1 : 0);
-        (request.Deadline, request.IsUnrepeated) = (request.CameAt + settings.Budget, caller.IsUnrepeated);
+        request.Deadline = request.CameAt + settings.Budget;
+        request.IsUnrepeated = caller.IsUnrepeated;
         if (request.SkipsLine || (Length == 0 && HasPlace(request, request.CameAt)))
         {
             CountUnderWay(1, request.Bytes);
@@ -109,7 +110,8 @@ internal sealed class RequestLine(GroupClientSettings settings)
             return null;
         }
 
-        (request.Deadline, request.Place) = (DeadlineOf(request), null);
+        request.Deadline = DeadlineOf(request);
+        request.Place = null;
         _line.RemoveFirst();
         CountUnderWay(1, request.Bytes);
         return request;
@@ -154,7 +156,8 @@ internal sealed class RequestLine(GroupClientSettings settings)
             return [];
         }
 
-        (_earliest, _searchedAt) = (TimeSpan.MaxValue, now);
+        _earliest = TimeSpan.MaxValue;
+        _searchedAt = now;
         var overdue = new List<LinedRequest>();
         foreach (var request in _line)
         {
@@ -182,13 +185,17 @@ internal sealed class RequestLine(GroupClientSettings settings)
     // The rest of the caller's time is for the request itself, or for the rejection's way back.
     private TimeSpan LongestWaitOf(Caller caller)
     {
-        var (usual, left) = (settings.CallerTimeout, caller.TimeLeft ?? settings.CallerTimeout);
+        var usual = settings.CallerTimeout;
+        var left = caller.TimeLeft ?? settings.CallerTimeout;
         var longest = UnrepeatedTimeouts * usual;
         return caller.IsUnrepeated || left > longest
             ? longest
             : left - TimeSpan.FromTicks(Math.Min(usual.Ticks / 15, left.Ticks / 2));
     }
 
-    private void CountUnderWay(int requests, long bytes) =>
-        (_underWay, _bytesUnderWay) = (_underWay + requests, _bytesUnderWay + bytes);
+    private void CountUnderWay(int requests, long bytes)
+    {
+        _underWay = _underWay + requests;
+        _bytesUnderWay = _bytesUnderWay + bytes;
+    }
 }

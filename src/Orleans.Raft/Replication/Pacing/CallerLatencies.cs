@@ -26,14 +26,19 @@ internal sealed class CallerLatencies
     /// <summary>Ends a window of some length.</summary>
     public CallerWindow Take(TimeSpan length)
     {
-        var (slowest, count, sum, tail) = (Count / 100, 0, 0.0, 0.0);
+        var slowest = Count / 100;
+        var count = 0;
+        var sum = 0.0;
+        var tail = 0.0;
         for (var bucket = _buckets.Length - 1; bucket >= 0; bucket--)
         {
             if (_buckets[bucket] > 0)
             {
                 var calls = Interlocked.Exchange(ref _buckets[bucket], 0);
                 var latency = LeastMilliseconds * Math.Pow(2, (double)bucket / BucketsPerDoubling);
-                (tail, count, sum) = (count <= slowest ? latency : tail, count + calls, sum + (calls * latency));
+                tail = count <= slowest ? latency : tail;
+                count = count + calls;
+                sum = sum + (calls * latency);
             }
         }
 

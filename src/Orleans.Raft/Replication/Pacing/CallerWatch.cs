@@ -66,13 +66,15 @@ internal sealed class CallerWatch(TimeSpan began)
             return;
         }
 
-        var (hasCallers, window) = (Latencies.Count >= LeastCalls, Latencies.Take(length));
+        var hasCallers = Latencies.Count >= LeastCalls;
+        var window = Latencies.Take(length);
 
         // Callers that suffer may make few calls for that very reason. At least one of them is then always waiting.
         hasCallers |= _restraint > 0 && window.PerSecond * window.Mean >= TimeSpan.MillisecondsPerSecond;
         if (!hasCallers)
         {
-            (_restraint, _isProbing) = (isOverloaded ? _restraint : 0, false);
+            _restraint = isOverloaded ? _restraint : 0;
+            _isProbing = false;
         }
         else if (_isProbed && Math.Max(Restraint, ofOthers) == SiloLoad.MostRestraint)
         {
@@ -88,10 +90,12 @@ internal sealed class CallerWatch(TimeSpan began)
                     : ChangeFor(window, _usual)
                 );
             _age = wanted >= SiloLoad.MostRestraint ? ProbeAge : Math.Min(_age + 1, ProbeAge);
-            (_restraint, _isProbing) = (Math.Clamp(wanted, 0, SiloLoad.MostRestraint - 1), _age == ProbeAge);
+            _restraint = Math.Clamp(wanted, 0, SiloLoad.MostRestraint - 1);
+            _isProbing = _age == ProbeAge;
         }
 
-        (_began, _isProbed) = (now, Math.Max(Restraint, ofOthers) == SiloLoad.MostRestraint);
+        _began = now;
+        _isProbed = Math.Max(Restraint, ofOthers) == SiloLoad.MostRestraint;
     }
 
     private static double ChangeFor(CallerWindow now, CallerWindow usual)

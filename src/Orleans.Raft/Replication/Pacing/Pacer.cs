@@ -77,7 +77,8 @@ internal sealed class Pacer(TimeProvider time, Func<int> restraint)
             return Task.CompletedTask;
         }
 
-        var (now, counted) = (Now, Shorter(took, LongestStep));
+        var now = Now;
+        var counted = Shorter(took, LongestStep);
         var end = _steps.Take(counted * weight / ShareAt(level), now - counted, now + LongestRest);
         return WaitAsync(
             Shorter(end, now + (MostRestPerWork * counted)),
@@ -117,7 +118,8 @@ internal sealed class Pacer(TimeProvider time, Func<int> restraint)
 
         (bool HasMore, TimeSpan Took) Step()
         {
-            var (began, left) = (Now, StepBytes);
+            var began = Now;
+            var left = StepBytes;
             while (left > 0 && cursor.MoveNext() && wantsMore(cursor.Current))
             {
                 cancellationToken.ThrowIfCancellationRequested();

@@ -169,7 +169,8 @@ internal sealed class HandOver(ReplicaContext context)
                 && isEligible(known.Silo)
             )
             {
-                (best, match) = (peer.Id, peer.Match);
+                best = peer.Id;
+                match = peer.Match;
             }
         }
 

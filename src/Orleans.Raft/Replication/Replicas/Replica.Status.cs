@@ -97,7 +97,8 @@ internal sealed partial class Replica
     /// </summary>
     public bool MayDecide(Func<string, bool> isThere)
     {
-        var (state, peers) = (_confState, _context.Peers.All);
+        var state = _confState;
+        var peers = _context.Peers.All;
         return IsMajority(state.Voters) && (state.VotersOutgoing.IsEmpty || IsMajority(state.VotersOutgoing));
 
         bool IsMajority(ImmutableArray<ReplicaId> voters) =>

@@ -55,7 +55,8 @@ internal sealed class ReplicaInbox
     {
         lock (_gate)
         {
-            (_defers, DeferredCount) = (default, 0);
+            _defers = default;
+            DeferredCount = 0;
             var isThere = _work.TryDequeue(out work);
             _count = _work.Count;
             return isThere;

@@ -109,7 +109,8 @@ internal sealed class ReplicaProposals(
             return;
         }
 
-        var (fresh, count) = (batch.Commands, batch.Commands.Count);
+        var fresh = batch.Commands;
+        var count = batch.Commands.Count;
         RemoveRepeats(silo, fresh);
         if (fresh.Count == 0)
         {
@@ -123,7 +124,8 @@ internal sealed class ReplicaProposals(
             if (!command.Hint.IsNone)
             {
                 // A hint holds only for the place in the log that it was made for.
-                (command, encoded) = (command with { Hint = default }, default);
+                command = command with { Hint = default };
+                encoded = default;
             }
         }
 
@@ -137,7 +139,8 @@ internal sealed class ReplicaProposals(
     {
         while (MayPropose)
         {
-            var (taken, bytes) = (0, 0L);
+            var taken = 0;
+            var bytes = 0L;
             while (
                 taken < _gathered.Count
                 && IsChecked(_gathered[taken])
@@ -285,7 +288,8 @@ internal sealed class ReplicaProposals(
     private void ProposeEntry(List<GatheredCommands> gathered)
     {
         // Excerpts can be longer than their commands, and an entry must stay small enough for a channel.
-        var (hasHints, room) = (false, context.Settings.Node.MaxSizePerMessage / 4L);
+        var hasHints = false;
+        var room = context.Settings.Node.MaxSizePerMessage / 4L;
         foreach (var part in gathered)
         {
             hasHints |= checks?.AddHints(part.Commands, part.Reading!, ref room) is true;

@@ -77,7 +77,9 @@ internal sealed class WriteChecks(ReplicaContext context, StoredReplicaState sta
     public bool AddHints(List<Command> commands, Reading reading, ref long room)
     {
         NoteOtherEntries();
-        var (index, isRead, hasHints) = (context.Node.LastIndex + 1, reading.Rows.IsCompleted, false);
+        var index = context.Node.LastIndex + 1;
+        var isRead = reading.Rows.IsCompleted;
+        var hasHints = false;
         for (var i = 0; i < commands.Count; i++)
         {
             if (!hints.Machine.KeepsToItsRow(commands[i].Payload))

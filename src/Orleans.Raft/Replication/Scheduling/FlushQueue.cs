@@ -48,7 +48,8 @@ internal sealed class FlushQueue(Func<long> countPending, Action<IThreadPoolWork
         _flushes.Enqueue((on, flush, state));
         if (Interlocked.Exchange(ref _isQueued, 1) == 0)
         {
-            (_turns, _since) = (0, time.GetTimestamp());
+            _turns = 0;
+            _since = time.GetTimestamp();
             enqueue(this);
         }
     }

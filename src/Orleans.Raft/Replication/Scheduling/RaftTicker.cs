@@ -42,8 +42,12 @@ internal sealed class RaftTicker : IAsyncDisposable
         Action<int> onSlot
     )
     {
-        (_time, _interval, _period) = (time, interval, interval);
-        (_needsAllSlots, _beginIdle, _onSlot) = (needsAllSlots, beginIdle, onSlot);
+        _time = time;
+        _interval = interval;
+        _period = interval;
+        _needsAllSlots = needsAllSlots;
+        _beginIdle = beginIdle;
+        _onSlot = onSlot;
         _timer = time.CreateTimer(
             static ticker => ((RaftTicker)ticker!).OnTimer(),
             this,

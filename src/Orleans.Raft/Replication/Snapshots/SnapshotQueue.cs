@@ -113,7 +113,8 @@ internal sealed class SnapshotQueue(int limit)
         {
             lock (queue._gate)
             {
-                (RenewedAt, Urgency) = (now, urgency is SnapshotUrgency.None ? Urgency : urgency);
+                RenewedAt = now;
+                Urgency = urgency is SnapshotUrgency.None ? Urgency : urgency;
             }
         }
 

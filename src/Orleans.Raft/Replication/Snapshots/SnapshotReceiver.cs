@@ -46,7 +46,8 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
         _install.Ticket?.Renew(context.Now, UrgencyOf(part));
         if (_install.Ticket is { IsGranted: false })
         {
-            var (install, from) = (_install, item.From);
+            var install = _install;
+            var from = item.From;
             install.Deferred =
                 part.Number == 0 ? (() => Store(install, silo, from, part), context.Now) : install.Deferred;
         }

@@ -228,7 +228,8 @@ internal sealed class SnapshotSender(ReplicaContext context)
 
     private void SendNewPart(SnapshotTransfer transfer)
     {
-        (transfer.SentAt, transfer.NextAt) = (context.Now, null);
+        transfer.SentAt = context.Now;
+        transfer.NextAt = null;
         SendPart(transfer);
         if (context.Silo.Snapshots.ReadsAhead && !transfer.IsLast)
         {

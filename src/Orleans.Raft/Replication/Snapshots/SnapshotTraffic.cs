@@ -68,7 +68,8 @@ internal sealed class SnapshotTraffic(int limit, long bytesPerSecond)
                     : _isLogSlow ? (double)bytesPerSecond / SlowLogPart
                     : isBusy ? bytesPerSecond
                     : 0;
-                (_period, _isLogSlow) = ((now, status.LastSequence), false);
+                _period = (now, status.LastSequence);
+                _isLogSlow = false;
             }
         }
     }

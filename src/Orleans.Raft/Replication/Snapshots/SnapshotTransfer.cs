@@ -126,7 +126,8 @@ internal sealed class SnapshotTransfer : IDisposable
     /// <summary>Cuts the next part on a thread of its own: cold rows must not hold up the leader.</summary>
     public Task ReadAhead()
     {
-        var (number, bytes) = (Number + 1, _partBytes);
+        var number = Number + 1;
+        var bytes = _partBytes;
         return _ahead = Platform.Current.RunOnOwnThread(() => Cut(number, bytes));
     }
 

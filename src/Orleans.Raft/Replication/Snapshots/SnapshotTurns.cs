@@ -121,7 +121,8 @@ internal sealed class SnapshotTurns(ReplicaContext context)
 
     private void Ask(ReplicaId to, Request request)
     {
-        (request.AskedTick, request.AskedAt) = (context.Ticks, context.Now);
+        request.AskedTick = context.Ticks;
+        request.AskedAt = context.Now;
         var former = request.Urgency;
         request.Urgency = Judge(context.Node.Status(), to, id =>
             context.Peers.TryFind(id, out var known) && context.Silo.IsAlive(known.Silo)

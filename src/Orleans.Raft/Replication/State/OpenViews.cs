@@ -107,7 +107,8 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
 
             var marked = _views.Values.Where(static view => view.IsMarked).ToArray();
             var added = Add_NeedsGate(mark, generation);
-            (added.IsMarked, added.MayPause) = (true, true);
+            added.IsMarked = true;
+            added.MayPause = true;
             if (marked.Length >= MaxMarkedViews)
             {
                 // Views of failed attempts and of replayed marks have no reader.

@@ -154,7 +154,8 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     /// <inheritdoc/>
     public override ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReadOnlyMemory<byte> query)
     {
-        var (mayKeep, found) = (MayKeepRows, default(KnownRow?));
+        var mayKeep = MayKeepRows;
+        var found = default(KnownRow?);
         return _projected is not null ? _projected.QueryAsync(_place, query)
             : _cold?.AsideReach(Generation, query, out found) is { } reach ? QueryAsideAsync(_cold, reach, query)
             : found is not null && mayKeep
@@ -352,7 +353,9 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     /// <inheritdoc/>
     protected override void OnGeneration()
     {
-        (_batch, _loaded, _steady) = (null, null, new SteadyValues(Generation));
+        _batch = null;
+        _loaded = null;
+        _steady = new SteadyValues(Generation);
         Heads?.Forget();
         _place = PlaceOf(Generation);
         _projected?.Attach(_place);

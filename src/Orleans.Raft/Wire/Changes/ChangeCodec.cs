@@ -40,7 +40,8 @@ internal sealed partial class ChangeRounds
     /// <summary>The rounds after a command. A late or repeated command changes nothing.</summary>
     public ChangeRounds RaisedTo(ChangeRounds asked)
     {
-        var (round, kept) = (Math.Max(Round, asked.Round), Math.Max(Kept, asked.Kept));
+        var round = Math.Max(Round, asked.Round);
+        var kept = Math.Max(Kept, asked.Kept);
 
         // A group that was not noting throughout the kept rounds must not claim to have their notes.
         return new() { Round = round, Kept = Cover(kept) ? kept : Math.Max(kept, round) };

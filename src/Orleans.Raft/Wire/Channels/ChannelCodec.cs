@@ -240,11 +240,16 @@ internal static class ChannelCodec
     private static ChannelItem ReadItem(ReadOnlyMemory<byte> input, in ChannelHeader header)
     {
         var reader = new WireReader(input, "ChannelItem");
-        var (name, index, groupIncarnation) = ("", 0, 0L);
-        var (from, to) = (ReplicaId.None, ReplicaId.None);
-        var (fromIncarnation, toIncarnation) = (default(ReplicaIncarnation), default(ReplicaIncarnation));
+        var name = "";
+        var index = 0;
+        var groupIncarnation = 0L;
+        var from = ReplicaId.None;
+        var to = ReplicaId.None;
+        var fromIncarnation = default(ReplicaIncarnation);
+        var toIncarnation = default(ReplicaIncarnation);
         var kind = ChannelItemKind.Message;
-        var (message, body) = (default(ReadOnlyMemory<byte>), default(ReadOnlyMemory<byte>));
+        var message = default(ReadOnlyMemory<byte>);
+        var body = default(ReadOnlyMemory<byte>);
         while (reader.Next())
         {
             switch (reader.Field)

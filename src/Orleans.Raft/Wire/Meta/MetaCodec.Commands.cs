@@ -35,23 +35,29 @@ internal static partial class MetaCodec
                 message.Create = ToSchema(create.Family);
                 break;
             case MetaCommand.Announce announce:
-                (message.Announce, message.Former) = (ToSchema(announce.Silo), announce.Former.ToBytes());
+                message.Announce = ToSchema(announce.Silo);
+                message.Former = announce.Former.ToBytes();
                 break;
             case MetaCommand.Move move:
                 message.Changes.AddRange(move.Changes.Select(ToSchema));
-                (message.Retire, message.Admit, message.IsGone) = (move.Retire, move.Admit, move.IsGone);
+                message.Retire = move.Retire;
+                message.Admit = move.Admit;
+                message.IsGone = move.IsGone;
                 break;
             case MetaCommand.Forget forget:
-                (message.Left, message.LeftReplica) = (forget.Group.ToString(), ToSchema(forget.Replica));
+                message.Left = forget.Group.ToString();
+                message.LeftReplica = ToSchema(forget.Replica);
                 break;
             case MetaCommand.Skip skip:
                 message.Skip = ToSchema(skip.Request);
                 break;
             case MetaCommand.AgreeToSkip agree:
-                (message.Skip, message.SkipAgreed) = (ToSchema(agree.Request), ToSchema(agree.Replica));
+                message.Skip = ToSchema(agree.Request);
+                message.SkipAgreed = ToSchema(agree.Replica);
                 break;
             case MetaCommand.RefuseToSkip refuse:
-                (message.Skip, message.SkipRefused) = (ToSchema(refuse.Request), ToSchema(refuse.Replica));
+                message.Skip = ToSchema(refuse.Request);
+                message.SkipRefused = ToSchema(refuse.Replica);
                 break;
             default:
                 throw new UnreachableException();

@@ -12,7 +12,11 @@ internal sealed class ChainFiles
     // Null if the sink cannot list files.
     private readonly ILookup<string, RaftBackupFile>? _files;
 
-    private ChainFiles(IRaftBackupSink sink, ILookup<string, RaftBackupFile>? files) => (_sink, _files) = (sink, files);
+    private ChainFiles(IRaftBackupSink sink, ILookup<string, RaftBackupFile>? files)
+    {
+        _sink = sink;
+        _files = files;
+    }
 
     public static async Task<ChainFiles> ReadAsync(
         IRaftBackupSink sink,

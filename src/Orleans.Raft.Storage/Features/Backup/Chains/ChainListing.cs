@@ -11,8 +11,12 @@ internal sealed class ChainListing
     private readonly IRaftBackupSink _sink;
     private readonly string[] _names;
 
-    private ChainListing(IRaftBackupSink sink, string[] names) =>
-        (_sink, _names, Increments) = (sink, names, IncrementName.ByBase(names));
+    private ChainListing(IRaftBackupSink sink, string[] names)
+    {
+        _sink = sink;
+        _names = names;
+        Increments = IncrementName.ByBase(names);
+    }
 
     /// <summary>The increments by their full backups, the newest first. Some may be incomplete.</summary>
     public ILookup<string, IncrementName> Increments { get; }
@@ -56,7 +60,8 @@ internal sealed class ChainListing
             catch (Exception exception) when (ChainFiles.IsRefusal(exception))
             {
                 // Only the name tells how far the chain reaches.
-                var (newest, problem) = (Increments[name].First(), MarkTexts.Unread(name, exception.Message));
+                var newest = Increments[name].First();
+                var problem = MarkTexts.Unread(name, exception.Message);
                 var chain = new RaftBackupChain
                 {
                     Increments = newest.Number,

@@ -12,7 +12,8 @@ internal static class ListedBackups
     public static JsonNode Describe(RaftBackup backup, BackupNotes notes, JsonSerializerOptions options)
     {
         var node = JsonSerializer.SerializeToNode(MarkSpan.Restorable(backup, notes), options)!;
-        var (kept, fault) = (notes.Check?.Find(backup.Name), notes.FaultOf(backup.Name));
+        var kept = notes.Check?.Find(backup.Name);
+        var fault = notes.FaultOf(backup.Name);
         node["isDamaged"] = fault?.Number == 0;
         node["damagedIncrement"] = fault?.Number > 0 ? fault.Name : null;
         node["damage"] = fault?.Problem;

@@ -83,7 +83,8 @@ internal sealed class ReadAheadSink(IRaftBackupSink sink) : IRaftBackupSink
                 return null;
             }
 
-            var (content, buffer) = (new MemoryStream(), new byte[16 << 10]);
+            var content = new MemoryStream();
+            var buffer = new byte[16 << 10];
             while (await source.ReadAsync(buffer, cancellationToken) is > 0 and var read)
             {
                 if (content.Length + read > MaxFileBytes)

@@ -85,10 +85,8 @@ internal sealed class SeenKeys(string? directory, long maxMemoryBytes = 64 << 20
     {
         var bytes = _slots * Growth * EntryBytes;
         using var former = _table;
-        (_table, _slots) = (
-            bytes <= maxMemoryBytes ? new MemoryStream((int)bytes) : CreateFile(directory),
-            _slots * Growth
-        );
+        _table = bytes <= maxMemoryBytes ? new MemoryStream((int)bytes) : CreateFile(directory);
+        _slots = _slots * Growth;
         _table.SetLength(bytes);
         var hashes = new UInt128[FirstSlots];
         for (former.Position = 0; former.Position < former.Length; )

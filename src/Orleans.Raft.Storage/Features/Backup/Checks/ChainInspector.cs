@@ -107,7 +107,9 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
         CancellationToken cancellationToken
     )
     {
-        var (name, full, failed) = (first.Name, first.Manifest, known.Failed);
+        var name = first.Name;
+        var full = first.Manifest;
+        var failed = known.Failed;
         var start =
             _intact.TryGetValue(name, out var intact)
             && !(failed <= intact.Number)

@@ -70,8 +70,10 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
     {
         using var limit = new CancellationTokenSource(CheckLimit, Silo.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stopping, limit.Token);
-        var (began, before) = (Silo.Time.GetTimestamp(), Silo.Ledger.Known);
-        var (change, failure) = (default(Func<BackupNotes, BackupNotes>), default(string));
+        var began = Silo.Time.GetTimestamp();
+        var before = Silo.Ledger.Known;
+        var change = default(Func<BackupNotes, BackupNotes>);
+        var failure = default(string);
         try
         {
             (change, failure) = await CheckAsync(before, either.Token).WaitAsync(limit.Token);
@@ -113,7 +115,8 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
         RaftBackup[] own = [.. all.Where(one => one.Cluster == Silo.Cluster && one.Problem is null)];
         var settled = own.Where(one => !one.IsScheduled || one.Time <= before.Claim?.Ended)
             .Select(static one => one.Name);
-        var (results, failure) = (new Dictionary<string, KeptBackup?>(), default(string));
+        var results = new Dictionary<string, KeptBackup?>();
+        var failure = default(string);
         foreach (
             var name in before
                 .CheckOrNone.Kept.Select(static one => one.Name)
@@ -231,7 +234,8 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
             cancellationToken
         );
         traces.AddRange(all.Where(static one => one.Cluster != Guid.Empty).Select(BackupTrace.Of));
-        var (clusters, now) = (Lineage.AllOf(traces, DateTimeOffset.MaxValue), Silo.Time.GetUtcNow());
+        var clusters = Lineage.AllOf(traces, DateTimeOffset.MaxValue);
+        var now = Silo.Time.GetUtcNow();
         var own = Array.Find(clusters, one => one.Cluster == Silo.Cluster);
         var others = Array.FindAll(clusters, one => one != own && one.LastWrite <= now + Interval);
         var origin = notes.OriginOf(Silo.Cluster) ?? own?.Origin;

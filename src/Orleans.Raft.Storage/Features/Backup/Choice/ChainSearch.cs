@@ -67,7 +67,9 @@ internal sealed class ChainSearch(
 
     private async Task<BackupTrace> FollowAsync(BackupTrace trace, RaftBackup full, CancellationToken cancellationToken)
     {
-        var (gap, mark, lost) = (FindGap(full), full, default(LostMark));
+        var gap = FindGap(full);
+        var mark = full;
+        var lost = default(LostMark);
         gap = readsAll ? Math.Min(gap, await FindDamageAsync(full, cancellationToken)) : gap;
         IncrementName? found = null;
         foreach (var increment in increments.Where(one => one.Begun <= time))
@@ -150,7 +152,8 @@ internal sealed class ChainSearch(
     // is.
     private async Task<BackupTrace?> DescribeBrokenAsync(LinkState full, CancellationToken cancellationToken)
     {
-        var (known, newest) = (full.Manifest ?? full.Plan, default(DateTimeOffset?));
+        var known = full.Manifest ?? full.Plan;
+        var newest = default(DateTimeOffset?);
         foreach (var increment in increments.Where(one => one.Begun <= time))
         {
             var link = await files.ExamineAsync(increment.Text, [], known: null, cancellationToken);

@@ -116,7 +116,8 @@ internal sealed class BackupKeys
     // Files of secrets often have a byte order mark or a line break.
     private static byte[]? Parse(string? text)
     {
-        var (trimmed, key) = ((text ?? "").TrimStart('\uFEFF').Trim(), new byte[KeyBytes]);
+        var trimmed = (text ?? "").TrimStart('\uFEFF').Trim();
+        var key = new byte[KeyBytes];
         return trimmed.Length == 2 * KeyBytes && trimmed.All(char.IsAsciiHexDigit) ? Convert.FromHexString(trimmed)
             : Convert.TryFromBase64String(trimmed, key, out var length) && length == KeyBytes ? key
             : null;
@@ -142,7 +143,8 @@ internal sealed class BackupKeys
 
     private byte[] KeyOf(RaftBackup backup)
     {
-        var (name, check) = (backup.Encryption!.Key, backup.Encryption.KeyCheck);
+        var name = backup.Encryption!.Key;
+        var check = backup.Encryption.KeyCheck;
 
         // The name is only a label, and the user may have stored the key under another one.
         return _keys.Values.FirstOrDefault(key => CheckOf(key, backup.Id) == check)

@@ -109,7 +109,8 @@ internal sealed class DecryptingStream(Stream source, Func<byte[], AesGcm> ciphe
             return default;
         }
 
-        var (length, isLast) = (read - CipherFormat.TagBytes, read < wanted.Length);
+        var length = read - CipherFormat.TagBytes;
+        var isLast = read < wanted.Length;
         if (length < 0)
         {
             throw damage();
@@ -129,7 +130,8 @@ internal sealed class DecryptingStream(Stream source, Func<byte[], AesGcm> ciphe
             throw damage();
         }
 
-        (Chunks, HasEnded) = (Chunks + 1, isLast);
+        Chunks = Chunks + 1;
+        HasEnded = isLast;
         return Buffer.AsMemory(0, length);
     }
 }

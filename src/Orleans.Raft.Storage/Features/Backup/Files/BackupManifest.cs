@@ -129,7 +129,8 @@ internal static class BackupManifest
             return null;
         }
 
-        var (bytes, buffer) = (new MemoryStream(), new byte[4096]);
+        var bytes = new MemoryStream();
+        var buffer = new byte[4096];
         while (bytes.Length <= MaxBytes && await stream.ReadAsync(buffer, cancellationToken) is > 0 and var read)
         {
             bytes.Write(buffer, 0, read);

@@ -95,7 +95,8 @@ internal sealed class PartReader(
 
     private ChecksumStream Count(RaftBackupPart part, Stream file)
     {
-        var (before, message) = (_done, $"{activity} {part.File}.");
+        var before = _done;
+        var message = $"{activity} {part.File}.";
         _done += part.Bytes;
         return new ChecksumStream(file, read =>
             progress?.Report(new(before + read, total, message) { TimeLeft = _left.After(before + read, total) })

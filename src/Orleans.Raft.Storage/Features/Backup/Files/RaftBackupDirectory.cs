@@ -63,7 +63,8 @@ public sealed class RaftBackupDirectory : IRaftBackupSink
     {
         try
         {
-            var (path, sharing) = (PathsOf(backup, file).File, FileShare.ReadWrite | FileShare.Delete);
+            var path = PathsOf(backup, file).File;
+            var sharing = FileShare.ReadWrite | FileShare.Delete;
             return Task.FromResult<Stream?>(new FileStream(path, FileMode.Open, FileAccess.Read, sharing));
         }
         catch (IOException exception) when (exception is FileNotFoundException or DirectoryNotFoundException)
@@ -110,8 +111,10 @@ public sealed class RaftBackupDirectory : IRaftBackupSink
     // The disk writes meanwhile. Otherwise it would get the whole file at the end, and the log's fsyncs would wait.
     private static async Task CopyAsync(Stream content, FileStream file, CancellationToken cancellationToken)
     {
-        var (buffer, handle) = (ArrayPool<byte>.Shared.Rent(CopyBytes), file.SafeFileHandle);
-        var (syncing, synced) = (Task.CompletedTask, 0L);
+        var buffer = ArrayPool<byte>.Shared.Rent(CopyBytes);
+        var handle = file.SafeFileHandle;
+        var syncing = Task.CompletedTask;
+        var synced = 0L;
         try
         {
             while (await content.ReadAsync(buffer, cancellationToken) is > 0 and var read)
@@ -119,7 +122,8 @@ public sealed class RaftBackupDirectory : IRaftBackupSink
                 await file.WriteAsync(buffer.AsMemory(0, read), cancellationToken);
                 if (file.Position - synced >= SyncBytes && syncing.IsCompletedSuccessfully)
                 {
-                    (syncing, synced) = (Platform.Current.RunOnOwnThread(Sync), file.Position);
+                    syncing = Platform.Current.RunOnOwnThread(Sync);
+                    synced = file.Position;
                 }
             }
         }

@@ -42,7 +42,9 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupClai
         CancellationToken cancellationToken
     )
     {
-        (_elsewhere, _history, _round) = (elsewhere, null, null);
+        _elsewhere = elsewhere;
+        _history = null;
+        _round = null;
         if (_failures >= MaxFailures)
         {
             return null;
@@ -127,7 +129,8 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupClai
         );
 
         // Read before the mark, so that a recovery after the mark changes it.
-        var (chain, history) = (notes.ChainOrNone, HistoryNow());
+        var chain = notes.ChainOrNone;
+        var history = HistoryNow();
         if (!chain.IsNoting)
         {
             return previous is null

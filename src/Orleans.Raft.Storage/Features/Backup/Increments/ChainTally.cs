@@ -80,7 +80,8 @@ internal sealed class ChainTally(BackupSilo silo, CancellationToken stopping) : 
 
     private async Task ReachAsync(RaftBackup increment)
     {
-        var (sink, links) = (silo.RequireSink(), new Stack<RaftBackup>([increment]));
+        var sink = silo.RequireSink();
+        var links = new Stack<RaftBackup>([increment]);
         for (
             var left = increment.Increment!.Number;
             left > 0 && links.Peek().Increment is { } place && place.PreviousId != _link;
@@ -105,7 +106,8 @@ internal sealed class ChainTally(BackupSilo silo, CancellationToken stopping) : 
                     .Where(static one => one.Item is { Records: > 0, Kind: States or Reminders })
             )
             {
-                var (change, read) = (0L, 0L);
+                var change = 0L;
+                var read = 0L;
                 await foreach (var record in reader.ReadRecordsAsync(link, part, silo.Keys, stopping))
                 {
                     change += _keys.Set(record, family);
@@ -129,6 +131,9 @@ internal sealed class ChainTally(BackupSilo silo, CancellationToken stopping) : 
     private void Forget()
     {
         _keys?.Dispose();
-        (_keys, _states, _reminders, _link) = (null, 0, 0, null);
+        _keys = null;
+        _states = 0;
+        _reminders = 0;
+        _link = null;
     }
 }

@@ -36,7 +36,8 @@ internal static class IncrementSchedule
 
         // The writer of the last link goes first, because only it may have the chain in its directory. If it has just failed,
         // the others go first, since the cause may be its own.
-        var (pause, period) = (Shorter(interval / 2, MaxPause), PeriodOf(now, interval));
+        var pause = Shorter(interval / 2, MaxPause);
+        var period = PeriodOf(now, interval);
         return chain.Claim switch
         {
             { Ended: { } ended } when ended > now + interval + pause => true,

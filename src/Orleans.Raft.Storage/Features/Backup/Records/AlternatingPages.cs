@@ -35,13 +35,16 @@ internal sealed class AlternatingPages(
     public async IAsyncEnumerable<MarkedPage> ReadAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var (waiting, reading, opened) = (new List<View>(), new Queue<(View View, Task Next)>(), 0);
+        var waiting = new List<View>();
+        var reading = new Queue<(View View, Task Next)>();
+        var opened = 0;
         try
         {
             for (StartReads(); reading.TryPeek(out var first); )
             {
                 await first.Next;
-                var (view, page) = (reading.Dequeue().View, first.View.Pages.Current);
+                var view = reading.Dequeue().View;
+                var page = first.View.Pages.Current;
                 Count(view.Place, page);
                 if (page.IsLast)
                 {

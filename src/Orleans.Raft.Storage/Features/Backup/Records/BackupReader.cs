@@ -66,7 +66,8 @@ internal sealed class BackupReader(Stream source, bool isIncrement = false)
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        (Position, Checksum) = (0, 0);
+        Position = 0;
+        Checksum = 0;
         var magic = new byte[BackupFormat.Magic.Length];
         var length = await source.ReadAtLeastAsync(magic, magic.Length, false, cancellationToken);
         if (length < magic.Length)

@@ -148,7 +148,9 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         }
 
         var reader = new ByteReader(tail);
-        var (before, block, checksum) = (reader.UInt64(), reader.Bytes(BackupFormat.PrefixSize), reader.UInt64());
+        var before = reader.UInt64();
+        var block = reader.Bytes(BackupFormat.PrefixSize);
+        var checksum = reader.UInt64();
         return block.Span[0] == (byte)BackupBlockKind.End && BackupFormat.ChecksumOf(block.Span, before) == checksum;
     }
 
@@ -237,7 +239,9 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     {
         var start = destination.Position;
         var reader = new BackupReader(destination);
-        var (done, end, checksum) = (default(ExportPosition), 0L, 0UL);
+        var done = default(ExportPosition);
+        var end = 0L;
+        var checksum = 0UL;
         try
         {
             await foreach (var block in reader.ReadBlocksAsync(cancellationToken))
@@ -245,12 +249,14 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
                 if (block.Kind is BackupBlockKind.Header)
                 {
                     RequireSame(new ByteReader(block.Content));
-                    (end, checksum) = (reader.Position, reader.Checksum);
+                    end = reader.Position;
+                    checksum = reader.Checksum;
                 }
                 else if (block.Kind is BackupBlockKind.GroupEnd)
                 {
                     done = PositionOf(new ByteReader(block.Content), done.Progress.GroupsDone + 1);
-                    (end, checksum) = (reader.Position, reader.Checksum);
+                    end = reader.Position;
+                    checksum = reader.Checksum;
                 }
             }
         }
@@ -269,7 +275,8 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
 
     private ExportPosition PositionOf(ByteReader content, int groupsDone)
     {
-        var (group, index) = (content.Int32(), (long)content.UInt64());
+        var group = content.Int32();
+        var index = (long)content.UInt64();
         var progress = new RaftExportProgress(
             new RaftGroupId(provider, group),
             index,
@@ -286,7 +293,8 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
 
     private void RequireSame(ByteReader header)
     {
-        var (count, begun) = (header.Int32(), DateTimeOffset.FromUnixTimeMilliseconds((long)header.UInt64()));
+        var count = header.Int32();
+        var begun = DateTimeOffset.FromUnixTimeMilliseconds((long)header.UInt64());
         var name = Encoding.UTF8.GetString(header.Rest().Span);
         if (name != provider || count != groups)
         {

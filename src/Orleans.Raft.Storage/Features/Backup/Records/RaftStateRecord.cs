@@ -34,8 +34,12 @@ public sealed class RaftStateRecord
         IRecordSerializers? serializers = null
     )
     {
-        (GrainId, StateName, ETag, Payload) = (grainId, stateName, etag, payload);
-        (_serializers, Mark) = (serializers, mark);
+        GrainId = grainId;
+        StateName = stateName;
+        ETag = etag;
+        Payload = payload;
+        _serializers = serializers;
+        Mark = mark;
     }
 
     /// <summary>The grain that owns the state.</summary>

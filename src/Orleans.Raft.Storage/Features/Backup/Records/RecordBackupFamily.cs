@@ -55,7 +55,8 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
             [EnumeratorCancellation] CancellationToken stopping
         )
         {
-            var (done, pages) = (before.Progress, new AlternatingPages(groups, PagesOf));
+            var done = before.Progress;
+            var pages = new AlternatingPages(groups, PagesOf);
             await foreach (var page in pages.ReadAsync(stopping))
             {
                 largest = page.Records.Aggregate(largest, (most, one) => Math.Max(most, SizeOf(one)));
@@ -85,7 +86,8 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     {
         await RetryAsync(() => PrepareAsync(cancellationToken), approve, cancellationToken);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var (open, written) = (new Queue<(int Records, Task Writing)>(), 0L);
+        var open = new Queue<(int Records, Task Writing)>();
+        var written = 0L;
         try
         {
             await foreach (var chunk in ChunksAsync(records, cancellationToken))
@@ -169,7 +171,8 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        var (chunk, bytes) = (new List<RaftStateRecord>(), 0L);
+        var chunk = new List<RaftStateRecord>();
+        var bytes = 0L;
         await foreach (var record in records.WithCancellation(cancellationToken))
         {
             chunk.Add(record);
@@ -177,7 +180,8 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
             if (bytes >= ChunkBytes || chunk.Count >= ChunkRecords)
             {
                 yield return chunk;
-                (chunk, bytes) = ([], 0);
+                chunk = [];
+                bytes = 0;
             }
         }
 

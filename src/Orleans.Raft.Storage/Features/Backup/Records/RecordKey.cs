@@ -41,7 +41,8 @@ internal static class RecordKey
     /// <summary>Takes a key apart.</summary>
     public static bool TryParse(ReadOnlySpan<byte> key, out GrainId grainId, out string stateName)
     {
-        (grainId, stateName) = (default, string.Empty);
+        grainId = default;
+        stateName = string.Empty;
         if (!TryReadPart(ref key, out var type) || !TryReadPart(ref key, out var state))
         {
             return false;

@@ -15,8 +15,14 @@ internal sealed class ObjectDownload : ForwardStream
     private long _position;
     private bool _isDisposed;
 
-    public ObjectDownload(StoreRequests requests, string key, StoredObject opened) =>
-        (_requests, _key, _etag, _open, Length) = (requests, key, opened.ETag, opened, opened.Bytes);
+    public ObjectDownload(StoreRequests requests, string key, StoredObject opened)
+    {
+        _requests = requests;
+        _key = key;
+        _etag = opened.ETag;
+        _open = opened;
+        Length = opened.Bytes;
+    }
 
     public override bool CanSeek => true;
 

@@ -91,7 +91,8 @@ internal sealed class ObjectSink : IRaftBackupSink
         CancellationToken cancellationToken
     )
     {
-        var (all, page) = (new List<T>(), (string?)null);
+        var all = new List<T>();
+        var page = (string?)null;
         do
         {
             (var some, page) = await _requests

@@ -82,7 +82,8 @@ internal sealed class ObjectUpload(StoreRequests requests, string key, Stream co
         CancellationToken cancellationToken
     )
     {
-        var (tags, spare) = (new List<string>(), Array.Empty<byte>());
+        var tags = new List<string>();
+        var spare = Array.Empty<byte>();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         for (var number = 1; part.Count > 0; number++)
         {
@@ -144,7 +145,8 @@ internal sealed class ObjectUpload(StoreRequests requests, string key, Stream co
     // Reads a whole part, or the rest of the content. The buffer grows only as far as it is filled.
     private async Task<ArraySegment<byte>> FillAsync(byte[] buffer, int number, CancellationToken cancellationToken)
     {
-        var (size, count) = (requests.Limits.BytesOfPart(number), 0);
+        var size = requests.Limits.BytesOfPart(number);
+        var count = 0;
         while (count < size)
         {
             if (count == buffer.Length)

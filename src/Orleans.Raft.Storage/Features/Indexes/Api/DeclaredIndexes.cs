@@ -80,7 +80,8 @@ internal sealed class DeclaredIndexes
 
         foreach (var index in All)
         {
-            var (target, siblings) = (index.Declaration.Target, Of(index.GrainType, index.StateName));
+            var target = index.Declaration.Target;
+            var siblings = Of(index.GrainType, index.StateName);
             if (siblings.Length > IndexLimits.MaxIndexes)
             {
                 return $"{target} has {siblings.Length} indexes, and may have {IndexLimits.MaxIndexes}";

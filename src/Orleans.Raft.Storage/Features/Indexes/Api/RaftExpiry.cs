@@ -22,7 +22,9 @@ public sealed class RaftExpiry : RaftIndex
     )
         : base(target, name: null, version, [time])
     {
-        (_span, _selector, _read) = (span, selector, read);
+        _span = span;
+        _selector = selector;
+        _read = read;
     }
 
     /// <summary>The application's selector, if that yields a <see cref="DateTime"/>.</summary>

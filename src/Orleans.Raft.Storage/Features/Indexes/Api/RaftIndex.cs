@@ -26,7 +26,10 @@ public abstract class RaftIndex
 {
     private protected RaftIndex(IndexedState target, string? name, int version, ImmutableArray<RaftIndexColumn> columns)
     {
-        (Target, GivenName, VersionNumber, Columns) = (target, name, version, columns);
+        Target = target;
+        GivenName = name;
+        VersionNumber = version;
+        Columns = columns;
     }
 
     internal IndexedState Target { get; }

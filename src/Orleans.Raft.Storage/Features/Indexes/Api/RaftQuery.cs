@@ -31,7 +31,9 @@ public sealed class RaftQuery<TState>
 
     private RaftQuery(IIndexReader reader, TermFilter filter, IndexQuery query)
     {
-        (_reader, _filter, _query) = (reader, filter, query);
+        _reader = reader;
+        _filter = filter;
+        _query = query;
     }
 
     /// <summary>Fixes the next column to a value, which may be null.</summary>

@@ -111,7 +111,8 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
             }
 
             var isDone = !step.HasMore && page.Index is { Stage: IndexStage.Ready };
-            (page, _inCharge) = (step.Page, Deadline.After(StaysInCharge, _time));
+            page = step.Page;
+            _inCharge = Deadline.After(StaysInCharge, _time);
             yield return step;
             if (isDone)
             {
@@ -200,7 +201,8 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
                 return retry with { Failure = step.Failure };
             }
 
-            (_failed, _nextRetry) = (Failed.From, Deadline.After(Retries.After(_retries++), _time));
+            _failed = Failed.From;
+            _nextRetry = Deadline.After(Retries.After(_retries++), _time);
         }
 
         return step with
@@ -233,7 +235,9 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
     {
         // Taken after the read, so it is not before the write of any of these states.
         TermList? now = index.Stored.IsOfWriteTime ? await indexes.WriteTimeAsync(stopping) : null;
-        var (states, bytes, first) = (new List<ComputedTerms>(), 0, (RaftException?)null);
+        var states = new List<ComputedTerms>();
+        var bytes = 0;
+        var first = (RaftException?)null;
         foreach (var (position, record, _) in page.Records)
         {
             if (bytes >= StepBytes)
@@ -254,7 +258,8 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
                     groups.KnowLongValues
                 );
             states.Add(new ComputedTerms(grainKey, record.Version, terms));
-            (bytes, first) = (bytes + states[^1].Size, first ?? failure);
+            bytes = bytes + states[^1].Size;
+            first = first ?? failure;
         }
 
         return (states, page.Next, first);

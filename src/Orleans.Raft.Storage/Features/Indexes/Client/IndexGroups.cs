@@ -78,7 +78,8 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
         CancellationToken cancellationToken
     )
     {
-        var (owners, answers) = (await OwnersAsync(cancellationToken), new List<(IRaftGroup, IndexPage)>());
+        var owners = await OwnersAsync(cancellationToken);
+        var answers = new List<(IRaftGroup, IndexPage)>();
         foreach (var parts in owners.PartsOf(SlotMap.All).Chunk(Parallelism))
         {
             answers.AddRange((await Task.WhenAll(parts.Select(part => AskAsync(part.Slots)))).SelectMany(one => one));
@@ -88,7 +89,8 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
 
         async Task<List<(IRaftGroup, IndexPage)>> AskAsync(SlotRange slots)
         {
-            var (found, wait) = (new List<(IRaftGroup, IndexPage)>(), (SlotWait?)null);
+            var found = new List<(IRaftGroup, IndexPage)>();
+            var wait = (SlotWait?)null;
             for (int slot = slots.First; slot <= slots.Last; )
             {
                 var group = await owners.FindFirstAsync(slot, cancellationToken);

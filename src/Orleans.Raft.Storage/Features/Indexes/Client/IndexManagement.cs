@@ -36,7 +36,9 @@ internal sealed class IndexManagement(
             );
         var owners = await groups.OwnersAsync(cancellationToken);
         var listing = groups.KnowIndexes ? ListingOf(owners, index) : throw NotReady(index, IndexGroups.NeedsUpgrade);
-        var (states, wrong, examples) = (0L, 0L, new List<RaftIndexFinding>());
+        var states = 0L;
+        var wrong = 0L;
+        var examples = new List<RaftIndexFinding>();
         foreach (var (_, slots) in owners.PartsOf(SlotMap.All))
         {
             await foreach (var (group, state) in listing.ReadAsync(slots, default, cancellationToken))
@@ -65,11 +67,14 @@ internal sealed class IndexManagement(
             : new LocalIndex(declared.All[0]);
         var others = indexes.Of(tried.Declared.GrainType, tried.Declared.StateName) ?? [];
         LocalIndex[] all = [tried, .. others.Where(other => other.Stored.Name != tried.Stored.Name)];
-        var (prefix, owners) = (tried.Stored.States, await groups.OwnersAsync(cancellationToken));
+        var prefix = tried.Stored.States;
+        var owners = await groups.OwnersAsync(cancellationToken);
         var listing = GrainPage.ListingOf(owners, RangeReading.PageBytes, RaftReadOptions.Linearizable, key =>
             !key.Span.StartsWith(prefix) && key.Span.SequenceCompareTo(prefix) > 0
         );
-        var (states, wrong, examples) = (0L, 0L, new List<RaftIndexFinding>());
+        var states = 0L;
+        var wrong = 0L;
+        var examples = new List<RaftIndexFinding>();
         await foreach (var (group, (key, record)) in listing.ReadAsync(SlotMap.All, prefix, cancellationToken))
         {
             if (!tried.Stored.Covers(key.Span))

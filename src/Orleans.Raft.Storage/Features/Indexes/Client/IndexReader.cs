@@ -55,7 +55,9 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
 
         async Task<IndexHits> ReadPageAsync(IndexScan scan)
         {
-            var (hits, bytes, last) = (new List<IndexHit>(), 0L, ReadOnlyMemory<byte>.Empty);
+            var hits = new List<IndexHit>();
+            var bytes = 0L;
+            var last = ReadOnlyMemory<byte>.Empty;
             var most = Math.Max(size, Platform.Current.Limit(IndexLimits.MaxExamined));
             for (var seen = 0; hits.Count < size && seen < most && bytes < MaxPageBytes; seen++)
             {
@@ -80,7 +82,8 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                     hits.Add(hit);
                 }
 
-                (bytes, last) = (bytes + record.PageBytes, position);
+                bytes = bytes + record.PageBytes;
+                last = position;
             }
 
             return new IndexHits(hits, scan.HasMore ? PageToken.Encode(groups.Provider, whole, last.Span) : null);
@@ -93,11 +96,13 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
         query = query with { Result = IndexResult.Id, IsReversed = false };
         if (query.NeedsPayloads)
         {
-            var (count, token) = (0L, (string?)null);
+            var count = 0L;
+            var token = (string?)null;
             do
             {
                 var page = await ReadAsync(query, IndexLimits.MaxPageSize, token, cancellationToken);
-                (count, token) = (count + page.Hits.Count, page.NextToken);
+                count = count + page.Hits.Count;
+                token = page.NextToken;
             } while (token is not null);
 
             return count;

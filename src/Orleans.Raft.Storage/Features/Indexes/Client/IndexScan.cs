@@ -100,7 +100,8 @@ internal sealed class IndexScan(
     // The cursors that may have an entry before the first known one.
     private List<Cursor>? TakeDue()
     {
-        var (isKnown, due) = (_entries.TryPeek(out _, out var first), (List<Cursor>?)null);
+        var isKnown = _entries.TryPeek(out _, out var first);
+        var due = (List<Cursor>?)null;
         while (_cursors.TryPeek(out _, out var position) && (!isKnown || read.Order.Compare(position, first) <= 0))
         {
             (due ??= []).Add(_cursors.Dequeue());
@@ -156,7 +157,8 @@ internal sealed class IndexScan(
 
         async Task ReadOneAsync(int at)
         {
-            var (cursor, wait) = (cursors[at], (SlotWait?)null);
+            var cursor = cursors[at];
+            var wait = (SlotWait?)null;
             while (
                 !cursor.Takes(
                     pages[at] = await IndexGroups.ReadAsync(cursor.Group, ReadOf(cursor.Slots.Count), cancellationToken)

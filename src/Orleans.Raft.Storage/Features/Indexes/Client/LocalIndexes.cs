@@ -83,7 +83,8 @@ internal sealed class LocalIndexes
     /// <param name="stamp">Gives the time of a write, for the indexes on that time.</param>
     public LocalIndexes(DeclaredIndexes declared, Func<CancellationToken, ValueTask<DateTimeOffset>> stamp)
     {
-        (Declared, _stamp) = (declared, stamp);
+        Declared = declared;
+        _stamp = stamp;
         All = [.. declared.All.Select(static index => new LocalIndex(index))];
         _byState = All.GroupBy(static index => (index.Declared.GrainType, index.Declared.StateName))
             .ToDictionary(static state => state.Key, static state => state.ToArray());
@@ -122,14 +123,18 @@ internal sealed class LocalIndexes
     public static ReadOnlyMemory<byte> Compute(LocalIndex[] indexes, GrainId grainId, object? state)
     {
         // The entries of the names before, and of the largest version of this name.
-        var (terms, before, most, name) = (ReadOnlyMemory<byte>.Empty, 0, 0, "");
+        var terms = ReadOnlyMemory<byte>.Empty;
+        var before = 0;
+        var most = 0;
+        var name = "";
         foreach (var index in indexes)
         {
             var values = state is RaftStateRecord record
                 ? index.Declared.TermsOf(record)
                 : index.Declared.TermsOf(grainId, state);
             (before, most) = index.Stored.Name == name ? (before, most) : (before + most, 0);
-            (most, name) = (Math.Max(most, index.Stored.IsOfWriteTime ? 1 : values.Length), index.Stored.Name);
+            most = Math.Max(most, index.Stored.IsOfWriteTime ? 1 : values.Length);
+            name = index.Stored.Name;
             if (before + most > IndexLimits.MaxEntries)
             {
                 throw new RaftException(

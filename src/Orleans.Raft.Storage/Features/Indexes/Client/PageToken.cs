@@ -35,7 +35,9 @@ internal static class PageToken
     {
         var bytes = token.Length <= MaxLength && Base64Url.IsValid(token) ? Base64Url.DecodeFromChars(token) : [];
         var reader = new ByteReader(bytes);
-        var (format, hash, next) = (reader.Byte(), reader.UInt64(), reader.Bytes(bytes.Length - FixedSize));
+        var format = reader.Byte();
+        var hash = reader.UInt64();
+        var next = reader.Bytes(bytes.Length - FixedSize);
         if (
             reader.UInt64() is var checksum && !reader.IsAtEnd
             || format != Format
@@ -66,7 +68,8 @@ internal static class PageToken
 
     private static ulong HashOf(string provider, IndexRead query)
     {
-        var (name, range) = (Encoding.UTF8.GetBytes(provider), query.Range);
+        var name = Encoding.UTF8.GetBytes(provider);
+        var range = query.Range;
         var more = query.IsExtended
             ? new IndexRead(IndexReadKind.Entries, Flags: query.Flags & IndexReadFlags.Reversed)
             {

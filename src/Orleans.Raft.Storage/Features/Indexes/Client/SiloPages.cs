@@ -97,7 +97,8 @@ internal sealed class SiloPages(string provider, LocalRaft raft)
 
         try
         {
-            var (answer, bytes) = (new IndexPagesAnswer(), 0L);
+            var answer = new IndexPagesAnswer();
+            var bytes = 0L;
             foreach (var page in await ReadHereAsync(ids, read, CancellationToken.None))
             {
                 var encoded = bytes < MaxAnswerBytes ? page?.Encode() ?? [] : [];
@@ -116,7 +117,8 @@ internal sealed class SiloPages(string provider, LocalRaft raft)
     // The groups are given by their places in the list.
     private List<(string Silo, int[] Groups)> Plan((RaftGroupId Id, int Slots)[] groups)
     {
-        var (own, others) = (new List<int>(), new List<(string, int)>());
+        var own = new List<int>();
+        var others = new List<(string, int)>();
         var mayAsk = raft.Groups.FeatureLevel >= FeatureLevels.LongValues;
         foreach (var (at, (id, _)) in groups.Index())
         {

@@ -103,7 +103,8 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
 
     private void Clear(IScannedRows rows, StoredIndex index, SlotRange owned)
     {
-        var (from, to) = (IndexKeys.At(index.Id, index.Cursor.Span), IndexKeys.At(index.Id, IndexKeys.All.To.Span));
+        var from = IndexKeys.At(index.Id, index.Cursor.Span);
+        var to = IndexKeys.At(index.Id, IndexKeys.All.To.Span);
         var entries = rows.Scan(from, to, MaxCleared, long.MaxValue);
 
         // The target of a split may not have copied the other slots yet.
@@ -142,10 +143,12 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
         }
 
         var end = next.IsEmpty ? KeyRange.OfPrefix(index.RowOf([])).To : index.RowOf(next.Span);
-        var (seen, walked) = (0, 0);
+        var seen = 0;
+        var walked = 0;
         foreach (var row in IndexRows.Scan(rows, new(index.RowOf(index.Cursor.Span), end), MaxWalked))
         {
-            var (record, slot) = (RecordRow.Decode(row.Value), layout.SlotOf(row.Key));
+            var record = RecordRow.Decode(row.Value);
+            var slot = layout.SlotOf(row.Key);
             if (record.Exists && owned.Contains(slot))
             {
                 var isCurrent = computed.TryGetValue(row.Key, out var state) && state.Version == record.Version;
@@ -209,7 +212,8 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
     // The record may list terms from before the index was cleared, so all entries are added, and not only new ones.
     private void Index(IScannedRows rows, StoredIndex index, StateRow row, ushort slot, TermList terms)
     {
-        var (record, state) = (RecordRow.Decode(row.Value), new EntryOwner(index.GrainKeyOf(row.Key), slot));
+        var record = RecordRow.Decode(row.Value);
+        var state = new EntryOwner(index.GrainKeyOf(row.Key), slot);
         var before = StateTerms.Find(record.Terms, index.Id);
         if (index.IsOfWriteTime && before is { IsPending: false } written)
         {

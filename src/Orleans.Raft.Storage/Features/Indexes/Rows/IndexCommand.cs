@@ -56,7 +56,8 @@ internal sealed record IndexCommand(IndexCommandKind Kind, ulong Index, ReadOnly
     /// <summary>Decodes a command; null if it is malformed.</summary>
     public static IndexCommand? TryDecode(ReadOnlyMemory<byte> bytes)
     {
-        var (reader, states) = (new ByteReader(bytes[1..]), new List<ComputedTerms>());
+        var reader = new ByteReader(bytes[1..]);
+        var states = new List<ComputedTerms>();
         var command = new IndexCommand((IndexCommandKind)reader.Byte(), reader.UInt64(), reader.Bytes())
         {
             Range = new KeyRange(reader.Bytes(), reader.Bytes()),

@@ -80,7 +80,8 @@ internal sealed record IndexPage(IndexVerdict Verdict, SlotRange Slots = default
     {
         SplitCodec.TryUnlabel(ref bytes, out _);
         var reader = new ByteReader(bytes);
-        var (format, verdict) = (reader.Byte(), (IndexVerdict)reader.Byte());
+        var format = reader.Byte();
+        var verdict = (IndexVerdict)reader.Byte();
         var page = new IndexPage(verdict, new SlotRange(reader.UInt16(), reader.UInt16()))
         {
             Count = reader.Int32(),
@@ -140,7 +141,8 @@ internal sealed record IndexPage(IndexVerdict Verdict, SlotRange Slots = default
 
     private static List<StoredIndex> ReadIndexes(ref ByteReader reader, out bool areKnown)
     {
-        var (indexes, count) = (new List<StoredIndex>(), reader.Int32());
+        var indexes = new List<StoredIndex>();
+        var count = reader.Int32();
         while (indexes.Count < count && StoredIndex.TryDecode(reader.Bytes()) is { } index)
         {
             indexes.Add(index);

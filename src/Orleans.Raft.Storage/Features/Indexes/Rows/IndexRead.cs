@@ -99,7 +99,8 @@ internal readonly record struct IndexRead(
         }
 
         var reader = new ByteReader(bytes[1..]);
-        var (kind, index) = ((IndexReadKind)reader.Byte(), reader.UInt64());
+        var kind = (IndexReadKind)reader.Byte();
+        var index = reader.UInt64();
         var range = new KeyRange(reader.Bytes(), reader.Bytes());
         read = new IndexRead(kind, index, range, reader.Int32(), reader.Int32(), (IndexReadFlags)reader.Byte());
         if (!reader.IsAtEnd)

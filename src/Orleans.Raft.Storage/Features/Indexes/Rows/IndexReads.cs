@@ -17,8 +17,12 @@ internal sealed class IndexReads
     private readonly SlotRange _owned;
     private readonly StoredIndex _index;
 
-    private IndexReads(GenerationRows rows, SlotRange owned, StoredIndex index) =>
-        (_rows, _owned, _index) = (rows, owned, index);
+    private IndexReads(GenerationRows rows, SlotRange owned, StoredIndex index)
+    {
+        _rows = rows;
+        _owned = owned;
+        _index = index;
+    }
 
     /// <summary>How much a query reads.</summary>
     public static QueryReach ReachOf(in IndexRead read) =>
@@ -71,7 +75,8 @@ internal sealed class IndexReads
     /// </summary>
     public static IndexPage?[] ReadTogether(GenerationRows[] groups, IndexRead read)
     {
-        var (pages, ready) = (new IndexPage?[groups.Length], new List<(int At, IndexReads Reads)>());
+        var pages = new IndexPage?[groups.Length];
+        var ready = new List<(int At, IndexReads Reads)>();
         foreach (var (at, rows) in groups.Index())
         {
             (var reads, pages[at]) =
@@ -143,7 +148,8 @@ internal sealed class IndexReads
                 Advance(at);
             }
 
-            var (count, bytes) = (0, 0L);
+            var count = 0;
+            var bytes = 0L;
             while (count < read.MaxRows && bytes < read.MaxBytes && heads.TryDequeue(out var at, out var position))
             {
                 if (groups[at].Find(position, read) is not { } record)
@@ -155,7 +161,8 @@ internal sealed class IndexReads
                 }
 
                 records[at].Add(new IndexedRecord(position, record));
-                (count, bytes) = (count + 1, bytes + position.Length + record.PageBytes);
+                count = count + 1;
+                bytes = bytes + position.Length + record.PageBytes;
                 Advance(at);
             }
         }
@@ -212,7 +219,8 @@ internal sealed class IndexReads
     {
         foreach (var range in ranges)
         {
-            var (from, to) = (IndexKeys.At(_index.Id, range.From.Span), IndexKeys.At(_index.Id, range.To.Span));
+            var from = IndexKeys.At(_index.Id, range.From.Span);
+            var to = IndexKeys.At(_index.Id, range.To.Span);
             foreach (
                 var entry in read.Wants(IndexReadFlags.Reversed) ? _rows.ScanBackward(from, to) : _rows.Scan(from, to)
             )
@@ -227,7 +235,8 @@ internal sealed class IndexReads
 
     private IndexPage Count(IEnumerable<ReadOnlyMemory<byte>> positions, int most)
     {
-        var (count, next) = (0, ReadOnlyMemory<byte>.Empty);
+        var count = 0;
+        var next = ReadOnlyMemory<byte>.Empty;
         foreach (var position in positions)
         {
             if (count == most)
@@ -263,7 +272,9 @@ internal sealed class IndexReads
     private IndexPage States(IndexRead read, IRowLayout layout)
     {
         var records = new List<IndexedRecord>();
-        var (seen, bytes, next) = (0, 0L, ReadOnlyMemory<byte>.Empty);
+        var seen = 0;
+        var bytes = 0L;
+        var next = ReadOnlyMemory<byte>.Empty;
         foreach (var row in _rows.Scan(_index.RowOf(read.Range.From.Span), KeyRange.OfPrefix(_index.RowOf([])).To))
         {
             var grainKey = _index.GrainKeyOf(row.Key);
@@ -273,7 +284,8 @@ internal sealed class IndexReads
                 break;
             }
 
-            var (record, slot) = (RecordRow.Decode(row.Value), layout.SlotOf(row.Key));
+            var record = RecordRow.Decode(row.Value);
+            var slot = layout.SlotOf(row.Key);
             if (record.Exists && _owned.Contains(slot))
             {
                 var lacksEntry = read.Wants(IndexReadFlags.CheckEntries) && !HasEntries(record, grainKey, (ushort)slot);

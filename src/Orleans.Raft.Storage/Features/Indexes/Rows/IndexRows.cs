@@ -104,7 +104,8 @@ internal sealed class IndexRows
             }
 
             var state = new EntryOwner(command.Key[index.States.Length..], command.Slot);
-            var (old, now) = (StateTerms.Find(before, index.Id) ?? default, list ?? default);
+            var old = StateTerms.Find(before, index.Id) ?? default;
+            var now = list ?? default;
             if (!old.Is(now))
             {
                 Delete(rows, index, state, old, except: now);

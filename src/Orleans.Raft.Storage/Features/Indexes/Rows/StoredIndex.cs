@@ -72,10 +72,14 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     public static StoredIndex? TryDecode(ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);
-        var (format, flags, stage, version) = (reader.Byte(), reader.Byte(), (IndexStage)reader.Byte(), reader.Int32());
+        var format = reader.Byte();
+        var flags = reader.Byte();
+        var stage = (IndexStage)reader.Byte();
+        var version = reader.Int32();
         var covered = new SlotRange(reader.UInt16(), reader.UInt16());
         var walked = unchecked((long)reader.UInt64());
-        var (states, name) = (reader.Bytes().ToArray(), Encoding.UTF8.GetString(reader.Bytes().Span));
+        var states = reader.Bytes().ToArray();
+        var name = Encoding.UTF8.GetString(reader.Bytes().Span);
         var index = new StoredIndex(states, name, version, reader.Bytes().ToArray())
         {
             IsOfWriteTime = (flags & WriteTimeFlag) != 0,

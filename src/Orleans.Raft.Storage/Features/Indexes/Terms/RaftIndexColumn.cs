@@ -16,7 +16,10 @@ public sealed class RaftIndexColumn
 
     private RaftIndexColumn(string name, ColumnType kind, byte flags, ImmutableArray<(string, Int128)> members)
     {
-        (Name, Kind, _flags, Members) = (name, kind, flags, members);
+        Name = name;
+        Kind = kind;
+        _flags = flags;
+        Members = members;
     }
 
     /// <summary>The column's name, which is taken from the source text of its selector.</summary>
@@ -118,7 +121,9 @@ public sealed class RaftIndexColumn
         var columns = new RaftIndexColumn[reader.ReadByte()];
         for (var at = 0; at < columns.Length; at++)
         {
-            var (kind, flags, name) = ((ColumnType)reader.ReadByte(), reader.ReadByte(), reader.ReadString());
+            var kind = (ColumnType)reader.ReadByte();
+            var flags = reader.ReadByte();
+            var name = reader.ReadString();
             var members = new (string, Int128)[reader.ReadUInt16()];
             for (var member = 0; member < members.Length; member++)
             {

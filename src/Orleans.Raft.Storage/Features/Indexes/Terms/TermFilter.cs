@@ -112,7 +112,8 @@ internal sealed record TermFilter(string Index, IReadOnlyList<RaftIndexColumn> C
 
         TermRange RangeOf(Branch branch, byte[] bound, bool isCut)
         {
-            var (equal, keepsEqual) = (TermRange.OfPrefix(bound), inclusive || isCut);
+            var equal = TermRange.OfPrefix(bound);
+            var keepsEqual = inclusive || isCut;
 
             // The first byte of the column tells values from null.
             var present = TermRange.OfPrefix(bound[..Encode(branch, null, out _).Length]);
@@ -132,7 +133,8 @@ internal sealed record TermFilter(string Index, IReadOnlyList<RaftIndexColumn> C
         Func<byte[], byte[], bool> matches
     )
     {
-        var (branches, needsCheck) = (new List<Branch>(), false);
+        var branches = new List<Branch>();
+        var needsCheck = false;
         foreach (var branch in Branches)
         {
             var bytes = Encode(branch, value, out var isCut);

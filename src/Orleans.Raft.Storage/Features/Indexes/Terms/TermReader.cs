@@ -109,7 +109,8 @@ internal ref struct TermReader(ReadOnlySpan<byte> term)
 
     private byte[] UntilEnd(out bool isCut)
     {
-        var (bytes, part) = (new List<byte>(), Next());
+        var bytes = new List<byte>();
+        var part = Next();
         for (; part is not (0 or Term.Cut); part = Next())
         {
             bytes.Add((byte)(part - 1));

@@ -65,10 +65,8 @@ internal ref struct TermWriter(Span<byte> buffer)
     // UTF-8 has no byte above 244, so adding 1 frees the byte 0 to end the text.
     private void WriteText(string text)
     {
-        var (bytes, room) = (
-            Encoding.UTF8.GetBytes(text),
-            Math.Max(IndexLimits.PlainTermBytes - _length - 1, Term.LeastTextBytes)
-        );
+        var bytes = Encoding.UTF8.GetBytes(text);
+        var room = Math.Max(IndexLimits.PlainTermBytes - _length - 1, Term.LeastTextBytes);
         var kept = Take(Math.Min(bytes.Length, room));
         for (var at = 0; at < kept.Length; at++)
         {

@@ -14,7 +14,9 @@ public sealed class RaftMove
     {
         ArgumentException.ThrowIfNullOrEmpty(otherProvider);
         ArgumentNullException.ThrowIfNull(listStates);
-        (OtherProvider, IsOutward, List) = (otherProvider, isOutward, listStates);
+        OtherProvider = otherProvider;
+        IsOutward = isOutward;
+        List = listStates;
     }
 
     internal string OtherProvider { get; }

@@ -5,8 +5,12 @@ namespace Orleans.Raft;
 /// <summary>What the code that lists the states of another grain storage gets from the silo.</summary>
 public sealed class RaftMoveContext
 {
-    internal RaftMoveContext(IServiceProvider services, string serviceId, ProviderMove move) =>
-        (Services, ServiceId, Move) = (services, serviceId, move);
+    internal RaftMoveContext(IServiceProvider services, string serviceId, ProviderMove move)
+    {
+        Services = services;
+        ServiceId = serviceId;
+        Move = move;
+    }
 
     /// <summary>The silo's services.</summary>
     public IServiceProvider Services { get; }

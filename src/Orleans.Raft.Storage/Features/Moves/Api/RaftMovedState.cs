@@ -3,8 +3,13 @@ namespace Orleans.Raft;
 /// <summary>The states of one name in the grains of one type.</summary>
 public sealed class RaftMovedState
 {
-    internal RaftMovedState(GrainType grainType, string stateName, Type stateClass, Type? grainClass) =>
-        (GrainType, StateName, StateClass, GrainClass) = (grainType, stateName, stateClass, grainClass);
+    internal RaftMovedState(GrainType grainType, string stateName, Type stateClass, Type? grainClass)
+    {
+        GrainType = grainType;
+        StateName = stateName;
+        StateClass = stateClass;
+        GrainClass = grainClass;
+    }
 
     /// <summary>The grain type.</summary>
     public GrainType GrainType { get; }

@@ -59,7 +59,8 @@ internal readonly record struct MoveMessage(MoveMessageKind Kind, ushort Slot, M
     public static MoveMessage Decode(ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes[1..]);
-        var (kind, slot) = ((MoveMessageKind)reader.Byte(), reader.UInt16());
+        var kind = (MoveMessageKind)reader.Byte();
+        var slot = reader.UInt16();
         return new(kind, slot, MoveGate.Decode(reader.Bytes(MoveGate.Size)), reader.Rest());
     }
 
@@ -88,8 +89,11 @@ internal sealed record MoveAnswer(
     public static MoveAnswer Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);
-        var (format, verdict, last) = (reader.Byte(), (GrainVerdict)reader.Byte(), reader.UInt16());
-        var (gate, parts) = (MoveGate.Decode(reader.Bytes(MoveGate.Size)), new List<ReadOnlyMemory<byte>>());
+        var format = reader.Byte();
+        var verdict = (GrainVerdict)reader.Byte();
+        var last = reader.UInt16();
+        var gate = MoveGate.Decode(reader.Bytes(MoveGate.Size));
+        var parts = new List<ReadOnlyMemory<byte>>();
         while (!reader.IsAtEnd && !reader.IsBroken)
         {
             parts.Add(reader.Bytes());

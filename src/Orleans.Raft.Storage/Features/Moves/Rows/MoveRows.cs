@@ -111,7 +111,8 @@ internal sealed class MoveRows(IRowLayout layout)
             return MoveAnswer.NotOwned;
         }
 
-        var (body, parts) = (message.Body, new List<ReadOnlyMemory<byte>>());
+        var body = message.Body;
+        var parts = new List<ReadOnlyMemory<byte>>();
         if (message.Kind is MoveMessageKind.Read)
         {
             foreach (var table in (ReadOnlySpan<byte>)[Records, Pending, Mirrored, Unlisted])
@@ -122,7 +123,8 @@ internal sealed class MoveRows(IRowLayout layout)
         }
         else
         {
-            var (count, bytes) = (0, 0L);
+            var count = 0;
+            var bytes = 0L;
             parts.Add(default);
             foreach (var row in rows.Scan(body, EndOfTable(body)))
             {

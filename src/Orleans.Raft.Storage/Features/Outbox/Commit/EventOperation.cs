@@ -41,7 +41,8 @@ internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, 
     /// <exception cref="RaftException">They can't.</exception>
     public async ValueTask PrepareAsync(GrainCommand command, CancellationToken cancellationToken)
     {
-        var (options, size) = (outbox.Options, command.Payload.Length + _added.Sum(static one => (long)one.Size));
+        var options = outbox.Options;
+        var size = command.Payload.Length + _added.Sum(static one => (long)one.Size);
         if (size > options.MaxStateSize)
         {
             taken?.Staged.OnTooLarge();

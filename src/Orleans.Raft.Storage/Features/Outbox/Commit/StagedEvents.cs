@@ -239,7 +239,8 @@ internal sealed class StagedEvents
     /// <summary>The write or clear is done.</summary>
     public void OnStored(TakenEvents taken)
     {
-        (_operation, _memory) = (Operation.None, Next(_memory, Change.Stored));
+        _operation = Operation.None;
+        _memory = Next(_memory, Change.Stored);
         _events.OnStored(taken);
         Array.ForEach(taken.Commits, static commit => commit.Complete());
         if (taken.ResetsState)
@@ -251,7 +252,8 @@ internal sealed class StagedEvents
     /// <summary>The write or clear has failed, or has an unknown outcome.</summary>
     public void OnFailed(TakenEvents taken, Exception exception)
     {
-        (_operation, _memory) = (Operation.None, Next(_memory, Change.Failed));
+        _operation = Operation.None;
+        _memory = Next(_memory, Change.Failed);
         var hadOtherCall = _events.OnFailed(taken);
 
         // Another call's event may be for a write that waits, or for this clear. And a delivery must not fail for good
@@ -297,7 +299,8 @@ internal sealed class StagedEvents
 
         if (isReplaced)
         {
-            (HasState, _memory) = (true, Next(_memory, Change.Replaced));
+            HasState = true;
+            _memory = Next(_memory, Change.Replaced);
             _failed.OnReplaced();
             _events.Lost.Clear();
             DropAll();

@@ -66,7 +66,8 @@ internal sealed partial class GrainOutboxMapper(OutboxCallFilter calls, ILogger<
             );
         }
 
-        var (staged, state) = (provider.Attach(context, names.StateName), default(IOutboxState));
+        var staged = provider.Attach(context, names.StateName);
+        var state = default(IOutboxState);
         staged.Interleaves = interleaves;
         staged.FindState = () => state ??= OutboxStates.Find(context, provider.Name, names.StateName);
         var outbox = new GrainOutbox(provider, staged, services.GetRequiredService<Serializer>(), Warn);

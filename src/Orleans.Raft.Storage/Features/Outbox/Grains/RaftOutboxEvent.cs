@@ -14,8 +14,12 @@ namespace Orleans.Raft;
 /// </example>
 public sealed class RaftOutboxEvent
 {
-    private RaftOutboxEvent(string providerName, StreamId streamId, object? item) =>
-        (ProviderName, StreamId, Item) = (providerName, streamId, item);
+    private RaftOutboxEvent(string providerName, StreamId streamId, object? item)
+    {
+        ProviderName = providerName;
+        StreamId = streamId;
+        Item = item;
+    }
 
     /// <summary>The name of the stream's provider.</summary>
     public string ProviderName { get; }

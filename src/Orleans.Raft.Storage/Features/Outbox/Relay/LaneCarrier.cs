@@ -60,7 +60,8 @@ internal sealed class LaneCarrier(Serializer serializer, TimeProvider time)
         var events = new List<(int Queue, RelayedEvent Event)>();
         foreach (var row in page.Rows)
         {
-            var (id, pending) = (OutboxId.Decode(row.Key.Span), PendingEvent.Decode(row.Value));
+            var id = OutboxId.Decode(row.Key.Span);
+            var pending = PendingEvent.Decode(row.Value);
             var entry = new QueueEntry(time.GetUtcNow(), pending.Stream, PayloadOf(group.Id.Name, pending)).Encode();
             var queue = await queues.QueueOfAsync(pending.Stream, cancellationToken);
             events.Add((queue, new RelayedEvent(id.Run, id.Number, id.Slot, entry)));

@@ -44,7 +44,10 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
 
     public OutboxRelay(IServiceProvider services, LocalRaft raft, ClusterLedger ledger, IMeterFactory meters)
     {
-        (_services, _raft, _ledger, _work) = (services, raft, ledger, new BackgroundWork(raft.Time));
+        _services = services;
+        _raft = raft;
+        _ledger = ledger;
+        _work = new BackgroundWork(raft.Time);
         _carrier = new LaneCarrier(services.GetRequiredService<Serializer>(), raft.Time) { Wrappers = new(services) };
         _logger = services.GetSummarizedLog<OutboxRelay>();
         meters
@@ -74,10 +77,8 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
 
     private Task SurveyAsync(CancellationToken cancellationToken)
     {
-        var (keyed, surveys) = (
-            _services.GetRequiredService<IServiceProviderIsKeyedService>(),
-            new Dictionary<Replica, Survey>()
-        );
+        var keyed = _services.GetRequiredService<IServiceProviderIsKeyedService>();
+        var surveys = new Dictionary<Replica, Survey>();
         var led = _raft.Leaders.Where(one => keyed.IsKeyedService(typeof(IOutboxOptions), one.Group.Name));
         foreach (var replica in led)
         {
@@ -158,7 +159,8 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
         var maxEvents = OutboxPage.MaxRows;
         for (var (hasMore, failures) = (true, 0); TryGoOn(group, lane, hasMore); )
         {
-            var (carried, reason) = (Carried.Blocked, "the queue is full");
+            var carried = Carried.Blocked;
+            var reason = "the queue is full";
             try
             {
                 carried = await CarryAsync(group, lane, maxEvents, _work.Stopping);
@@ -168,7 +170,8 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
                 reason = exception.Message.TrimEnd('.');
             }
 
-            (hasMore, failures) = (carried is not Carried.All, carried is Carried.Blocked ? failures + 1 : 0);
+            hasMore = carried is not Carried.All;
+            failures = carried is Carried.Blocked ? failures + 1 : 0;
 
             // A full queue writes to its log what it rejects, so it gets single events until it takes them again.
             maxEvents = failures > 0 ? 1 : Math.Min(4 * maxEvents, OutboxPage.MaxRows);

@@ -29,7 +29,8 @@ internal static class OutboxBackup
     )
     {
         var command = new OutboxMessage(OutboxMessageKind.Restore, record.GrainId.Key.Value, record.Payload).Encode();
-        var (slot, wait) = (OutboxId.Decode(record.GrainId.Key.AsSpan()).Slot, owners.BeginWait());
+        var slot = OutboxId.Decode(record.GrainId.Key.AsSpan()).Slot;
+        var wait = owners.BeginWait();
         for (var lost = 0; ; )
         {
             var group = owners[slot];

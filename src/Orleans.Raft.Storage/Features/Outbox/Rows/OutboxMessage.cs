@@ -124,7 +124,9 @@ internal sealed record OutboxWrite(
     public static OutboxWrite? TryDecode(ReadOnlyMemory<byte> body)
     {
         var reader = new ByteReader(body);
-        var (command, maxBytes, lost) = (reader.Bytes(), reader.Int32(), new LostWrite[reader.Byte()]);
+        var command = reader.Bytes();
+        var maxBytes = reader.Int32();
+        var lost = new LostWrite[reader.Byte()];
         foreach (ref var write in lost.AsSpan())
         {
             write = new LostWrite(reader.Operation(), reader.Int32());

@@ -22,7 +22,9 @@ internal sealed record OutboxPage(SlotRange Slots, IReadOnlyList<Row> Rows, bool
     /// <summary>Reads the first events of a range that are in some slots.</summary>
     public static OutboxPage Read(RowPage.RowScan scan, KeyRange range, SlotRange slots)
     {
-        var (rows, bytes, isLast) = (new List<Row>(), 0, true);
+        var rows = new List<Row>();
+        var bytes = 0;
+        var isLast = true;
         scan(range.From, range.To, row =>
         {
             if (!slots.Contains(OutboxId.Decode(row.Key).Slot))
@@ -47,8 +49,10 @@ internal sealed record OutboxPage(SlotRange Slots, IReadOnlyList<Row> Rows, bool
     public static OutboxPage Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);
-        var (format, flags) = (reader.Byte(), reader.Byte());
-        var (slots, rows) = (new SlotRange(reader.UInt16(), reader.UInt16()), new List<Row>());
+        var format = reader.Byte();
+        var flags = reader.Byte();
+        var slots = new SlotRange(reader.UInt16(), reader.UInt16());
+        var rows = new List<Row>();
         while (!reader.IsBroken && !reader.IsAtEnd)
         {
             rows.Add(new Row(reader.Bytes(), reader.Bytes()));

@@ -62,7 +62,8 @@ internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
         {
             foreach (var (lane, head) in heads)
             {
-                var (key, row) = (OutboxKeys.HeadOf(lane), head.Encode());
+                var key = OutboxKeys.HeadOf(lane);
+                var row = head.Encode();
                 if (storesCounts && !row.AsSpan().SequenceEqual(rows.Get(key)))
                 {
                     rows.Put(key, row);
@@ -151,10 +152,8 @@ internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
             return GrainVerdict.NotOwned;
         }
 
-        var (lane, row) = (
-            OutboxKeys.LaneOf(command.Key.Span),
-            new StateRow(command.Key.ToArray(), command.Body.ToArray())
-        );
+        var lane = OutboxKeys.LaneOf(command.Key.Span);
+        var row = new StateRow(command.Key.ToArray(), command.Body.ToArray());
         if (rows.Get(row.Key) is null)
         {
             rows.Put(OutboxKeys.HeadOf(lane), HeadOf(rows, lane, owned).With(row).Encode());

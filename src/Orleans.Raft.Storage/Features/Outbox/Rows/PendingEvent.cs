@@ -53,7 +53,8 @@ internal readonly record struct ChangeContent(
     public static ChangeContent Decode(ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);
-        var (kind, version) = ((GrainCommandKind)reader.Byte(), reader.Version());
+        var kind = (GrainCommandKind)reader.Byte();
+        var version = reader.Version();
         return new(kind, version, new SerializerMark((uint)reader.Int32()), reader.Bytes(), reader.Rest());
     }
 

@@ -63,7 +63,8 @@ internal sealed class AgentCallFilter(TimeProvider time, CallWatch watch) : IOut
 
     private async Task AskAsync(IOutgoingGrainCallContext call, QueueCache cache)
     {
-        var (subscription, asking) = (SubscriptionOf(call), call.Invoke());
+        var subscription = SubscriptionOf(call);
+        var asking = call.Invoke();
         await asking.CompletesWithinAsync(HandshakeLimit, time, CancellationToken.None);
         if (!asking.IsCompletedSuccessfully)
         {

@@ -63,7 +63,8 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
         if (Notes is { EarlierAbsence.Ticks: > 0 } notes)
         {
             var waited = (long)(notes.EarlierAbsence.TotalSeconds * Time.TimestampFrequency);
-            (agent.Cache.Unreachable[Id.Subscription], notes.EarlierAbsence) = (_began - waited, default);
+            agent.Cache.Unreachable[Id.Subscription] = _began - waited;
+            notes.EarlierAbsence = default;
         }
 
         var sent = _batch.Take(Math.Min(count, Notes?.Search?.Events ?? count));
@@ -136,7 +137,8 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
         call.Request.SetArgument(2, sent);
         call.Request.SetArgument(3, (Notes is { HasSkipped: true } notes ? notes.Handshake : _handshake)!);
         OrleansStreaming.Replace(call, new LongRequest(call.Request, watch.LongestCall));
-        var (sending, stopping) = (send(), agent.Cache.Stopping.Token);
+        var sending = send();
+        var stopping = agent.Cache.Stopping.Token;
         sending.Ignore();
         for (Task<Exception?>? probe = null; ; )
         {
@@ -196,7 +198,8 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
                 || (last.Number, last.Last).CompareTo((failure.Id.Number, failure.Id.Place)) >= 0
             )
             {
-                (notes.Failure, notes.Lost) = (null, 0);
+                notes.Failure = null;
+                notes.Lost = 0;
                 if (!(last.Number <= notes.Search?.Until))
                 {
                     agent.Failures.Remove(Stream, Id.Subscription);
@@ -220,7 +223,8 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
             return 1;
         }
 
-        var (type, limit) = (EventReader.UnreadableTypeOf(error), agent.Provider.Options.DeadLetterAfterRejections);
+        var type = EventReader.UnreadableTypeOf(error);
+        var limit = agent.Provider.Options.DeadLetterAfterRejections;
         var unit =
             First.Count == 1 || (type is null && EventCopy.CanRead(agent.Cache.Serializer, First.Events))
                 ? 1
@@ -325,7 +329,8 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
     private object? Pass(int count)
     {
         var notes = agent.Failures.Open(Stream, Id.Subscription);
-        (notes.Handshake, notes.HasSkipped) = (notes.HasSkipped ? notes.Handshake : _handshake, true);
+        notes.Handshake = notes.HasSkipped ? notes.Handshake : _handshake;
+        notes.HasSkipped = true;
         if (
             _batch.HasEvents
             && !(
@@ -333,7 +338,9 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
             )
         )
         {
-            (notes.Failure, notes.Search, notes.Lost) = (null, null, 0);
+            notes.Failure = null;
+            notes.Search = null;
+            notes.Lost = 0;
         }
 
         return After(_batch.Take(count));

@@ -89,9 +89,11 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
 
         // No attempt can confirm the failure meanwhile, so the wait does not count against its validity.
         var left = notes.ValidUntil - Now.UtcTicks;
-        (notes.Ticket, notes.ValidUntil) = (_turns.Request(failure), long.MaxValue);
+        notes.Ticket = _turns.Request(failure);
+        notes.ValidUntil = long.MaxValue;
         var hasTurn = await notes.Ticket.HasTurn.Task.WaitAsync(cancellationToken);
-        (notes.Ticket, notes.ValidUntil) = (null, Now.UtcTicks + left);
+        notes.Ticket = null;
+        notes.ValidUntil = Now.UtcTicks + left;
         return hasTurn ? _turns : null;
     }
 
@@ -100,7 +102,8 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
     {
         var notes = Open(failure.Stream, failure.Id.Subscription);
         notes.IsLogged &= notes.Failure?.Id == failure.Id;
-        (notes.Failure, notes.ValidUntil) = (failure, (Now + Validity).UtcTicks);
+        notes.Failure = failure;
+        notes.ValidUntil = (Now + Validity).UtcTicks;
         if (!notes.IsLogged && failure.AgeAt(Now) >= provider.Options.StuckAfter)
         {
             notes.IsLogged = true;
@@ -121,7 +124,8 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
 
         Begin();
         _storedAt = provider.Time.GetTimestamp();
-        var (now, failures) = (Now.UtcTicks, new List<DeliveryFailure>());
+        var now = Now.UtcTicks;
+        var failures = new List<DeliveryFailure>();
         foreach (var (key, notes) in _notes)
         {
             if (notes.Failure is { } failure && notes.ValidUntil > now && progress.Needs(key.Stream, failure.Id.Number))

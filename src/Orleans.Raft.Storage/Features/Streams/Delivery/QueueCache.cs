@@ -259,7 +259,8 @@ internal sealed class QueueCache(
     /// <summary>Whether a batch is delivered again. Orleans also reports a refused token as a failure of the batch.</summary>
     public bool MustRepeatFailed()
     {
-        (var isInnocent, _hasRefusedToken) = (_hasRefusedToken, false);
+        var isInnocent = _hasRefusedToken;
+        _hasRefusedToken = false;
         return isInnocent || !skipsFailed;
     }
 
@@ -364,7 +365,9 @@ internal sealed class QueueCache(
 
     private void ReadEntries(QueueHead head, List<IBatchContainer> notices, int most)
     {
-        var (entries, from, bytes) = (new List<(StreamId, bool)>(), Position, 0L);
+        var entries = new List<(StreamId, bool)>();
+        var from = Position;
+        var bytes = 0L;
 
         // A read ends at a gap, and the next one begins after it.
         from = head.Unused > 0 && from < head.Next && rows.ReadEntry(from) is null ? rows.ReadFollowing(from) : from;

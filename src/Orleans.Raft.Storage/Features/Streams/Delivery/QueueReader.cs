@@ -134,7 +134,8 @@ internal sealed partial class QueueReader(
         if (_hasRead && _keeping.IsCompleted && Time.GetElapsedTime(_keptAt) >= _interval)
         {
             var stalled = new List<IBatchContainer>();
-            (_keptAt, _hasRead) = (Time.GetTimestamp(), false);
+            _keptAt = Time.GetTimestamp();
+            _hasRead = false;
             _keeping = KeepAfterAsync(Task.CompletedTask, TakeCheckpoint(stalled));
             if (stalled.Count > 0)
             {
@@ -188,7 +189,8 @@ internal sealed partial class QueueReader(
 
     private bool IsExpiryDue(long before)
     {
-        var (head, maxBytes) = (queue.Local.ReadHead(), provider.Options.MaxQueueBytes);
+        var head = queue.Local.ReadHead();
+        var maxBytes = provider.Options.MaxQueueBytes;
         if (head.HeldEntries == 0 && (head.First < head.Undelivered || !queue.CanSetAside))
         {
             return head.First < head.Undelivered && IsDue(queue.Local.ReadEntry(head.First)?.Time);

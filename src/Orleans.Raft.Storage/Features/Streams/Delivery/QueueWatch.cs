@@ -53,7 +53,8 @@ internal sealed partial class QueueWatch(StreamQueues provider, Func<int, Agent?
         }
 
         var (unread, undelivered) = _seen.GetValueOrDefault(queue.Id.Index);
-        var (head, checkpoint) = (queue.Local.ReadHead(), queue.Local.ReadCheckpoint());
+        var head = queue.Local.ReadHead();
+        var checkpoint = queue.Local.ReadCheckpoint();
         var first = checkpoint.Position < head.Next ? queue.Local.ReadEntryFrom(checkpoint.Position) : null;
         unread = unread.Next(first is var (_, entry) ? new OpenStream(entry.StreamId, checkpoint.Position) : null);
         undelivered = undelivered.Next(head.Undelivered < head.Next ? FindUnexplained(queue.Local, checkpoint) : null);

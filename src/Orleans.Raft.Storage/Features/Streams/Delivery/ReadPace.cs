@@ -29,7 +29,8 @@ internal sealed class ReadPace(TimeProvider time)
     public TimeSpan EndWalk()
     {
         // The shorter of two walks counts, since the thread may have been suspended during one.
-        (var before, _lastWalk) = (_lastWalk, time.GetElapsedTime(_walkBegan));
+        var before = _lastWalk;
+        _lastWalk = time.GetElapsedTime(_walkBegan);
         var pause = Shorter(Shorter(before, _lastWalk) * PausePerWalk, LongestPause);
         return _busyReads > 0 && pause >= ShortestPause ? pause : TimeSpan.Zero;
     }

@@ -82,7 +82,9 @@ internal sealed class StreamCursor(QueueCache cache, KnownStream stream, long fr
             return true;
         }
 
-        (_current, _following, _hasMoved) = (_following, null, true);
+        _current = _following;
+        _following = null;
+        _hasMoved = true;
         try
         {
             _current ??= TakeAsked() ?? TakeNext();
@@ -109,7 +111,10 @@ internal sealed class StreamCursor(QueueCache cache, KnownStream stream, long fr
         if (_isRepeating && _current is { HasEvents: true } && cache.IsDeleted(_current.FirstNumber))
         {
             // The entry was dropped, so it can no longer be skipped. The next move reports its loss.
-            (_isRepeating, _next, _following, _page) = (false, _current.FirstNumber, null, null);
+            _isRepeating = false;
+            _next = _current.FirstNumber;
+            _following = null;
+            _page = null;
         }
     }
 

@@ -20,7 +20,9 @@ internal sealed class SubscriptionWatch
 
     public SubscriptionWatch(string provider, SiloAddress silo, Action<StreamingEvents.StreamingEvent> take)
     {
-        (_provider, _silo, _take) = (provider, silo, take);
+        _provider = provider;
+        _silo = silo;
+        _take = take;
         _listeners = DiagnosticListener.AllListeners.Subscribe(this);
     }
 

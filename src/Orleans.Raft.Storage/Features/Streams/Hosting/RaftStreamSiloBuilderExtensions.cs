@@ -45,7 +45,8 @@ public static class RaftStreamSiloBuilderExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
-        var (services, family) = (builder.Services, $"{FamilySettings.Streams}-{name}");
+        var services = builder.Services;
+        var family = $"{FamilySettings.Streams}-{name}";
         services.AddOptions<RaftStreamOptions>(name).Configure(options => configure?.Invoke(options));
         if (!services.HasRowFamily(family))
         {
@@ -132,8 +133,10 @@ public static class RaftStreamSiloBuilderExtensions
         builder.Services.AddKeyedSingleton(name, settings);
         builder.Services.TryAddKeyedSingleton<IMessageDeliveryBackoffProvider, DeliveryBackoff>(name);
         builder.Services.PostConfigure<StreamPullingAgentOptions>(name, agent =>
-            (settings.EntriesPerBatch, agent.BatchContainerBatchSize) = (agent.BatchContainerBatchSize, 1)
-        );
+        {
+            settings.EntriesPerBatch = agent.BatchContainerBatchSize;
+            agent.BatchContainerBatchSize = 1;
+        });
 
         // First, so that whatever the application sets takes precedence.
         builder.Services.Insert(
@@ -163,7 +166,8 @@ public static class RaftStreamSiloBuilderExtensions
     {
         var options = services.GetRequiredService<IOptionsMonitor<RaftStreamOptions>>().Get(name);
         var source = $"{nameof(RaftStreamOptions)} of '{name}'";
-        var (shortest, longest) = (TimeSpan.FromSeconds(1), TimeSpan.FromDays(3650));
+        var shortest = TimeSpan.FromSeconds(1);
+        var longest = TimeSpan.FromDays(3650);
         RowFamilyRegistration.Check(source, nameof(options.Groups), options.Groups, 1, 256);
         RowFamilyRegistration.Check(source, nameof(options.Retention), options.Retention, shortest, longest);
         RowFamilyRegistration.Check(

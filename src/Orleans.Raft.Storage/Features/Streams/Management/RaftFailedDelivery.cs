@@ -9,8 +9,12 @@ public sealed class RaftFailedDelivery
 {
     private readonly DeliveryFailure _failure;
 
-    internal RaftFailedDelivery(int queue, DeliveryFailure failure, bool isStuck) =>
-        (_failure, Id, IsStuck) = (failure, failure.Id.Format(queue), isStuck);
+    internal RaftFailedDelivery(int queue, DeliveryFailure failure, bool isStuck)
+    {
+        _failure = failure;
+        Id = failure.Id.Format(queue);
+        IsStuck = isStuck;
+    }
 
     /// <summary>Names it for the methods of <see cref="IRaftStreamManagement"/> and for the tool.</summary>
     public string Id { get; }

@@ -9,13 +9,13 @@ public sealed class RaftStreamEvent
     private readonly EventPayload _payload;
     private readonly Serializer _serializer;
 
-    internal RaftStreamEvent(RaftFailedDelivery delivery, QueueEntry entry, Serializer serializer) =>
-        (Delivery, PublishedAt, _payload, _serializer) = (
-            delivery,
-            new DateTimeOffset(entry.Time, TimeSpan.Zero),
-            EventPayload.Decode(entry.Payload),
-            serializer
-        );
+    internal RaftStreamEvent(RaftFailedDelivery delivery, QueueEntry entry, Serializer serializer)
+    {
+        Delivery = delivery;
+        PublishedAt = new DateTimeOffset(entry.Time, TimeSpan.Zero);
+        _payload = EventPayload.Decode(entry.Payload);
+        _serializer = serializer;
+    }
 
     /// <summary>The delivery or dead letter.</summary>
     public RaftFailedDelivery Delivery { get; }

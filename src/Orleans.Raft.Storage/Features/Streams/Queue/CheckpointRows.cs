@@ -45,7 +45,8 @@ internal sealed class CheckpointRows(SlotRows rows, QueueKeys keys)
     /// <param name="end">The number that the queue's next entry gets.</param>
     public long? Change(ReadOnlyMemory<byte> content, long end)
     {
-        var (change, stored) = (CheckpointChange.Decode(content), Read());
+        var change = CheckpointChange.Decode(content);
+        var stored = Read();
         if (change.Revision != stored.Revision || change.Position > end)
         {
             return null;

@@ -40,15 +40,18 @@ internal readonly struct DeadLetters(SlotRows rows, QueueKeys keys, long maxByte
     public bool TrySkip(ReadOnlyMemory<byte> content)
     {
         var reader = new ByteReader(content);
-        var (encoded, entry) = (reader.Bytes(), reader.Rest());
+        var encoded = reader.Bytes();
+        var entry = reader.Rest();
         var failure = DeliveryFailure.Decode(encoded);
-        var (id, skips) = (failure.Id, new SkippedEvents(rows.Get(keys.Skips(failure.Id.Number))));
+        var id = failure.Id;
+        var skips = new SkippedEvents(rows.Get(keys.Skips(failure.Id.Number)));
         if (skips.Contains(id))
         {
             return true;
         }
 
-        var (totals, size) = (LetterTotals.Decode(rows.Get(keys.LetterTotals)), encoded.Length + entry.Length);
+        var totals = LetterTotals.Decode(rows.Get(keys.LetterTotals));
+        var size = encoded.Length + entry.Length;
         if (
             rows.Get(keys.Index(failure.Stream.FullKey.Span, id.Number)) is null
             || (!entry.IsEmpty && size > maxBytes - totals.Bytes)

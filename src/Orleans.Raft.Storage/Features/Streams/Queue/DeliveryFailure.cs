@@ -65,7 +65,8 @@ internal sealed record DeliveryFailure(DeliveryId Id, StreamId Stream, GrainId S
 
     public byte[] Encode()
     {
-        var (error, type) = (Encoding.UTF8.GetBytes(Error), Encoding.UTF8.GetBytes(UnreadableType));
+        var error = Encoding.UTF8.GetBytes(Error);
+        var type = Encoding.UTF8.GetBytes(UnreadableType);
         var names = Stream.FullKey.Length + Subscriber.Type.AsSpan().Length + Subscriber.Key.AsSpan().Length;
         var longs = Absence > TimeSpan.Zero ? 3 : 2;
         var bytes = new byte[

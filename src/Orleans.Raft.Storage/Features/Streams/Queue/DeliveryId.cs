@@ -24,7 +24,9 @@ internal readonly record struct DeliveryId(long Number, int Place, Guid Subscrip
     public static bool TryParse(string text, out int queue, out DeliveryId id)
     {
         var parts = text.Split('.');
-        var (number, place, subscription) = (0L, 0, Guid.Empty);
+        var number = 0L;
+        var place = 0;
+        var subscription = Guid.Empty;
         queue = 0;
         var isValid =
             parts.Length == 4

@@ -12,7 +12,8 @@ internal static class EventCopy
     /// <summary>An entry with only the failing events; the whole entry if this silo can't read it.</summary>
     public static QueueEntry Of(Serializer serializer, QueueEntry entry, DeliveryFailure failure)
     {
-        var (payload, first) = (EventPayload.Decode(entry.Payload), failure.Id.Place);
+        var payload = EventPayload.Decode(entry.Payload);
+        var first = failure.Id.Place;
         var count = failure.LastPlace - first + 1;
         return count < payload.Count && TryRead(serializer, payload.Events) is { } events
             ? entry with

@@ -16,7 +16,8 @@ internal sealed record FailureList(int Total, IReadOnlyList<DeliveryFailure> Old
     public static FailureList Decode(ReadOnlyMemory<byte> row)
     {
         var reader = new ByteReader(row);
-        var (total, oldest) = (reader.Int32(), new List<DeliveryFailure>());
+        var total = reader.Int32();
+        var oldest = new List<DeliveryFailure>();
         while (!reader.IsBroken && !reader.IsAtEnd)
         {
             oldest.Add(DeliveryFailure.Decode(reader.Bytes()));

@@ -17,7 +17,8 @@ internal readonly record struct HeldStream(StreamId Stream, long Oldest, long Ti
     public static HeldStream Decode(ReadOnlyMemory<byte> row)
     {
         var reader = new ByteReader(row);
-        var (oldest, time) = ((long)reader.UInt64(), unchecked((long)reader.UInt64()));
+        var oldest = (long)reader.UInt64();
+        var time = unchecked((long)reader.UInt64());
         return new HeldStream(StreamId.Create(reader.Bytes().Span, reader.Bytes().Span), oldest, time);
     }
 

@@ -38,7 +38,8 @@ internal sealed record QueueCheckpoint(long Position, IReadOnlyList<OpenStream> 
     /// </summary>
     public static QueueCheckpoint Of(long position, IEnumerable<OpenStream> streams)
     {
-        var (open, bytes) = (new List<OpenStream>(), 0);
+        var open = new List<OpenStream>();
+        var bytes = 0;
         foreach (var stream in streams.OrderBy(static one => one.Oldest))
         {
             bytes += SizeOf(stream);
@@ -57,7 +58,8 @@ internal sealed record QueueCheckpoint(long Position, IReadOnlyList<OpenStream> 
     public static QueueCheckpoint Decode(ReadOnlyMemory<byte> row)
     {
         var reader = new ByteReader(row);
-        var (position, open) = (Math.Max(1, (long)reader.UInt64()), new List<OpenStream>());
+        var position = Math.Max(1, (long)reader.UInt64());
+        var open = new List<OpenStream>();
         while (!reader.IsBroken && !reader.IsAtEnd)
         {
             var oldest = (long)reader.UInt64();

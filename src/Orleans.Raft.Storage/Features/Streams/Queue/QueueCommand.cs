@@ -63,7 +63,9 @@ internal readonly record struct QueueCommand(
     public static QueueCommand Decode(in RowCommand command)
     {
         var reader = new ByteReader(command.Content);
-        var (queues, maxBytes, flags) = (reader.UInt16(), (long)reader.UInt64(), reader.Byte());
+        var queues = reader.UInt16();
+        var maxBytes = (long)reader.UInt64();
+        var flags = reader.Byte();
         var limits = new QueueLimits(queues, maxBytes, (flags & 1) != 0) { MayHold = (flags & 2) != 0 };
         return new QueueCommand((QueueCommandKind)command.Kind, limits, reader.UInt64(), reader.Rest());
     }

@@ -23,7 +23,10 @@ internal static class QueueFill
 
         var checkpoint = rows.ReadCheckpoint();
         var from = Math.Max(head.Undelivered, head.First);
-        var (span, sampled, read, needed) = (UnheldLag(head), 0, 0L, 0L);
+        var span = UnheldLag(head);
+        var sampled = 0;
+        var read = 0L;
+        var needed = 0L;
         var gaps = head.Unused > 0 ? rows.ReadGaps(from) : [];
         var count = (int)Math.Min(span, 1 << SampleBits);
         for (var sample = 0; sample < 1 << SampleBits && read < MaxSampleBytes; sample++)

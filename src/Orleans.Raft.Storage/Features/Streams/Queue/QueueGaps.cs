@@ -38,7 +38,8 @@ internal readonly struct QueueGaps(SlotRows rows, QueueKeys keys)
 
         var clock = (time - DateTime.UnixEpoch.Ticks) / TimeSpan.TicksPerMicrosecond;
         var next = clock > head.Next ? clock : head.Next + BlindJump;
-        var (isEmpty, isDelivered) = (head.First == head.Next, head.Undelivered == head.Next);
+        var isEmpty = head.First == head.Next;
+        var isDelivered = head.Undelivered == head.Next;
         if (!isEmpty)
         {
             rows.Put(keys.Gap(next), QueueKeys.BytesOf(head.Next));

@@ -30,7 +30,8 @@ internal sealed partial class QueueMachine
             var added = new Dictionary<StreamId, HeldStream?>();
             for (; ReadFront(checkpoint.Position) is { } stored; _head.First++)
             {
-                var (entry, stream) = (stored.Decoded, stored.Decoded.StreamId);
+                var entry = stored.Decoded;
+                var stream = stored.Decoded.StreamId;
                 if (!entry.IsMark && checkpoint.Needs(stream, stored.Number))
                 {
                     if (!isInTheWay(entry) || _held.Entries >= MaxHeldEntries || _held.Bytes >= MaxHeldBytes)
@@ -83,8 +84,10 @@ internal sealed partial class QueueMachine
                 return;
             }
 
-            var (deleted, moved) = (new List<StoredEntry>(), new Dictionary<StreamId, HeldStream?>());
-            var (next, lastGiven) = (new SortedSet<long> { given.Current }, given.Current);
+            var deleted = new List<StoredEntry>();
+            var moved = new Dictionary<StreamId, HeldStream?>();
+            var next = new SortedSet<long> { given.Current };
+            var lastGiven = given.Current;
             while (next.Count > 0 && Read(next.Min) is var stored && isDue(stored.Decoded))
             {
                 CountDeleted(stored);

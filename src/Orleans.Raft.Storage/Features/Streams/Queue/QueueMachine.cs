@@ -174,7 +174,8 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
             var goal = limits is { MayHold: true, MayDrop: false } ? Math.Max(0, limits.MaxBytes - size) : most;
 
             // Some more is deleted where that costs no subscriber anything, so that not every command has to delete.
-            var (deleted, spare) = (_deleted, Math.Min(limits.MaxBytes / 64, DeletedBytes));
+            var deleted = _deleted;
+            var spare = Math.Min(limits.MaxBytes / 64, DeletedBytes);
             DeleteDelivered(
                 _ => _head.Bytes > most || (_head.Bytes > goal - spare && !IsEnough()),
                 _ => _head.Bytes > goal - spare

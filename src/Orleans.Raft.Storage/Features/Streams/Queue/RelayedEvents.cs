@@ -58,7 +58,9 @@ internal readonly struct RelayedEvents(SlotRows rows, uint hash, int capacity)
     {
         var reader = new ByteReader(content);
         var slots = new SlotRange(reader.UInt16(), reader.UInt16());
-        var (runs, taken, hasRoom) = (new Dictionary<ulong, Run>(), new SortedDictionary<ulong, long>(), true);
+        var runs = new Dictionary<ulong, Run>();
+        var taken = new SortedDictionary<ulong, long>();
+        var hasRoom = true;
         while (hasRoom && !reader.IsAtEnd)
         {
             var one = new RelayedEvent(reader.UInt64(), (long)reader.UInt64(), reader.UInt16(), reader.Bytes());

@@ -19,7 +19,8 @@ internal readonly struct SkippedEvents(byte[]? row)
         for (var at = 0; at < row?.Length; at += Size)
         {
             var skip = row.AsSpan(at, Size);
-            var (id, last) = (DeliveryId.Decode(skip), (int)QueueKeys.NumberOf(skip));
+            var id = DeliveryId.Decode(skip);
+            var last = (int)QueueKeys.NumberOf(skip);
             if (id.Subscription == subscription && last >= place && !(found?.First <= id.Place))
             {
                 found = (id.Place, last);

@@ -29,7 +29,10 @@ internal sealed class StoredCheckpoint
         // In this order, since a command may replace the first row with the second in between.
         var whole = get(keys.Checkpoint);
         Head = CheckpointHead.Decode(get(keys.CheckpointHead));
-        (_keys, _get, _scan, _whole) = (keys, get, scan, QueueCheckpoint.Decode(whole));
+        _keys = keys;
+        _get = get;
+        _scan = scan;
+        _whole = QueueCheckpoint.Decode(whole);
         Revision = Head?.Revision ?? CheckpointChange.RevisionAfter(whole);
     }
 

@@ -32,7 +32,8 @@ internal static class CommandParts
         BasePart? found = null;
         for (var reader = new ByteReader(parts); !reader.IsAtEnd && !reader.IsBroken; )
         {
-            var (number, content) = (reader.Byte(), reader.Bytes(reader.UInt16()));
+            var number = reader.Byte();
+            var content = reader.Bytes(reader.UInt16());
             found = number == Base ? BasePart.TryDecode(content) : found;
         }
 

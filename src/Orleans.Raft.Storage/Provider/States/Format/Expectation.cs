@@ -64,7 +64,8 @@ internal readonly record struct Expectation(
         }
 
         var operations = ImmutableArray.CreateBuilder<OperationId>(parts.Length - 1);
-        var (mark, deletes) = (parts[0].Length, 0);
+        var mark = parts[0].Length;
+        var deletes = 0;
         foreach (var part in parts.AsSpan(1))
         {
             if (!OperationId.TryParse(part, out var operation))

@@ -75,8 +75,11 @@ internal sealed record ExportPage(Guid View, long Index, ReadOnlyMemory<byte> Ne
     public static ExportPage Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);
-        var (format, verdict) = (reader.Byte(), (GrainVerdict)reader.Byte());
-        var (view, index, next) = (reader.Guid(), unchecked((long)reader.UInt64()), reader.Bytes());
+        var format = reader.Byte();
+        var verdict = (GrainVerdict)reader.Byte();
+        var view = reader.Guid();
+        var index = unchecked((long)reader.UInt64());
+        var next = reader.Bytes();
         var rest = reader.Rest();
         return reader.IsAtEnd && format == GrainCommand.Format && verdict is GrainVerdict.Read
             ? new ExportPage(view, index, next, GrainPage.Decode(group, rest))

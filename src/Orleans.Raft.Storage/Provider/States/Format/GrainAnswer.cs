@@ -117,7 +117,8 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
         GrainRecord? record = null;
         if ((flags & RecordFlag) != 0)
         {
-            var (version, operation) = (reader.Version(), reader.Operation());
+            var version = reader.Version();
+            var operation = reader.Operation();
             var checksum = verdict is GrainVerdict.Read ? reader.UInt64() : 0;
             var baseId = (flags & BaseFlag) != 0 ? reader.UInt64() : 0;
             var terms = (flags & TermsFlag) != 0 ? reader.Bytes() : default;

@@ -175,14 +175,16 @@ internal readonly record struct GrainCommand(
         var reader = new ByteReader(bytes);
         var format = reader.Byte();
         var kind = (GrainCommandKind)reader.Byte();
-        var (slot, groups) = (reader.UInt16(), reader.UInt16());
+        var slot = reader.UInt16();
+        var groups = reader.UInt16();
         var operation = reader.Operation();
         var expectation = ReadExpectation(ref reader);
         var key = reader.Bytes();
         var parts = ReadOnlyMemory<byte>.Empty;
         if (format == FormatWithParts)
         {
-            (parts, groups) = (reader.Bytes(groups), 0);
+            parts = reader.Bytes(groups);
+            groups = 0;
         }
 
         var isWrite = kind is GrainCommandKind.Write;
@@ -207,13 +209,11 @@ internal readonly record struct GrainCommand(
     )
     {
         var reader = new ByteReader(bytes);
-        var (format, _, _, parts, _) = (
-            reader.Byte(),
-            reader.Byte(),
-            reader.UInt16(),
-            reader.UInt16(),
-            reader.Operation()
-        );
+        var format = reader.Byte();
+        _ = reader.Byte();
+        _ = reader.UInt16();
+        var parts = reader.UInt16();
+        _ = reader.Operation();
         var expectation = ReadExpectation(ref reader);
         return (
             reader.Bytes(),

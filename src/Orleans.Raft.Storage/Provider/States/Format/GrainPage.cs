@@ -81,7 +81,8 @@ internal sealed record GrainPage(IReadOnlyList<KeyedRecord> Records, bool IsLast
     public static GrainPage Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);
-        var (format, verdict) = (reader.Byte(), (GrainVerdict)reader.Byte());
+        var format = reader.Byte();
+        var verdict = (GrainVerdict)reader.Byte();
         var isLast = reader.Byte() == 1;
         var count = reader.Int32();
         var records = new List<KeyedRecord>();

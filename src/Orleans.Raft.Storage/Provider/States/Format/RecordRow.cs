@@ -98,8 +98,11 @@ internal static class RecordRow
     public static GrainRecord? TryDecode(byte[] bytes)
     {
         var reader = new ByteReader(bytes);
-        var (format, flags) = (reader.Byte(), reader.Byte());
-        var (version, operation, checksum) = (reader.Version(), reader.Operation(), reader.UInt64());
+        var format = reader.Byte();
+        var flags = reader.Byte();
+        var version = reader.Version();
+        var operation = reader.Operation();
+        var checksum = reader.UInt64();
         var terms = format >= FormatWithTerms ? reader.Bytes() : default;
         var (baseId, baseBytes) = format == FormatWithBase ? (reader.UInt64(), reader.Int32()) : default;
         var record = new GrainRecord(version, operation, (flags & ExistsFlag) != 0, checksum, reader.Rest())

@@ -13,7 +13,8 @@ internal static class StateTerms
     {
         for (var reader = new ByteReader(terms); !reader.IsAtEnd && !reader.IsBroken; )
         {
-            var (id, list) = (reader.UInt64(), reader.Bytes(reader.UInt16()));
+            var id = reader.UInt64();
+            var list = reader.Bytes(reader.UInt16());
             if (id == index)
             {
                 return new TermList(list);
@@ -33,7 +34,8 @@ internal static class StateTerms
         var writer = new ByteWriter(bytes);
         for (var reader = new ByteReader(terms); !reader.IsAtEnd; )
         {
-            var (id, other) = (reader.UInt64(), reader.Bytes(reader.UInt16()));
+            var id = reader.UInt64();
+            var other = reader.Bytes(reader.UInt16());
             if (id != index)
             {
                 Write(ref writer, id, new TermList(other));
@@ -49,7 +51,8 @@ internal static class StateTerms
     {
         for (var (reader, read) = (new ByteReader(terms), 0); !reader.IsAtEnd; )
         {
-            var (id, list) = (reader.UInt64(), new TermList(reader.Bytes(reader.UInt16())));
+            var id = reader.UInt64();
+            var list = new TermList(reader.Bytes(reader.UInt16()));
             if (reader.IsBroken || !list.IsWellFormed || Find(terms[..read], id) is not null)
             {
                 return false;

@@ -90,7 +90,8 @@ internal static class Delta
         int room
     )
     {
-        var (best, end) = (default(Match), Math.Min(target.Length - Block, last.End + room));
+        var best = default(Match);
+        var end = Math.Min(target.Length - Block, last.End + room);
         for (var at = Math.Max(0, last.End - Block + 1); at <= end; at++)
         {
             var start = Math.Max(at, last.End);

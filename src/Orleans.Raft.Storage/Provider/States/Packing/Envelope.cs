@@ -70,11 +70,9 @@ internal static class Envelope
     public static (SerializerMark Serializer, int Length, ulong Checksum)? TrailerOf(ReadOnlyMemory<byte> payload)
     {
         var reader = new ByteReader(payload[Math.Max(0, payload.Length - TrailerSize)..]);
-        var (mark, length, checksum) = (
-            new SerializerMark(unchecked((uint)reader.Int32())),
-            reader.Int32(),
-            reader.UInt64()
-        );
+        var mark = new SerializerMark(unchecked((uint)reader.Int32()));
+        var length = reader.Int32();
+        var checksum = reader.UInt64();
         return reader.Byte() == Format && length is >= 0 and <= PackedBlock.MaxBytes ? (mark, length, checksum) : null;
     }
 

@@ -13,7 +13,9 @@ internal sealed class KnownBase
     {
         var block = PackedBlock.FirstOf(payload);
         _hash.Append(block);
-        (Id, StoredBytes, Plain) = (id, block.Length, plain);
+        Id = id;
+        StoredBytes = block.Length;
+        Plain = plain;
     }
 
     public ulong Id { get; }

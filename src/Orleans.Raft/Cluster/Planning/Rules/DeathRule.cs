@@ -27,7 +27,8 @@ internal static class DeathRule
 
     private static void Judge(PlanDraft draft, PlannedSilo silo)
     {
-        var (seen, limit) = (silo.Seen, draft.Settings.DeadAfter);
+        var seen = silo.Seen;
+        var limit = draft.Settings.DeadAfter;
         var reason = seen.Report is null ? "it does not answer" : seen.Failure;
         if (seen.DownFor < limit)
         {

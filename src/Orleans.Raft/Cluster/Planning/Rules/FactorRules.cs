@@ -67,7 +67,8 @@ internal static class FactorRules
     {
         foreach (var group in draft.Groups.Where(group => group.IsAtEase && draft.HasSurplus(group)))
         {
-            var (kept, factor) = (group.Staying.ToList(), draft.WantedBy(group));
+            var kept = group.Staying.ToList();
+            var factor = draft.WantedBy(group);
             while (kept.Count > factor)
             {
                 kept.Remove(
@@ -90,7 +91,9 @@ internal static class FactorRules
     // Returns the obstacle, if any.
     private static string? Grow(PlanDraft draft, PlannedGroup group)
     {
-        var (added, wanted, choice) = (new List<PlannedSilo>(), draft.WantedBy(group), default(TargetChoice));
+        var added = new List<PlannedSilo>();
+        var wanted = draft.WantedBy(group);
+        var choice = default(TargetChoice);
         var down = Array.FindAll(group.Staying, static silo => silo.Seen.IsDown);
         while (group.Staying.Length + added.Count < wanted)
         {

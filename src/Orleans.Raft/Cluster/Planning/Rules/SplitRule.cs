@@ -84,8 +84,11 @@ internal static class SplitRule
 
     private static void Apply(PlanDraft draft, CatalogFamily family)
     {
-        var (wanted, slots) = (FindConfigured(draft, family), family.Slots());
-        var (count, running, widest) = (family.Count, family.Unfinished.Count(), slots.Max(static one => one.Count));
+        var wanted = FindConfigured(draft, family);
+        var slots = family.Slots();
+        var count = family.Count;
+        var running = family.Unfinished.Count();
+        var widest = slots.Max(static one => one.Count);
         var groups = draft.Groups.Where(group => group.Family == family.Name).ToArray();
         NoteWaiting(draft, family, groups);
         foreach (var group in groups.OrderByDescending(one => slots[one.Id.Index].Count).ThenBy(one => one.Id.Index))
@@ -115,7 +118,9 @@ internal static class SplitRule
                 && draft.Add(step.Event, step.Steps)
             )
             {
-                (group.HasStep, count, running) = (true, count + 1, running + 1);
+                group.HasStep = true;
+                count = count + 1;
+                running = running + 1;
                 Reserve(group, group.Bytes / 2);
             }
         }

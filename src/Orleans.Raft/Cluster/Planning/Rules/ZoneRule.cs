@@ -26,7 +26,8 @@ internal static class ZoneRule
     private static void Spread(PlanDraft draft, PlannedGroup group, PlannedSilo crowded)
     {
         PlannedSilo[] others = [.. group.Staying.Except([crowded])];
-        var (count, zone) = (crowded.CountInZone(others), crowded.Binding.Zone);
+        var count = crowded.CountInZone(others);
+        var zone = crowded.Binding.Zone;
         var choice = TargetChoice.For(draft, StepKind.Spread, group, others);
         if (choice.Silo is { } target && target.CountInZone(others) < count && !group.Placement.IsPinned)
         {
