@@ -17,7 +17,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
 {
     private const string Hosts = "Microsoft.Extensions Microsoft.AspNetCore Orleans";
     private const string OnHosting = $"Core Abstractions Wire Replication Cluster Hosting Google.Protobuf {Hosts}";
-    private const string OnRows = $"{OnHosting} Client Notes Backup Rows";
+    private const string OnRows = $"{OnHosting} Client Notes Records Backup Rows";
     private const string Storage = "Orleans.Raft.Storage";
 
     /// <summary>Each layer comes after those that it may use.</summary>
@@ -58,21 +58,22 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         ),
         new("EngineHosting", $"{Storage}/Engine/Hosting", "Orleans.Hosting", $"Abstractions Hosting Engine {Hosts}"),
         new("Notes", $"{Storage}/Rows/Notes", $"{Storage}.Notes", OnHosting),
-        new("Backup", $"{Storage}/Features/Backup", $"{Storage}.Backup", $"{OnHosting} Notes Engine"),
-        new("Rows", $"{Storage}/Rows", $"{Storage}.Rows", $"{OnHosting} Notes Backup EngineHosting"),
+        new("Records", $"{Storage}/Provider/Records", $"{Storage}.Records", $"Abstractions {Hosts}"),
+        new("Backup", $"{Storage}/Features/Backup", $"{Storage}.Backup", $"{OnHosting} Notes Records Engine"),
+        new("Rows", $"{Storage}/Rows", $"{Storage}.Rows", $"{OnHosting} Notes Records Backup EngineHosting"),
         new(
             "Reminders",
             $"{Storage}/Features/Reminders",
             $"{Storage}.Reminders",
-            $"Abstractions Cluster Hosting.Api Notes Backup Rows {Hosts}"
+            $"Abstractions Cluster Hosting.Api Notes Records Backup Rows {Hosts}"
         ),
         new(
             "Streams",
             $"{Storage}/Features/Streams",
             $"{Storage}.Streams",
-            $"Abstractions Wire Replication Cluster Hosting Client Notes Backup Rows {Hosts}"
+            $"Abstractions Wire Replication Cluster Hosting Client Notes Records Backup Rows {Hosts}"
         ),
-        new("States", $"{Storage}/Provider/States", $"{Storage}.States", OnRows),
+        new("States", $"{Storage}/Provider/States", $"{Storage}.States", $"{OnHosting} Client Notes Records Rows"),
         new("Indexes", $"{Storage}/Features/Indexes", $"{Storage}.Indexes", $"{OnRows} States"),
         new("Outbox", $"{Storage}/Features/Outbox", $"{Storage}.Outbox", $"{OnRows} States Streams"),
         new("Expiry", $"{Storage}/Features/Expiry", $"{Storage}.Expiry", $"{OnRows} States Indexes Outbox"),
@@ -112,14 +113,14 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Admin",
             "Orleans.Raft.Admin",
             "Orleans.Raft.Admin",
-            $"Abstractions Wire Replication Cluster Hosting Client Notes Backup Rows Reminders Streams States Indexes Expiry "
+            $"Abstractions Wire Replication Cluster Hosting Client Notes Records Backup Rows Reminders Streams States Indexes Expiry "
                 + $"Moves Provider Clustering Engine.Api SingleActivation.Api {Hosts}"
         ),
         new(
             "Testing",
             "Orleans.Raft.Testing",
             "Orleans.Raft.Testing",
-            $"Abstractions Wire Hosting Client Notes Backup Rows Reminders Streams States Indexes Outbox Provider "
+            $"Abstractions Wire Hosting Client Notes Records Backup Rows Reminders Streams States Indexes Outbox Provider "
                 + $"SingleActivation {Hosts}"
         ),
         new("Aspire", "Orleans.Raft.Aspire", "Aspire.Hosting Aspire.Hosting.ApplicationModel", "Microsoft.Extensions"),
@@ -127,7 +128,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Migration",
             "Orleans.Raft.Migration",
             "Orleans.Raft.Migration",
-            $"Abstractions Hosting Moves Provider {Hosts}"
+            $"Abstractions Hosting Records Moves Provider {Hosts}"
         ),
         new("S3", "Orleans.Raft.Backup.S3", "Orleans.Raft.Backup.S3", $"Abstractions Backup {Hosts}"),
         new("Azure", "Orleans.Raft.Backup.Azure", "Orleans.Raft.Backup.Azure", $"Abstractions Backup {Hosts}"),
@@ -135,7 +136,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Tool",
             "Orleans.Raft.Tool",
             "Orleans.Raft.Tool",
-            "Abstractions Hosting.Api Engine Backup Clustering S3 Azure Orleans"
+            "Abstractions Hosting.Api Engine Records Backup Clustering S3 Azure Orleans"
         ),
     ];
 

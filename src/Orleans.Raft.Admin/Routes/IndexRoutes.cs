@@ -1,8 +1,8 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Records;
 
 namespace Orleans.Raft.Admin;
 

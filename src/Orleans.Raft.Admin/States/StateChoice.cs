@@ -1,5 +1,5 @@
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 
 namespace Orleans.Raft.Admin;
 

@@ -2,6 +2,7 @@ using System.IO.Hashing;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 
 namespace Orleans.Raft.Admin;
 

@@ -3,7 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Orleans.Providers;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 
 namespace Orleans.Raft.Admin;
 

@@ -5,9 +5,9 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 

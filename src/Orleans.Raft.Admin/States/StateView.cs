@@ -1,7 +1,7 @@
 using System.Buffers.Text;
 using System.Text;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 
 namespace Orleans.Raft.Admin;
 

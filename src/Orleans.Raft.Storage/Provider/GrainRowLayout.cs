@@ -1,8 +1,8 @@
 using Orleans.Configuration;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 

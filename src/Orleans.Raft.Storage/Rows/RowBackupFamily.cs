@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 
 namespace Orleans.Raft.Storage.Rows;
 

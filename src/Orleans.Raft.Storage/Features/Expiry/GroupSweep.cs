@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 

@@ -1,6 +1,6 @@
 using System.IO.Hashing;
 using System.Text;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Moves;

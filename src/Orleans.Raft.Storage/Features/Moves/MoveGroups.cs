@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Runtime;
 

@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;

@@ -1,5 +1,5 @@
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Provider;

@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;

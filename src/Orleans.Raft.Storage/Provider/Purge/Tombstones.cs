@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using Google.Protobuf;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;

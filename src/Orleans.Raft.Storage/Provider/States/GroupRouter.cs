@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 

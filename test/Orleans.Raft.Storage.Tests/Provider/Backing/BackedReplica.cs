@@ -2,9 +2,9 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging.Abstractions;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 using Orleans.Runtime;
 

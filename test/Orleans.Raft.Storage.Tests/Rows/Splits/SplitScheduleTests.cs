@@ -3,6 +3,7 @@ using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Tests.Provider;

@@ -117,7 +117,7 @@ public sealed class SplitSeedTests
     // Null for a note of the provider. A note of a split is no key at all.
     private static int? KeyOf(ReadOnlyMemory<byte> key)
     {
-        Assert.True(Storage.Backup.RecordKey.TryParse(key.Span, out var grain, out _));
+        Assert.True(Records.RecordKey.TryParse(key.Span, out var grain, out _));
         return FamilyNotes.IsNote(grain) ? null : Number(grain.Key.ToString());
     }
 

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
+using Orleans.Raft.Storage.Records;
 
 namespace Orleans.Raft.Storage.Backup;
 

@@ -1,4 +1,5 @@
 using System.IO.Hashing;
+using Orleans.Raft.Storage.Records;
 
 namespace Orleans.Raft.Storage.Backup;
 

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using System.Text;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Records;
 
 namespace Orleans.Raft.Storage.Backup;
 

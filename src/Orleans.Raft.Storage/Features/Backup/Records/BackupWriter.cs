@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Text;
+using Orleans.Raft.Storage.Records;
 
 namespace Orleans.Raft.Storage.Backup;
 

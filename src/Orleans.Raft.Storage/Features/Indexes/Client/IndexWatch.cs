@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Indexes;

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Indexes;

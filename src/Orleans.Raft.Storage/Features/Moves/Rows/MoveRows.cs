@@ -1,6 +1,6 @@
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 

@@ -1,5 +1,5 @@
 using System.IO.Hashing;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.States;

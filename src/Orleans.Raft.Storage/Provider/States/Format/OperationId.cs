@@ -1,5 +1,5 @@
 using System.Globalization;
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 
 namespace Orleans.Raft.Storage.States;
 

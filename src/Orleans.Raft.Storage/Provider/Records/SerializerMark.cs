@@ -3,7 +3,7 @@ using System.Reflection;
 using System.Text;
 using Orleans.Storage;
 
-namespace Orleans.Raft.Storage.Backup;
+namespace Orleans.Raft.Storage.Records;
 
 /// <summary>
 /// Identifies the serializer that wrote a payload. The 20-bit number is stored in the write's

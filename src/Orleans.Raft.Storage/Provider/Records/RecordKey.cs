@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.IO.Hashing;
 using System.Text;
 
-namespace Orleans.Raft.Storage.Backup;
+namespace Orleans.Raft.Storage.Records;
 
 /// <summary>
 /// The bytes under which a grain state is kept: grain type, state name, both with a two-byte length before them, then

@@ -1,4 +1,4 @@
-using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Records;
 
 namespace Orleans.Raft;
 
