@@ -2,8 +2,6 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Provider;
@@ -40,16 +38,11 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         static (left, right) => left.Span.SequenceCompareTo(right.Span)
     );
 
-    private readonly GroupRouter _router = new(
-        services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId,
-        provider,
-        services.GetRequiredService<IRaftGroupFactory>()
-    );
+    private readonly GroupRouter _router = services.GetRequiredKeyedService<GroupRouter>(provider);
 
     public string Provider => provider;
 
-    public StateSerializers Serializers =>
-        field ??= (StateSerializers)services.GetRequiredKeyedService<IMarkedSerializers>(provider);
+    public StateSerializers Serializers => field ??= services.GetRequiredKeyedService<StateSerializers>(provider);
 
     /// <summary>Whether a family of groups stores grain states.</summary>
     public static bool IsProvider(IServiceProvider services, string family) =>

@@ -20,13 +20,39 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>Puts a named provider together from the silo's services.</summary>
 internal static class RaftGrainStorageFactory
 {
+    /// <summary>Creates the provider's one router, which its features share.</summary>
+    public static GroupRouter CreateRouter(IServiceProvider services, string name)
+    {
+        var options = OptionsOf(services, name);
+        var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
+        return new GroupRouter(serviceId, name, services.GetRequiredService<IRaftGroupFactory>())
+        {
+            Busy = services.GetService<BusyStates>(),
+            Packing = options.BackingStorageName is null ? options.Packing : RaftStatePacking.None,
+        };
+    }
+
+    /// <summary>Creates the provider's choice of serializers, which its features share.</summary>
+    public static StateSerializers CreateSerializers(IServiceProvider services, string name)
+    {
+        var options = OptionsOf(services, name);
+        var own = options.GrainStorageSerializer;
+        return new StateSerializers(
+            name,
+            new ConfiguredSerializers(own, own == options.DefaultSerializer, options.SiloSerializer),
+            services.GetRequiredKeyedService<GroupRouter>(name),
+            services,
+            services.GetRequiredService<ILogger<RaftGrainStorage>>()
+        );
+    }
+
     /// <summary>Creates the grain storage: the provider, behind its move if it declares one.</summary>
     public static IGrainStorage CreateForGrains(IServiceProvider services, string name)
     {
         IGrainStorage storage = MoveHost.Find(services, name) is { } host
             ? new MovingGrainStorage(Create(services, name), host.Move)
             : Create(services, name);
-        return services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name).DeactivateOnFailedWrite
+        return OptionsOf(services, name).DeactivateOnFailedWrite
             ? new DeactivatingStorage(storage, services.GetRequiredService<IGrainContextAccessor>())
             : storage;
     }
@@ -94,13 +120,6 @@ internal static class RaftGrainStorageFactory
         );
     }
 
-    /// <summary>Creates what reads the states in the provider's change feed.</summary>
-    public static IMarkedSerializers CreateSerializers(IServiceProvider services, string name)
-    {
-        var (_, _, serializers) = PartsOf(services, name);
-        return serializers;
-    }
-
     /// <summary>Creates the provider's part in backups of the whole cluster.</summary>
     public static IBackupFamily CreateBackupFamily(IServiceProvider services, string name)
     {
@@ -128,21 +147,16 @@ internal static class RaftGrainStorageFactory
             ? services.GetRequiredKeyedService<StateExpiry>(name)
             : null;
 
+    private static RaftGrainStorageOptions OptionsOf(IServiceProvider services, string name) =>
+        services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name);
+
     private static (RaftGrainStorageOptions, GroupRouter, StateSerializers) PartsOf(
         IServiceProvider services,
         string name
-    )
-    {
-        var options = services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name);
-        var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
-        var router = new GroupRouter(serviceId, name, services.GetRequiredService<IRaftGroupFactory>())
-        {
-            Busy = services.GetService<BusyStates>(),
-            Packing = options.BackingStorageName is null ? options.Packing : RaftStatePacking.None,
-        };
-        var logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
-        var own = options.GrainStorageSerializer;
-        var configured = new ConfiguredSerializers(own, own == options.DefaultSerializer, options.SiloSerializer);
-        return (options, router, new StateSerializers(name, configured, router, services, logger));
-    }
+    ) =>
+        (
+            OptionsOf(services, name),
+            services.GetRequiredKeyedService<GroupRouter>(name),
+            services.GetRequiredKeyedService<StateSerializers>(name)
+        );
 }

@@ -77,7 +77,11 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.TryAddSingleton<BusyStates>();
         services.TryAddSingleton(static _ => BaseCache.ForMemory(Platform.Current.MemoryBytes));
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateCatalog(provider, name));
+        services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateRouter(provider, name));
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateSerializers(provider, name));
+        services.TryAddKeyedSingleton<IMarkedSerializers>(name, (provider, _) =>
+            provider.GetRequiredKeyedService<StateSerializers>(name)
+        );
         services.AddKeyedSingleton<IStateList>(name, (provider, _) =>
             new StateList(provider.GetRequiredKeyedService<IRaftStorageCatalog>(name))
         );

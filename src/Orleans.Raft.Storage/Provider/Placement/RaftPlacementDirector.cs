@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
@@ -16,7 +17,8 @@ internal sealed class RaftPlacementDirector(
     LocalRaft raft,
     SiloDirectory silos,
     IClusterManifestProvider manifests,
-    IOptions<ClusterOptions> cluster
+    IOptions<ClusterOptions> cluster,
+    IServiceProvider services
 ) : IPlacementDirector
 {
     private readonly ConcurrentDictionary<string, GroupRouter> _routers = new(StringComparer.Ordinal);
@@ -52,6 +54,10 @@ internal sealed class RaftPlacementDirector(
         return preferred.Length > 0 ? preferred : compatible;
     }
 
+    // A silo that only places grains need not have their provider.
+    private GroupRouter RouterOf(string provider) =>
+        services.GetKeyedService<GroupRouter>(provider) ?? new(cluster.Value.ServiceId, provider, raft.Groups);
+
     private async Task<SiloAddress?> LeaderSiloAsync(RaftPlacement placement, GrainId grain)
     {
         if (!raft.Finder.TryGet(placement.ProviderName, out _))
@@ -59,11 +65,7 @@ internal sealed class RaftPlacementDirector(
             return null;
         }
 
-        var router = _routers.GetOrAdd(placement.ProviderName, name => new GroupRouter(
-            cluster.Value.ServiceId,
-            name,
-            raft.Groups
-        ));
+        var router = _routers.GetOrAdd(placement.ProviderName, RouterOf);
         var location = await router.LocateAsync(grain, placement.StateName, CancellationToken.None);
         return
             raft.TryFind(location.Group.Id, out var runtime)
