@@ -187,6 +187,21 @@ public sealed class TidyTests(ITestOutputHelper output)
         );
 
     [Fact]
+    public void The_way_of_a_call_through_the_provider_names_no_feature()
+    {
+        string[] names = ["RaftGrainStorage", "StateCodec", "CommandProposer", "InDoubtWrites"];
+        var provider = Layer.All.Single(layer => layer.Name == "Provider");
+        var files = provider.Files.Where(file => names.Contains(Path.GetFileNameWithoutExtension(file.Path))).ToList();
+        Assert.Equal(names.Length, files.Count);
+        var arrows = $"States {Layer.All.Single(layer => layer.Name == "States").Arrows}";
+        Allowed.Check(
+            "seam",
+            "A feature attaches to the provider at one of the ProviderSeams.",
+            new Layer(provider.Name, provider.Folder, provider.Namespaces, arrows).WrongArrows(files)
+        );
+    }
+
+    [Fact]
     public void The_arrows_between_layers_form_no_cycle() =>
         Assert.Empty(
             from place in Layer.All.Index()

@@ -1,4 +1,3 @@
-using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Testing;

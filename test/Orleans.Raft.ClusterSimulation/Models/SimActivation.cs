@@ -38,9 +38,14 @@ internal sealed class SimActivation : IStorage<Account>, IOutboxState
                     _ => throw new NotSupportedException(method.Name),
                 }
         );
-        _staged = _storage.Outbox.Attach(_context, StateName);
+        _staged = OutboxAttachments.OutboxOf(_storage)!.Attach(_context, StateName);
         (_staged.FindState, _staged.Interleaves) = (() => this, isReentrant);
-        Outbox = new GrainOutbox(_storage.Outbox, _staged, SiloServices.Serializer, static () => { });
+        Outbox = new GrainOutbox(
+            OutboxAttachments.OutboxOf(_storage)!,
+            _staged,
+            SiloServices.Serializer,
+            static () => { }
+        );
         Persistent = new WatchedState<Account>(this, () => _staged);
     }
 

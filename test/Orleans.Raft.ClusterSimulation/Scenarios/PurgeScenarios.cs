@@ -1,5 +1,4 @@
 using Orleans.Configuration;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 using Xunit;

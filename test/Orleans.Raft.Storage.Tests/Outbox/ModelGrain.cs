@@ -24,7 +24,7 @@ internal sealed class ModelGrain : IOutboxState, IStorage
         _storage = (RaftGrainStorage)silo.GetRequiredKeyedService<IGrainStorage>("raft");
         _contexts = (Contexts)silo.GetRequiredService<IGrainContextAccessor>();
         ((ModelContext)_context).Id = Id;
-        Staged = _storage.Outbox.Attach(_context, "s");
+        Staged = OutboxAttachments.OutboxOf(_storage)!.Attach(_context, "s");
         Staged.FindState = () => this;
     }
 

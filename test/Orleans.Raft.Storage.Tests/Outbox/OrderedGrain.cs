@@ -54,9 +54,14 @@ internal sealed class OrderedGrain : IOutboxState, IGrainStorage
         ((ModelGrain.Contexts)silo.GetRequiredService<IGrainContextAccessor>()).GrainContext = context;
         SetContext.Invoke(null, [context, null]);
         _storage = (RaftGrainStorage)silo.GetRequiredKeyedService<IGrainStorage>("raft");
-        _staged = _storage.Outbox.Attach(context, "s");
+        _staged = OutboxAttachments.OutboxOf(_storage)!.Attach(context, "s");
         (_staged.FindState, _staged.Interleaves) = (() => this, interleaves);
-        _outbox = new GrainOutbox(_storage.Outbox, _staged, ModelQueues.Serializer, static () => { });
+        _outbox = new GrainOutbox(
+            OutboxAttachments.OutboxOf(_storage)!,
+            _staged,
+            ModelQueues.Serializer,
+            static () => { }
+        );
         _bridge = new StateStorageBridge<List<string>>("s", context, this);
         _list = new WatchedState<List<string>>(_bridge, () => _staged);
     }

@@ -21,7 +21,7 @@ internal sealed class StateExpiry(
     StateRecords records,
     ProviderOutbox outbox,
     ExpiryServices services
-)
+) : IFirstReadFilter
 {
     public string Provider => outbox.Name;
 
@@ -42,20 +42,24 @@ internal sealed class StateExpiry(
         return null;
     }
 
-    /// <summary>Deletes a record that a grain has read if it is overdue, and returns what the grain is to get.</summary>
+    /// <summary>Deletes the record of a grain that activates if it is overdue. An active grain keeps its state.</summary>
     /// <exception cref="RaftException">It may be overdue, and could not be deleted.</exception>
     /// <exception cref="OutcomeUnknownException">It is overdue, and may have been deleted.</exception>
-    public async ValueTask<GrainRecord?> ExpireOnReadAsync(
-        LocalIndex expiry,
-        GrainId grain,
+    public async ValueTask<GrainRecord?> FilterAsync(
+        RaftStateId id,
         StateLocation location,
         GrainRecord? found,
         CancellationToken cancellationToken
     )
     {
+        if (Find(id.GrainId.Type, id.StateName) is not { } expiry)
+        {
+            return found;
+        }
+
         while (found is { Exists: true } record && await IsOverdueAsync(expiry, location, record, cancellationToken))
         {
-            if (await TryDeleteAsync(expiry, grain, record.Version, cancellationToken))
+            if (await TryDeleteAsync(expiry, id.GrainId, record.Version, cancellationToken))
             {
                 services.Metrics.OnDeleted(Provider, expiry, ExpiryMetrics.ByRead);
                 return null;

@@ -173,7 +173,7 @@ internal sealed partial class ForeignStates(
         }
         catch (CodecNotFoundException exception)
         {
-            throw RaftGrainStorage.WithRemedy<T>(exception, id, provider);
+            throw StateCodec.WithRemedy<T>(exception, id, provider);
         }
         catch (Exception exception)
         {

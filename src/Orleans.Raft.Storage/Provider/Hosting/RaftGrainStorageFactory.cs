@@ -70,17 +70,19 @@ internal static class RaftGrainStorageFactory
         var (options, router, serializers) = PartsOf(services, name);
         var activators = services.GetRequiredService<IActivatorProvider>();
         var logger = services.GetSummarizedLog<RaftGrainStorage>();
-        var outbox = new ProviderOutbox(name, options, services);
         var meter = services.GetService<IMeterFactory>()?.Create(RaftMetrics.Name);
-        var packer = new StatePacker(name, router, services.GetRequiredService<BaseCache>(), meter);
+        var seams = new ProviderSeams(
+            new OutboxAttachments(new ProviderOutbox(name, options, services), router),
+            new IndexAnnotator(services.GetRequiredKeyedService<LocalIndexes>(name), router, serializers),
+            new StatePacker(name, router, services.GetRequiredService<BaseCache>(), meter),
+            ExpiryOf(services, name, options),
+            services.GetService<IWriteInterceptor>()
+        );
+        var codec = new StateCodec(name, options, router, serializers, activators, seams.Encoder, logger);
+        var inDoubt = new InDoubtWrites(router);
+        var proposer = new CommandProposer(router, inDoubt, seams, logger);
         services.GetKeyedService<ProviderCheck>(name)?.IsCreated = true;
-        return new RaftGrainStorage(name, options, router, serializers, activators, outbox, packer, logger)
-        {
-            Interceptor = services.GetService<IWriteInterceptor>(),
-            Ledger = ClusterLedger.Of(services),
-            Expiry = ExpiryOf(services, name, options),
-            Indexes = services.GetKeyedService<LocalIndexes>(name),
-        };
+        return new RaftGrainStorage(options, router, codec, proposer, inDoubt, seams, ClusterLedger.Of(services));
     }
 
     /// <summary>Creates what enumerates the provider's states.</summary>

@@ -17,7 +17,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// </remarks>
 internal sealed class DeactivatingStorage(IGrainStorage inner, IGrainContextAccessor contexts)
     : IGrainStorage,
-        IOutboxStorage
+        IHasSeams
 {
     private const string Option = nameof(Configuration.RaftGrainStorageOptions.DeactivateOnFailedWrite);
 
@@ -29,7 +29,7 @@ internal sealed class DeactivatingStorage(IGrainStorage inner, IGrainContextAcce
     private readonly ConditionalWeakTable<object, string> _refused = [];
 
     /// <inheritdoc/>
-    public ProviderOutbox? Outbox => (inner as IOutboxStorage)?.Outbox;
+    public ProviderSeams? Seams => (inner as IHasSeams)?.Seams;
 
     /// <summary>For the <see cref="OrleansCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences() =>
@@ -124,5 +124,5 @@ internal sealed class DeactivatingStorage(IGrainStorage inner, IGrainContextAcce
 
     private bool RecoversItself<T>(string stateName, GrainId grainId) =>
         DeclaredStates.KindOfStored(typeof(T)) is not StateKind.Persistent
-        || Outbox?.Find(grainId, stateName) is { IsStale: true };
+        || OutboxAttachments.OutboxOf(inner)?.Find(grainId, stateName) is { IsStale: true };
 }

@@ -301,7 +301,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         state.ETag = MoveETags.WithoutCopies(state.ETag);
         try
         {
-            var found = await raft.ReadAsync(id.StateName, id.GrainId, state, staged: null, cancellationToken);
+            var found = await raft.ReadAsync(id, state, staged: null, cancellationToken);
             copies = found is { } record ? [record.Operation] : [];
         }
         finally
@@ -328,13 +328,13 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
             if (MoveETags.IsOfRaft(expected) || string.IsNullOrEmpty(expected))
             {
                 call.State.ETag = passed.ETag;
-                raft.SetDoubtful(call.State, isDoubtful: true);
+                raft.InDoubt.Add(call.State);
             }
 
             throw;
         }
 
-        raft.SetDoubtful(call.State, isDoubtful: false);
+        raft.InDoubt.Remove(call.State);
         call.Complete(passed);
     }
 

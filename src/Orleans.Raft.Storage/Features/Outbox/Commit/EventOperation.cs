@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Outbox;
 /// <param name="outbox">The provider's outbox.</param>
 /// <param name="taken">What the operation has taken, if the activation has an outbox for the state.</param>
 /// <param name="change">The stream of its change, if the change feed is to have it.</param>
-internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, StreamId? change)
+internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, StreamId? change) : IAttachment
 {
     private readonly StagedEvent[] _added = taken?.Events ?? [];
     private readonly LostWrite[] _lost = taken?.Lost ?? [];
@@ -15,14 +15,18 @@ internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, 
     private readonly WriteOrigin _origin = taken?.Origin
         ?? (DeliveryMark.IsSet ? WriteOrigin.Delivery : WriteOrigin.Outside);
 
-    /// <summary>Whether it takes events of the grain.</summary>
-    public bool HasAdded => _added.Length > 0;
+    /// <inheritdoc/>
+    public bool HasStagedData => _added.Length > 0;
 
-    /// <summary>Whether the group copies its payload into the change feed, whose readers do not unpack it.</summary>
-    public bool HasChange => change is not null;
+    /// <inheritdoc/>
+    public bool FollowsInDoubt => _lost.Length > 0;
 
-    /// <summary>Whether an earlier write with such events has an unknown outcome.</summary>
-    public bool FollowsLostEvents => _lost.Length > 0;
+    /// <inheritdoc/>
+    /// <remarks>The readers of the change feed do not unpack it.</remarks>
+    public bool NeedsPlainPayload => change is not null;
+
+    /// <inheritdoc/>
+    public bool KeepsMemory => taken is { ResetsState: false };
 
     private int MaxBytes => LimitOf(outbox.Options, _origin);
 
@@ -114,6 +118,15 @@ internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, 
         );
     }
 
-    /// <summary>The command has an unknown outcome.</summary>
+    /// <inheritdoc/>
+    public void ThrowIfRefused(in GrainAnswer answer, RaftGroupId group)
+    {
+        if (answer.Verdict is GrainVerdict.OutboxFull)
+        {
+            throw Full(group);
+        }
+    }
+
+    /// <inheritdoc/>
     public void OnUnknown(OperationId operation) => taken?.Unknown = operation;
 }

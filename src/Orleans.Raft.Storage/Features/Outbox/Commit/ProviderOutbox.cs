@@ -17,13 +17,6 @@ internal interface IEventQueues
     ValueTask<int> QueueOfAsync(StreamId stream, CancellationToken cancellationToken);
 }
 
-/// <summary>A grain storage whose states can have outboxes.</summary>
-internal interface IOutboxStorage
-{
-    /// <summary>Has the events that commit with its states; null if it wraps a storage without outboxes.</summary>
-    ProviderOutbox? Outbox { get; }
-}
-
 /// <summary>Finds the events that go with a provider's operations: those that the grain has added, and the change.</summary>
 internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServiceProvider services)
 {

@@ -25,7 +25,7 @@ namespace Orleans.Raft.Storage.Outbox;
 /// </para>
 /// <para>All members run on the activation's scheduler, and Orleans runs one operation of a state at a time.</para>
 /// </remarks>
-internal sealed class StagedEvents
+internal sealed class StagedEvents : IStagedAttachments
 {
     private readonly EventList _events;
     private readonly WaitingCommits _waiting;
@@ -104,12 +104,10 @@ internal sealed class StagedEvents
     public long Size => _events.Size;
 
     /// <summary>Whether a write with events has an unknown outcome.</summary>
-    public bool FollowsLostEvents => !_events.Lost.IsEmpty;
+    public bool FollowsInDoubt => !_events.Lost.IsEmpty;
 
-    /// <summary>
-    /// Whether all changes in memory are those of waiting commits. A read that finds the record unchanged then leaves
-    /// them alone, as Orleans does with a read that follows a write.
-    /// </summary>
+    /// <inheritdoc/>
+    /// <remarks>They are those of waiting commits.</remarks>
     public bool IsOnlyWaiting => !_waiting.IsEmpty && _memory is Memory.Current && !IsStale && _events.AreAllOfCommits;
 
     public void Add(StagedEvent added)
@@ -287,8 +285,7 @@ internal sealed class StagedEvents
     /// <inheritdoc cref="LostWrites.AddCopy"/>
     public void OnRewritten(OperationId copy, OperationId? original) => _events.Lost.AddCopy(copy, original);
 
-    /// <summary>A read is done, and no lost write can be applied any more.</summary>
-    /// <param name="isReplaced">Whether it has replaced the state in memory.</param>
+    /// <inheritdoc/>
     public void OnRead(bool isReplaced)
     {
         if (OutboxCall.Current is { } reader)

@@ -56,7 +56,7 @@ internal sealed partial class GrainOutboxMapper(OutboxCallFilter calls, ILogger<
         var storage = string.IsNullOrWhiteSpace(names.StorageName)
             ? services.GetService<IGrainStorage>()
             : services.GetKeyedService<IGrainStorage>(names.StorageName);
-        if (storage is not IOutboxStorage { Outbox: { } provider })
+        if (OutboxAttachments.OutboxOf(storage) is not { } provider)
         {
             throw new OrleansConfigurationException(
                 $"The grain type {context.GrainId.Type} has an outbox for the state '{names.StateName}' in the storage "

@@ -57,6 +57,19 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
     /// <summary>The <see cref="GrainCommand.Fence"/> that a fenced command must name.</summary>
     public ulong Fence { get; init; }
 
+    /// <summary>Rejects an answer that a command of this release can't get.</summary>
+    /// <exception cref="RaftException">It is not as expected.</exception>
+    public void Require(bool isExpected, RaftStateId id, StateLocation location)
+    {
+        if (!isExpected)
+        {
+            throw new RaftException(
+                $"State {id}: group {location.Group.Id} answered {Verdict}. "
+                    + "Do all silos run the same release, and is the group this provider's?"
+            );
+        }
+    }
+
     /// <summary>Encodes the answer.</summary>
     public byte[] Encode()
     {

@@ -3,7 +3,7 @@ using System.Diagnostics.Metrics;
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>Packs the writes of one provider's grains, and keeps the silo's <see cref="BaseCache"/> up to date.</summary>
-internal sealed class StatePacker(string provider, GroupRouter router, BaseCache cache, Meter? meter)
+internal sealed class StatePacker(string provider, GroupRouter router, BaseCache cache, Meter? meter) : IPayloadEncoder
 {
     private readonly Counter<long>? _writes = meter?.CreateCounter<long>(
         "orleans-raft-large-writes",
@@ -16,8 +16,47 @@ internal sealed class StatePacker(string provider, GroupRouter router, BaseCache
         "The bytes of those states, as they were serialized and as they were sent."
     );
 
+    /// <inheritdoc/>
+    public bool Suits(in GrainCommand plain) => Envelope.Suits(plain);
+
+    /// <inheritdoc/>
+    public async Task<GrainAnswer> SendAsync(
+        RaftStateId id,
+        GrainCommand plain,
+        bool mustStayPlain,
+        Func<GrainCommand, Task<GrainAnswer>> send
+    )
+    {
+        var answer = await SendAsync(mustStayPlain ? new(plain) : Pack(id.GrainId, id.StateName, plain));
+        return answer.Verdict is GrainVerdict.NoBase ? await SendAsync(PatchPolicy.Pack(plain, history: null)) : answer;
+
+        async Task<GrainAnswer> SendAsync(PackedWrite write)
+        {
+            var decided = await send(write.Command);
+            OnAnswered(id.GrainId, id.StateName, plain.Payload.Length, write, decided);
+            return decided;
+        }
+    }
+
+    /// <inheritdoc/>
+    public void OnRead(RaftStateId id, in GrainRecord record, in PlainState plain)
+    {
+        if (record.BaseId == 0 || plain.Base is not { } bytes || !UsesBase(bytes.Length))
+        {
+            return;
+        }
+
+        var history = cache.Find((provider, id.GrainId, id.StateName));
+        if (history?.Base?.Id != record.BaseId)
+        {
+            history = new(new KnownBase(record.BaseId, record.Payload, plain.Spent == 0 ? [.. bytes] : bytes));
+        }
+
+        cache.Set((provider, id.GrainId, id.StateName), history with { Spent = plain.Spent, Version = record.Version });
+    }
+
     /// <summary>The form in which a plain write is sent.</summary>
-    public PackedWrite Pack(GrainId grain, string state, in GrainCommand plain)
+    private PackedWrite Pack(GrainId grain, string state, in GrainCommand plain)
     {
         if (!UsesBase(plain.Payload.Length))
         {
@@ -31,7 +70,7 @@ internal sealed class StatePacker(string provider, GroupRouter router, BaseCache
     }
 
     /// <summary>A group has stored a write, or refused its patch.</summary>
-    public void OnAnswered(GrainId grain, string state, int plainBytes, in PackedWrite write, in GrainAnswer answer)
+    private void OnAnswered(GrainId grain, string state, int plainBytes, in PackedWrite write, in GrainAnswer answer)
     {
         if (write.History is { } history)
         {
@@ -52,23 +91,6 @@ internal sealed class StatePacker(string provider, GroupRouter router, BaseCache
         _writes?.Add(1, new("provider", provider), new("form", form));
         _bytes?.Add(answer.Record is null ? 0 : plainBytes, new("provider", provider), new("as", "serialized"));
         _bytes?.Add(write.Command.Payload.Length, new("provider", provider), new("as", "sent"));
-    }
-
-    /// <summary>A grain reads a record. Call it before the serializer gets the bytes, which it may keep and change.</summary>
-    public void OnRead(GrainId grain, string state, in GrainRecord record, in PlainState plain)
-    {
-        if (record.BaseId == 0 || plain.Base is not { } bytes || !UsesBase(bytes.Length))
-        {
-            return;
-        }
-
-        var history = cache.Find((provider, grain, state));
-        if (history?.Base?.Id != record.BaseId)
-        {
-            history = new(new KnownBase(record.BaseId, record.Payload, plain.Spent == 0 ? [.. bytes] : bytes));
-        }
-
-        cache.Set((provider, grain, state), history with { Spent = plain.Spent, Version = record.Version });
     }
 
     private bool UsesBase(int bytes) =>

@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// Stands between the provider and its groups. Only the package Orleans.Raft.Testing registers one. What the provider does

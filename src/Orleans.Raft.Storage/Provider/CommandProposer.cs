@@ -1,0 +1,155 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>A grain's write or clear on its way to the group.</summary>
+internal readonly record struct StateCall<T>(
+    RaftStateId Id,
+    StateLocation Location,
+    IGrainState<T> State,
+    IAttachment? Attachment
+);
+
+/// <summary>
+/// Proposes a grain's write or clear, and waits for the group's result. A group that refuses a command has changed
+/// nothing, so the command is sent again where that helps: to the new owner after a split, or with the current fence.
+/// </summary>
+internal sealed partial class CommandProposer(
+    GroupRouter router,
+    InDoubtWrites inDoubt,
+    ProviderSeams seams,
+    ILogger logger
+)
+{
+    /// <summary>Proposes a command, and returns its result.</summary>
+    /// <exception cref="InconsistentStateException">The ETag does not match.</exception>
+    /// <exception cref="OutcomeUnknownException">Whether it was applied is not known.</exception>
+    /// <exception cref="RaftException">It was not applied.</exception>
+    public Task<GrainAnswer> ProposeAsync<T>(
+        StateCall<T> call,
+        GrainCommand command,
+        CancellationToken cancellationToken
+    ) =>
+        seams.Encoder.Suits(command)
+            ? SendEncodedAsync(call, command, cancellationToken)
+            : SendAsync(call, command, wait: null, cancellationToken);
+
+    // A method of its own, so that only a write which may be encoded allocates the closure.
+    private Task<GrainAnswer> SendEncodedAsync<T>(
+        StateCall<T> call,
+        GrainCommand plain,
+        CancellationToken cancellationToken
+    ) =>
+        seams.Encoder.SendAsync(
+            call.Id,
+            plain,
+            mustStayPlain: call.Attachment is { NeedsPlainPayload: true },
+            encoded => SendAsync(call, encoded, wait: null, cancellationToken)
+        );
+
+    private async Task<GrainAnswer> SendAsync<T>(
+        StateCall<T> call,
+        GrainCommand command,
+        SlotWait? wait,
+        CancellationToken cancellationToken
+    )
+    {
+        // From here on a cancellation leaves the outcome open.
+        cancellationToken.ThrowIfCancellationRequested();
+        var (id, location, state, attachment) = call;
+        var followsInDoubt = attachment is { FollowsInDoubt: true };
+        if (command.Expectation.AcceptsAbsence)
+        {
+            // After a purge, a missing record no longer shows that an attachment in doubt was not stored.
+            command = command with { Fence = followsInDoubt ? inDoubt.FenceOf(state) : router.FenceOf(location) };
+        }
+
+        GrainAnswer answer;
+        var isAnswered = false;
+        try
+        {
+            var encoded = attachment?.Encode(command) ?? command.Encode();
+            var bytes = await (
+                seams.Interceptor?.ProposeAsync(
+                    new(id.GrainId, id.StateName, location.Group, encoded),
+                    cancellationToken
+                ) ?? location.Group.ProposeAsync(encoded, cancellationToken)
+            );
+            isAnswered = true;
+            answer = GrainAnswer.Decode(location.Group.Id, bytes);
+        }
+        catch (Exception exception) when (isAnswered || exception is not RaftException)
+        {
+            // Only a refusal proves that it was not applied. A cancelled wait or an unreadable answer does not.
+            inDoubt.OnUnknown(command, state, attachment);
+            LogOutcomeUnknown(exception, location.Group.Id, id.StateName, id.GrainId, command.Kind, command.Operation);
+            if (isAnswered)
+            {
+                throw new OutcomeUnknownException(
+                    $"{command.Kind} of state {id} was decided, and the answer can't be read: {exception.Message}",
+                    exception
+                );
+            }
+
+            throw;
+        }
+
+        if (answer.Verdict is GrainVerdict.NotOwned or GrainVerdict.Moved)
+        {
+            (var owner, wait) = await router.FollowAsync(location, answer.Verdict, wait, cancellationToken);
+            return await SendAsync(call with { Location = owner }, command, wait, cancellationToken);
+        }
+
+        if (answer.Verdict is GrainVerdict.Fenced && !followsInDoubt)
+        {
+            router.OnFenced(location, answer.Fence);
+            return await SendAsync(call, command, wait, cancellationToken);
+        }
+
+        // These two refusals leave an earlier write in doubt. The encoder sends another form after the second.
+        attachment?.ThrowIfRefused(answer, location.Group.Id);
+        if (answer.Verdict is GrainVerdict.NoBase)
+        {
+            return answer;
+        }
+
+        inDoubt.Remove(state);
+        return answer.Verdict is GrainVerdict.Conflict or GrainVerdict.Fenced
+            ? throw Conflict(command, answer, $"{id} in group {location.Group.Id}", state.ETag)
+            : answer;
+    }
+
+    private static InconsistentStateException Conflict(
+        in GrainCommand command,
+        in GrainAnswer answer,
+        string state,
+        string? etag
+    ) =>
+        new(
+            answer.Verdict is GrainVerdict.Fenced
+                ? $"{command.Kind} of state {state}: an earlier write with events has an unknown outcome, and its record "
+                    + "may have been cleared and purged since. Read the state again."
+                : $"{command.Kind} of state {state}: expected {command.Expectation.ToETag() ?? "no record"}, found "
+                    + $"{answer.Record?.ToString() ?? "no record"}. Somebody else changed the state; read it again.",
+            Expectation.Of(answer.Record).ToETag(),
+            etag
+        );
+
+    [LoggerMessage(
+        EventId = 1,
+        Level = LogLevel.Warning,
+        Message = "{Group}: the outcome of {Kind} {Operation} of state '{State}' of grain {Grain} is unknown; its "
+            + "next write accepts either predecessor"
+    )]
+    private partial void LogOutcomeUnknown(
+        Exception exception,
+        RaftGroupId group,
+        string state,
+        GrainId grain,
+        GrainCommandKind kind,
+        OperationId operation
+    );
+}

@@ -1,0 +1,214 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.States;
+using Orleans.Serialization;
+using Orleans.Serialization.Serializers;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// Turns a grain's state into a payload, and a record into a state. Failures that no retry fixes are logged as well as
+/// thrown: Orleans' event sourcing catches every failure of the storage and keeps retrying, so the grain would hang
+/// without a message.
+/// </summary>
+internal sealed partial class StateCodec(
+    string name,
+    RaftGrainStorageOptions options,
+    GroupRouter router,
+    StateSerializers serializers,
+    IActivatorProvider activators,
+    IPayloadEncoder encoder,
+    ILogger logger
+)
+{
+    private const int LargeStatePercent = 80;
+
+    /// <summary>The error of the binary serializer about a class without attributes, with the state and the remedy.</summary>
+    public static CodecNotFoundException WithRemedy<T>(
+        CodecNotFoundException exception,
+        string state,
+        string provider
+    ) =>
+        new(
+            $"State {state} can't be stored by provider '{provider}': {exception.Message} Put "
+                + $"[GenerateSerializer] on {typeof(T)} and on the types of its members, and [Id(…)] on the members; or let "
+                + $"the provider write JSON, by {nameof(RaftGrainStorageOptions)}."
+                + $"{nameof(RaftGrainStorageOptions.GrainStorageSerializer)}. Nothing was written."
+        );
+
+    /// <summary>The state of a grain that has none stored.</summary>
+    public T Create<T>() => activators.GetActivator<T>().Create();
+
+    /// <summary>Serializes a state before the first await, and returns the bytes with the serializer that wrote them.</summary>
+    /// <exception cref="RaftException">It is too large.</exception>
+    public async ValueTask<(SerializerMark Serializer, ReadOnlyMemory<byte> Payload)> SerializeAsync<T>(
+        RaftStateId id,
+        IGrainState<T> state,
+        CancellationToken cancellationToken
+    )
+    {
+        BinaryData data;
+        StateSerializer writer;
+        try
+        {
+            (writer, data) =
+                state is GrainState<SerializedState> { State: { } bytes } ? (serializers.Of(bytes.Mark), bytes.Payload)
+                : serializers.Writer is { } known ? (known, known.Serialize(state.State))
+                : await serializers.ChooseAndSerializeAsync(state.State, cancellationToken);
+        }
+        catch (CodecNotFoundException exception)
+        {
+            var explained = WithRemedy<T>(exception, $"{id}", name);
+            LogUnserializable(explained, name, id.GrainId.Type, id.StateName, id.GrainId);
+            throw explained;
+        }
+        catch (Exception exception) when (IsPermanent(exception))
+        {
+            LogUnserializable(exception, name, id.GrainId.Type, id.StateName, id.GrainId);
+            throw;
+        }
+
+        return (writer.Mark, Limited(data, id));
+    }
+
+    /// <summary>The state in a record; a new one if there is no record, or the state was cleared.</summary>
+    public async ValueTask<T> DeserializeAsync<T>(
+        RaftStateId id,
+        StateLocation location,
+        GrainRecord? found,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            return found is { Exists: true } record
+                ? await OpenAsync<T>(id, location, record, cancellationToken)
+                : Create<T>();
+        }
+        catch (Exception exception) when (IsPermanent(exception))
+        {
+            LogUnreadable(exception, name, id.GrainId.Type, id.StateName, id.GrainId);
+            router.OnUnreadable(id.GrainId, id.StateName);
+            throw;
+        }
+    }
+
+    private static bool IsPermanent(Exception exception) =>
+        exception
+            is not (OperationCanceledException or TimeoutException or RaftUnavailableException or RaftBusyException);
+
+    private ReadOnlyMemory<byte> Limited(BinaryData payload, RaftStateId id)
+    {
+        var bytes = payload.ToMemory();
+        var limit = options.MaxStateSize;
+        if (bytes.Length > limit)
+        {
+            LogTooLarge(name, id.GrainId.Type, id.StateName, id.GrainId, bytes.Length, limit);
+            throw new RaftException(
+                $"State {id} is {bytes.Length} bytes serialized; provider '{name}' takes up to "
+                    + $"{nameof(RaftGrainStorageOptions.MaxStateSize)} = {limit}. Nothing was written."
+            );
+        }
+
+        var percent = 100L * bytes.Length / limit;
+        if (percent >= LargeStatePercent)
+        {
+            LogLarge(name, id.GrainId.Type, id.StateName, id.GrainId, bytes.Length, percent, limit);
+        }
+
+        return bytes;
+    }
+
+    private async ValueTask<T> OpenAsync<T>(
+        RaftStateId id,
+        StateLocation location,
+        GrainRecord record,
+        CancellationToken cancellationToken
+    )
+    {
+        if (record.Open(out var plain) is { } damage)
+        {
+            throw new RaftException(
+                $"State {id} in group {location.Group.Id}, version {record.Version}, "
+                    + $"{record.Payload.Length} bytes: {damage}."
+            );
+        }
+
+        encoder.OnRead(id, record, plain);
+        var mark = plain.Serializer;
+        var serializer = mark.IsNone
+            ? await serializers.OfUnmarkedAsync(location, plain.Bytes, options.ReadMode, cancellationToken)
+            : serializers.Of(mark);
+        var state = serializer.Serializer.Deserialize<T>(new BinaryData(plain.Bytes)) ?? Create<T>();
+        if (mark.IsNone)
+        {
+            serializers.Confirm(serializer, location);
+        }
+
+        return state;
+    }
+
+    [LoggerMessage(
+        EventId = 6,
+        Level = LogLevel.Warning,
+        Message = "Raft grain storage '{Name}', grain type {GrainType}: state '{State}' of grain {Grain} is {Bytes} "
+            + "bytes, {Percent} % of MaxStateSize = {Limit}. Writes beyond that limit are rejected. Make the state "
+            + "smaller, or raise RaftGrainStorageOptions.MaxStateSize."
+    )]
+    private partial void LogLarge(
+        string name,
+        GrainType grainType,
+        string state,
+        GrainId grain,
+        int bytes,
+        long percent,
+        int limit
+    );
+
+    [LoggerMessage(
+        EventId = 7,
+        Level = LogLevel.Error,
+        Message = "Raft grain storage '{Name}', grain type {GrainType}: a write of state '{State}' of grain {Grain} "
+            + "was rejected, because its {Bytes} bytes exceed MaxStateSize = {Limit}. An event-sourced grain retries "
+            + "such a write for ever, and its calls hang. Make the state smaller, or raise "
+            + "RaftGrainStorageOptions.MaxStateSize."
+    )]
+    private partial void LogTooLarge(
+        string name,
+        GrainType grainType,
+        string state,
+        GrainId grain,
+        int bytes,
+        int limit
+    );
+
+    [LoggerMessage(
+        EventId = 8,
+        Level = LogLevel.Error,
+        Message = "Raft grain storage '{Name}', grain type {GrainType}: state '{State}' of grain {Grain} cannot be "
+            + "serialized, so it was not written."
+    )]
+    private partial void LogUnserializable(
+        Exception exception,
+        string name,
+        GrainType grainType,
+        string state,
+        GrainId grain
+    );
+
+    [LoggerMessage(
+        EventId = 9,
+        Level = LogLevel.Error,
+        Message = "Raft grain storage '{Name}', grain type {GrainType}: state '{State}' of grain {Grain} cannot be "
+            + "deserialized."
+    )]
+    private partial void LogUnreadable(
+        Exception exception,
+        string name,
+        GrainType grainType,
+        string state,
+        GrainId grain
+    );
+}

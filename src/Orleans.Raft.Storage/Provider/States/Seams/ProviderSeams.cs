@@ -1,0 +1,25 @@
+namespace Orleans.Raft.Storage.States;
+
+/// <summary>
+/// The places at which features attach to a provider's reads and writes. The provider knows only these interfaces. Each
+/// feature implements one in its own folder, and <c>RaftGrainStorageFactory</c> puts them together.
+/// </summary>
+/// <param name="Attachments">Adds data that commits atomically with a state. The outbox attaches here.</param>
+/// <param name="Annotator">Derives data from a state when it is written. Indexes attach here.</param>
+/// <param name="Encoder">Chooses the form in which a payload is sent. Compression and patches attach here.</param>
+/// <param name="FirstRead">May remove a state before its grain gets it. Expiry attaches here.</param>
+/// <param name="Interceptor">Stands between the provider and its groups. The faults of a test cluster attach here.</param>
+internal sealed record ProviderSeams(
+    IAttachmentSource Attachments,
+    IWriteAnnotator Annotator,
+    IPayloadEncoder Encoder,
+    IFirstReadFilter? FirstRead,
+    IWriteInterceptor? Interceptor
+);
+
+/// <summary>A grain storage that is a Raft provider, or passes its calls on to one.</summary>
+internal interface IHasSeams
+{
+    /// <summary>Null if features can't attach through this storage.</summary>
+    ProviderSeams? Seams { get; }
+}
