@@ -5,6 +5,7 @@ using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
+using Tags = Orleans.Raft.StoredTags.StateMessages;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -30,75 +31,57 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
     /// <inheritdoc/>
     public IRowLayout Layout { get; } = new GrainRowLayout(serviceId, origin);
 
+    private GrainAnswer Malformed => new(GrainVerdict.Malformed, _facts.First.Groups, null);
+
     private OutboxRows Outbox => field ??= new(_facts, lane => signal?.OnAdded?.Invoke(origin.Id, lane));
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
-    {
-        if (OutboxMessage.TryDecode(command, out var message))
+    /// <remarks>The first byte of a command says whose it is. A feature that adds commands enters its tag here.</remarks>
+    public ReadOnlyMemory<byte> Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
+        TagOf(command) switch
         {
-            return Decide(rows, position, message).Encode();
-        }
+            <= Tags.StateWithParts => (
+                GrainCommand.TryDecode(command, out var decoded) ? Decide(rows, position, decoded) : Malformed
+            ).Encode(),
+            Tags.Outbox when OutboxMessage.TryDecode(command, out var message) => Decide(rows, position, message)
+                .Encode(),
+            Tags.IndexCommand => new IndexBuild(_indexes, Layout).Apply(rows, _facts.Of(rows), command).Encode(),
+            Tags.Move => _moves
+                .Apply(rows, position, (_facts.Of(rows), _indexes), MoveMessage.Decode(command))
+                .Encode(),
+            Tags.Purge => _tombstones.Apply(rows, position, _facts.Of(rows), command),
+            Tags.Batch => ApplyBatch(rows, position, command),
 
-        if (IndexCommand.Is(command))
-        {
-            return new IndexBuild(_indexes, Layout).Apply(rows, _facts.Of(rows), command).Encode();
-        }
-
-        if (MoveMessage.Is(command))
-        {
-            return _moves.Apply(rows, position, (_facts.Of(rows), _indexes), MoveMessage.Decode(command)).Encode();
-        }
-
-        if (Tombstones.IsMessage(command))
-        {
-            return _tombstones.Apply(rows, position, _facts.Of(rows), command);
-        }
-
-        if (StateBatchCommand.Is(command))
-        {
-            return ApplyBatch(rows, position, command);
-        }
-
-        if (command.IsEmpty || command.Span[0] > GrainCommand.FormatWithParts)
-        {
             // Skipping what a newer release wrote would make this replica differ from those that understand it: it must
             // stop instead.
-            throw new NotSupportedException(
-                $"The command at {position} has {command.Length} bytes and format "
-                    + $"{(command.IsEmpty ? 0 : command.Span[0])}; "
+            var tag => throw new NotSupportedException(
+                $"The command at {position} has {command.Length} bytes and format {tag ?? 0}; "
                     + $"this release reads formats up to {GrainCommand.FormatWithParts}. Upgrade this silo."
-            );
-        }
-
-        return (
-            GrainCommand.TryDecode(command, out var decoded)
-                ? Decide(rows, position, decoded)
-                : new GrainAnswer(GrainVerdict.Malformed, _facts.First.Groups, null)
-        ).Encode();
-    }
+            ),
+        };
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Query(GenerationRows rows, ReadOnlyMemory<byte> query) =>
-        GrainQuery.TryDecode(query, out var decoded)
-            ? decoded.Kind switch
+        TagOf(query) switch
+        {
+            <= Tags.StateWithParts when GrainQuery.TryDecode(query, out var decoded) => decoded.Kind switch
             {
                 GrainQueryKind.Get => Get(rows, decoded).Encode(),
                 GrainQueryKind.List => List(rows, decoded),
                 GrainQueryKind.Export => Export(rows, decoded),
-            }
-        : IndexRead.TryDecode(query, out var read) ? IndexReads.Answer(this, rows, read)
-        : MoveMessage.Is(query) ? QueryMove(rows, MoveMessage.Decode(query))
-        : Tombstones.IsMessage(query) ? FindPurge(rows, query)
-        : OutboxMessage.TryDecode(query, out var message) && Outbox.Query(rows, message) is { } page ? page.Encode()
-        : new GrainAnswer(GrainVerdict.Malformed, _facts.First.Groups, null).Encode();
+            },
+            Tags.Outbox
+                when OutboxMessage.TryDecode(query, out var message) && Outbox.Query(rows, message) is { } page =>
+                page.Encode(),
+            Tags.IndexRead when IndexRead.TryDecode(query, out var read) => IndexReads.Answer(this, rows, read),
+            Tags.Move => QueryMove(rows, MoveMessage.Decode(query)),
+            Tags.Purge => FindPurge(rows, query),
+            _ => Malformed.Encode(),
+        };
 
     /// <inheritdoc/>
     public byte[]? RowOf(ReadOnlyMemory<byte> command) =>
-        !IndexCommand.Is(command)
-        && !MoveMessage.Is(command)
-        && !Tombstones.IsMessage(command)
-        && !StateBatchCommand.Is(command)
+        TagOf(command) is not (Tags.IndexCommand or Tags.Move or Tags.Purge or Tags.Batch)
         && GrainCommand.KeyOf(OutboxWrite.Unwrap(command)) is { IsEmpty: false } key
             ? RecordRow.KeyOf(key.Span)
             : null;
@@ -108,15 +91,14 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
 
     /// <inheritdoc/>
     /// <remarks>The builder of an index changes only the terms in a record, and backups have no tombstones.</remarks>
-    public bool AffectsBackups(ReadOnlyMemory<byte> command) =>
-        !IndexCommand.Is(command) && !Tombstones.IsMessage(command);
+    public bool AffectsBackups(ReadOnlyMemory<byte> command) => TagOf(command) is not (Tags.IndexCommand or Tags.Purge);
 
     /// <inheritdoc/>
     public bool TakesHints => true;
 
     /// <inheritdoc/>
     public bool KeepsToItsRow(ReadOnlyMemory<byte> command) =>
-        command.Span is [GrainCommand.Format or GrainCommand.FormatWithParts or OutboxMessage.Format, ..];
+        TagOf(command) is Tags.State or Tags.StateWithParts or Tags.Outbox;
 
     /// <inheritdoc/>
     /// <remarks>A command that gives up a base must read the record to know that.</remarks>
@@ -143,7 +125,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
     public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
         GrainQuery.TryDecode(query, out var decoded) && decoded.Kind is GrainQueryKind.Get ? QueryReach.Row
         : IndexRead.TryDecode(query, out var read) ? IndexReads.ReachOf(read)
-        : MoveMessage.Is(query) && MoveMessage.Decode(query).Kind is MoveMessageKind.Read ? QueryReach.Ranges
+        : TagOf(query) is Tags.Move && MoveMessage.Decode(query).Kind is MoveMessageKind.Read ? QueryReach.Ranges
         : QueryReach.Page;
 
     /// <inheritdoc/>
@@ -161,6 +143,8 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         var answer = Find(rows, query);
         return answer.Record is { BaseBytes: > 0 } ? WithBase(rows, query, answer) : answer;
     }
+
+    private static byte? TagOf(ReadOnlyMemory<byte> message) => message.IsEmpty ? null : message.Span[0];
 
     // A view is needed only if a write has replaced the base since the record was read.
     private GrainAnswer WithBase(GenerationRows rows, GrainQuery query, GrainAnswer answer) =>

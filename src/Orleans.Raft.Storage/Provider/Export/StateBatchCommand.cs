@@ -19,8 +19,6 @@ internal static class StateBatchCommand
     // No write is shorter than 40 bytes, so the places fit.
     private const int OffsetBits = 20;
 
-    public static bool Is(ReadOnlyMemory<byte> command) => command.Span is [Tag, ..];
-
     /// <summary>What an encoded write counts towards <see cref="MaxBytes"/>.</summary>
     public static int SizeOf(byte[] write) => sizeof(int) + write.Length;
 
@@ -39,7 +37,7 @@ internal static class StateBatchCommand
 
     /// <summary>Whether an answer says that the group has the state at a place of the batch.</summary>
     public static bool IsStored(ReadOnlyMemory<byte> answer, int place) =>
-        Is(answer) && place + 1 < answer.Length && answer.Span[place + 1] == 1;
+        answer.Span is [Tag, ..] && place + 1 < answer.Length && answer.Span[place + 1] == 1;
 
     /// <summary>Applies a batch with the function that applies one write, and returns the answer.</summary>
     public static byte[] Apply(

@@ -39,8 +39,6 @@ internal sealed class Tombstones(IRowLayout layout)
 
     private static int PageKeys => Platform.Current.Limit(512);
 
-    public static bool IsMessage(ReadOnlyMemory<byte> bytes) => bytes.Span is [Tag, ..];
-
     public static byte[] Encode(IMessage message) => PrefixedMessages.Encode(Tag, message);
 
     /// <summary>Lets the next pass find a new tombstone.</summary>

@@ -50,9 +50,6 @@ internal sealed record IndexCommand(IndexCommandKind Kind, ulong Index, ReadOnly
 
     public IReadOnlyList<ComputedTerms> States { get; init; } = [];
 
-    /// <summary>Whether bytes claim to be such a command.</summary>
-    public static bool Is(ReadOnlyMemory<byte> bytes) => bytes.Span is [Format, ..];
-
     /// <summary>Decodes a command; null if it is malformed.</summary>
     public static IndexCommand? TryDecode(ReadOnlyMemory<byte> bytes)
     {

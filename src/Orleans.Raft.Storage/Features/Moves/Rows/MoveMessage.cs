@@ -54,8 +54,6 @@ internal readonly record struct MoveMessage(MoveMessageKind Kind, ushort Slot, M
 
     private const byte Format = StoredTags.StateMessages.Move;
 
-    public static bool Is(ReadOnlyMemory<byte> bytes) => bytes.Span is [Format, ..];
-
     public static MoveMessage Decode(ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes[1..]);
