@@ -28,11 +28,10 @@ internal sealed partial class BackedStateMachine
     private static byte[] KeptKey(long period, RecordVersion version)
     {
         var prefix = KeptKeys(period);
-        var key = new byte[prefix.Length + RecordVersion.Size];
-        var writer = new ByteWriter(key);
+        var writer = new ByteWriter();
         writer.Rest(prefix);
         writer.Version(version);
-        return key;
+        return writer.ToArray();
     }
 
     private async Task<ExportPage> ExportAsync(ReplicaPlace place, GrainQuery query)

@@ -53,9 +53,7 @@ internal readonly record struct RowQuery(
     /// <summary>Encodes the query.</summary>
     public byte[] Encode()
     {
-        var size = Ranges.Sum(range => (2 * sizeof(int)) + range.From.Length + range.To.Length);
-        var bytes = new byte[2 + 16 + (2 * sizeof(int)) + After.Length + size];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.Byte(Format);
         writer.Byte(Flags);
         writer.Guid(View);
@@ -67,7 +65,7 @@ internal readonly record struct RowQuery(
             writer.Bytes(range.To.Span);
         }
 
-        return bytes;
+        return writer.ToArray();
     }
 
     /// <summary>Decodes a query; false if the bytes are not a query of this format.</summary>

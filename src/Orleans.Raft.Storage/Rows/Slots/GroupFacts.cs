@@ -18,7 +18,6 @@ internal sealed record GroupFacts(ulong Incarnation, ushort Groups, ImmutableArr
 {
     private const byte FirstFormat = 1;
     private const byte FormatWithRule = 2;
-    private const int HeaderSize = 1 + sizeof(ulong) + (2 * sizeof(ushort));
 
     /// <summary>The key of the row that holds the facts.</summary>
     public static readonly byte[] Key = [StoredTags.GroupRows.Own];
@@ -58,8 +57,7 @@ internal sealed record GroupFacts(ulong Incarnation, ushort Groups, ImmutableArr
     public byte[] Encode()
     {
         var hasRule = Rule is not SlotRule.State;
-        var bytes = new byte[HeaderSize + (Slots.Length * 2 * sizeof(ushort)) + (hasRule ? 1 : 0)];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.Byte(hasRule ? FormatWithRule : FirstFormat);
         writer.UInt64(Incarnation);
         writer.UInt16(Groups);
@@ -75,7 +73,7 @@ internal sealed record GroupFacts(ulong Incarnation, ushort Groups, ImmutableArr
             writer.Byte((byte)Rule);
         }
 
-        return bytes;
+        return writer.ToArray();
     }
 
     /// <summary>Decodes facts.</summary>

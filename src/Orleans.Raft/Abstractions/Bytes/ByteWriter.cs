@@ -3,11 +3,28 @@ using System.Buffers.Binary;
 namespace Orleans.Raft;
 
 /// <summary>
-/// Fills a span front to back; the formats' sizes are computed first, so that one exact array is allocated.
+/// Writes the fields of a format front to back. <c>new ByteWriter()</c> grows as needed, and <see cref="ToArray"/> returns
+/// the result. Formats on the way of each write or read compute their size first and pass a span, which saves a copy.
 /// </summary>
-internal ref struct ByteWriter(Span<byte> destination)
+internal ref struct ByteWriter
 {
-    private Span<byte> _rest = destination;
+    private const int FirstCapacity = 64;
+
+    private readonly bool _isFixed;
+    private Span<byte> _buffer;
+    private int _length;
+
+    /// <summary>Creates a writer that fills a span, and throws if that is too short.</summary>
+    public ByteWriter(Span<byte> destination)
+    {
+        _buffer = destination;
+        _isFixed = true;
+    }
+
+    /// <summary>The bytes that were written so far.</summary>
+    public readonly ReadOnlySpan<byte> Written => _buffer[.._length];
+
+    public readonly byte[] ToArray() => Written.ToArray();
 
     public void Byte(byte value) => Take(1)[0] = value;
 
@@ -31,8 +48,15 @@ internal ref struct ByteWriter(Span<byte> destination)
 
     private Span<byte> Take(int count)
     {
-        var taken = _rest[..count];
-        _rest = _rest[count..];
+        if (_buffer.Length - _length < count && !_isFixed)
+        {
+            var larger = new byte[Math.Max(_length + count, Math.Max(FirstCapacity, 2 * _length))];
+            Written.CopyTo(larger);
+            _buffer = larger;
+        }
+
+        var taken = _buffer.Slice(_length, count);
+        _length += count;
         return taken;
     }
 }

@@ -201,8 +201,7 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         if (page.IsGroupEnd)
         {
             var next = page.NextSlot == NextSlotAfter(page.Progress.Group.Index) ? null : page.NextSlot;
-            var content = new byte[sizeof(int) + (3 * sizeof(long)) + (next is null ? 0 : sizeof(ushort))];
-            var writer = new ByteWriter(content);
+            var writer = new ByteWriter();
             writer.Int32(page.Progress.Group.Index);
             writer.UInt64((ulong)page.Progress.Index);
             writer.UInt64((ulong)page.Progress.States);
@@ -212,7 +211,7 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
                 writer.UInt16((ushort)slot);
             }
 
-            await WriteAsync(BackupBlockKind.GroupEnd, content, cancellationToken);
+            await WriteAsync(BackupBlockKind.GroupEnd, writer.ToArray(), cancellationToken);
             await destination.FlushAsync(cancellationToken);
         }
     }

@@ -20,13 +20,12 @@ internal static class PageToken
     {
         // The end of a range is left out, and its beginning is not.
         var next = query.Wants(IndexReadFlags.Reversed) ? last.ToArray() : IndexKeys.After(last);
-        var bytes = new byte[FixedSize + next.Length];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.Byte(Format);
         writer.UInt64(HashOf(provider, query));
         writer.Rest(next);
-        writer.UInt64(XxHash64.HashToUInt64(bytes.AsSpan(..^sizeof(ulong))));
-        return Base64Url.EncodeToString(bytes);
+        writer.UInt64(XxHash64.HashToUInt64(writer.Written));
+        return Base64Url.EncodeToString(writer.Written);
     }
 
     /// <summary>The part of a query that follows a token.</summary>
@@ -76,15 +75,12 @@ internal static class PageToken
                 Parts = query.Parts,
             }.Encode()
             : [];
-        var bytes = new byte[
-            sizeof(ulong) + (2 * sizeof(int)) + name.Length + range.From.Length + range.To.Length + more.Length
-        ];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.UInt64(query.Index);
         writer.Bytes(name);
         writer.Bytes(range.From.Span);
         writer.Rest(range.To.Span);
         writer.Rest(more);
-        return XxHash64.HashToUInt64(bytes);
+        return XxHash64.HashToUInt64(writer.Written);
     }
 }

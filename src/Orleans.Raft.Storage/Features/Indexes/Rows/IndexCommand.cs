@@ -70,9 +70,7 @@ internal sealed record IndexCommand(IndexCommandKind Kind, ulong Index, ReadOnly
 
     public byte[] Encode()
     {
-        var size = 2 + sizeof(ulong) + (3 * sizeof(int)) + Body.Length + Range.From.Length + Range.To.Length;
-        var bytes = new byte[size + States.Sum(static state => state.Size)];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.Byte(Format);
         writer.Byte((byte)Kind);
         writer.UInt64(Index);
@@ -86,6 +84,6 @@ internal sealed record IndexCommand(IndexCommandKind Kind, ulong Index, ReadOnly
             writer.Bytes(terms.Bytes.Span);
         }
 
-        return bytes;
+        return writer.ToArray();
     }
 }

@@ -152,11 +152,7 @@ internal readonly record struct IndexRead(
     public byte[] Encode()
     {
         var parts = Parts ?? [];
-        var more = IsExtended
-            ? sizeof(int) + parts.Sum(static one => (2 * sizeof(int)) + one.From.Length + one.To.Length)
-            : 0;
-        var bytes = new byte[3 + sizeof(ulong) + (4 * sizeof(int)) + Range.From.Length + Range.To.Length + more];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.Byte(Format);
         writer.Byte((byte)Kind);
         writer.UInt64(Index);
@@ -176,6 +172,6 @@ internal readonly record struct IndexRead(
             writer.Bytes(part.To.Span);
         }
 
-        return bytes;
+        return writer.ToArray();
     }
 }

@@ -34,7 +34,6 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     private const byte Format = 1;
     private const byte WriteTimeFlag = 1;
     private const byte ResolvedFlag = 2;
-    private const int FixedSize = 3 + sizeof(int) + (2 * sizeof(ushort)) + sizeof(long) + (5 * sizeof(int));
 
     /// <summary>
     /// Identifies the index in keys and commands. It is a hash, so that all groups agree on it without asking each other,
@@ -131,8 +130,7 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     public byte[] Encode()
     {
         var name = Encoding.UTF8.GetBytes(Name);
-        var bytes = new byte[FixedSize + States.Length + name.Length + Shape.Length + Columns.Length + Cursor.Length];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.Byte(Format);
         writer.Byte((byte)((IsOfWriteTime ? WriteTimeFlag : 0) | (IsResolved ? ResolvedFlag : 0)));
         writer.Byte((byte)Stage);
@@ -145,7 +143,7 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
         writer.Bytes(Shape);
         writer.Bytes(Columns.Span);
         writer.Bytes(Cursor.Span);
-        return bytes;
+        return writer.ToArray();
     }
 
     /// <inheritdoc/>
@@ -154,12 +152,11 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     private static ulong IdOf(byte[] states, string name, int version, byte[] shape)
     {
         var text = Encoding.UTF8.GetBytes(name);
-        var bytes = new byte[(3 * sizeof(int)) + states.Length + text.Length + shape.Length];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.Bytes(states);
         writer.Bytes(text);
         writer.Int32(version);
         writer.Rest(shape);
-        return XxHash64.HashToUInt64(bytes);
+        return XxHash64.HashToUInt64(writer.Written);
     }
 }

@@ -104,8 +104,7 @@ internal sealed record MoveAnswer(
 
     public byte[] Encode()
     {
-        var bytes = new byte[2 + sizeof(ushort) + MoveGate.Size + Parts.Sum(static part => sizeof(int) + part.Length)];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.Byte(StoredTags.StateMessages.Move);
         writer.Byte((byte)Verdict);
         writer.UInt16(LastSlot);
@@ -115,7 +114,7 @@ internal sealed record MoveAnswer(
             writer.Bytes(part.Span);
         }
 
-        return bytes;
+        return writer.ToArray();
     }
 }
 

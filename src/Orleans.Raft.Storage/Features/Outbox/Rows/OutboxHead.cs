@@ -79,8 +79,7 @@ internal readonly record struct OutboxHead(
     {
         ReadOnlySpan<long> values = [First, Next, Events, Bytes, Term, unchecked((long)Run), Excess];
         values = Excess == 0 ? values[..^1] : values;
-        var bytes = new byte[(2 * sizeof(ushort)) + (values.Length * sizeof(long))];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.UInt16(Slots.First);
         writer.UInt16(Slots.Last);
         foreach (var value in values)
@@ -88,7 +87,7 @@ internal readonly record struct OutboxHead(
             writer.UInt64(unchecked((ulong)value));
         }
 
-        return bytes;
+        return writer.ToArray();
     }
 
     private static int SizeOf(StateRow row) => row.Key.Length + row.Value.Length;

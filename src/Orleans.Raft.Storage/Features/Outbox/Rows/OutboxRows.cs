@@ -197,12 +197,11 @@ internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
     private static ulong RunOf(OutboxLane lane, OperationId operation, RecordVersion version)
     {
         var name = lane.Encode();
-        var bytes = new byte[OperationId.Size + RecordVersion.Size + name.Length];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.Operation(operation);
         writer.Version(version);
         writer.Rest(name);
-        return XxHash64.HashToUInt64(bytes);
+        return XxHash64.HashToUInt64(writer.Written);
     }
 
     // The head for a command. A split leaves it with the events of both groups counted. The target of a split

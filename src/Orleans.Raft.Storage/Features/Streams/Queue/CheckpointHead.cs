@@ -44,13 +44,12 @@ internal readonly record struct CheckpointHead(
             ReleasedStreams,
             ReleasedFrom,
         ];
-        var bytes = new byte[values.Length * sizeof(long)];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         foreach (var value in values)
         {
             writer.UInt64((ulong)value);
         }
 
-        return bytes;
+        return writer.ToArray();
     }
 }

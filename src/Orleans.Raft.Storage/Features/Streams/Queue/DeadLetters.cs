@@ -29,11 +29,10 @@ internal readonly struct DeadLetters(SlotRows rows, QueueKeys keys, long maxByte
     public static byte[] EncodeSkip(DeliveryFailure failure, ReadOnlySpan<byte> entry)
     {
         var encoded = failure.Encode();
-        var bytes = new byte[sizeof(int) + encoded.Length + entry.Length];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.Bytes(encoded);
         writer.Rest(entry);
-        return bytes;
+        return writer.ToArray();
     }
 
     /// <summary>False if the entry is gone, or the dead letter does not fit. An event that is skipped stays as it is.</summary>

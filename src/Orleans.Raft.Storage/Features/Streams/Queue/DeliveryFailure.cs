@@ -67,12 +67,7 @@ internal sealed record DeliveryFailure(DeliveryId Id, StreamId Stream, GrainId S
     {
         var error = Encoding.UTF8.GetBytes(Error);
         var type = Encoding.UTF8.GetBytes(UnreadableType);
-        var names = Stream.FullKey.Length + Subscriber.Type.AsSpan().Length + Subscriber.Key.AsSpan().Length;
-        var longs = Absence > TimeSpan.Zero ? 3 : 2;
-        var bytes = new byte[
-            DeliveryId.Size + (longs * sizeof(long)) + (9 * sizeof(int)) + names + error.Length + type.Length
-        ];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.Rest(Id.Encode());
         writer.Bytes(Stream.Namespace.Span);
         writer.Bytes(Stream.Key.Span);
@@ -90,7 +85,7 @@ internal sealed record DeliveryFailure(DeliveryId Id, StreamId Stream, GrainId S
             writer.UInt64((ulong)Absence.Ticks);
         }
 
-        return bytes;
+        return writer.ToArray();
     }
 
     /// <summary>One sentence with all that an operator needs to find the cause.</summary>

@@ -41,14 +41,13 @@ internal sealed record FailureList(int Total, IReadOnlyList<DeliveryFailure> Old
             .Select(static one => one.Encode())
             .TakeWhile(one => (size += sizeof(int) + one.Length) <= MaxBytes)
             .ToList();
-        var bytes = new byte[sizeof(int) + fitting.Sum(static one => sizeof(int) + one.Length)];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.Int32(failures.Count);
         foreach (var one in fitting)
         {
             writer.Bytes(one);
         }
 
-        return bytes;
+        return writer.ToArray();
     }
 }

@@ -35,12 +35,11 @@ internal readonly record struct HeldStream(StreamId Stream, long Oldest, long Ti
 
     public byte[] Encode()
     {
-        var bytes = new byte[(2 * sizeof(long)) + (2 * sizeof(int)) + Stream.FullKey.Length];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.UInt64((ulong)Oldest);
         writer.UInt64((ulong)Time);
         writer.Bytes(Stream.Namespace.Span);
         writer.Bytes(Stream.Key.Span);
-        return bytes;
+        return writer.ToArray();
     }
 }

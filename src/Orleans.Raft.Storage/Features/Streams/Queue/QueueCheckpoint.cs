@@ -71,8 +71,7 @@ internal sealed record QueueCheckpoint(long Position, IReadOnlyList<OpenStream> 
 
     public byte[] Encode()
     {
-        var bytes = new byte[sizeof(long) + Open.Sum(SizeOf)];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         writer.UInt64((ulong)Position);
         foreach (var (stream, oldest) in Open)
         {
@@ -81,7 +80,7 @@ internal sealed record QueueCheckpoint(long Position, IReadOnlyList<OpenStream> 
             writer.Bytes(stream.Key.Span);
         }
 
-        return bytes;
+        return writer.ToArray();
     }
 
     public static int SizeOf(OpenStream open) => sizeof(long) + (2 * sizeof(int)) + open.Stream.FullKey.Length;

@@ -89,13 +89,12 @@ internal record struct QueueHead(
             Forgotten,
             .. later,
         ];
-        var bytes = new byte[values.Length * sizeof(long)];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter();
         foreach (var value in values)
         {
             writer.UInt64((ulong)value);
         }
 
-        return bytes;
+        return writer.ToArray();
     }
 }

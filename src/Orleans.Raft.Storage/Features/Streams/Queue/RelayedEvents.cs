@@ -140,8 +140,7 @@ internal readonly struct RelayedEvents(SlotRows rows, uint hash, int capacity)
 
         public byte[] Encode()
         {
-            var bytes = new byte[sizeof(long) + (Claims.Count * ((2 * sizeof(ushort)) + sizeof(long)))];
-            var writer = new ByteWriter(bytes);
+            var writer = new ByteWriter();
             writer.UInt64((ulong)Stamp);
             foreach (var (slots, number) in Claims)
             {
@@ -150,7 +149,7 @@ internal readonly struct RelayedEvents(SlotRows rows, uint hash, int capacity)
                 writer.UInt64((ulong)number);
             }
 
-            return bytes;
+            return writer.ToArray();
         }
     }
 }
