@@ -44,7 +44,7 @@ internal sealed record SiloRow
     /// </summary>
     public long ETag { get; init; }
 
-    /// <summary>Nonce of the change that wrote the row; empty for changes of release 0397ad7.</summary>
+    /// <summary>Nonce of the change that wrote the row; empty for changes of the 0.1.0 preview.</summary>
     public Guid Change { get; init; }
 
     /// <summary>Latest time at which anything was known of the silo, as Orleans reckons it for clean-up.</summary>

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <summary>What a command does.</summary>
 internal enum TableCommandKind
 {
-    /// <summary>Opened a session in release 0397ad7; its id is the entry's index.</summary>
+    /// <summary>Opened a session in the 0.1.0 preview; its id is the entry's index.</summary>
     OpenSession = 1,
 
     /// <summary>Inserts a row if there is none and the table's ETag is as expected.</summary>
@@ -35,7 +35,7 @@ internal sealed record TableCommand
 {
     public TableCommandKind Kind { get; init; }
 
-    /// <summary>Session of release 0397ad7 under which the answer is remembered; 0 for none.</summary>
+    /// <summary>Session of the 0.1.0 preview under which the answer is remembered; 0 for none.</summary>
     public long Session { get; init; }
 
     public long Sequence { get; init; }
@@ -73,7 +73,7 @@ internal sealed record TableCommand
     /// </summary>
     public Guid Group { get; init; }
 
-    /// <summary>The cluster's id, in a voter's start; empty in starts that release 0397ad7 wrote.</summary>
+    /// <summary>The cluster's id, in a voter's start; empty in starts that the 0.1.0 preview wrote.</summary>
     public string Cluster { get; init; } = "";
 
     public byte[] Encode() =>

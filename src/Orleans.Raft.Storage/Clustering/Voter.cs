@@ -200,11 +200,11 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         IStateStore? states = null;
         try
         {
-            await EarlierDirectory
+            await PreviewDirectory
                 .RequireConvertibleAsync(store, settings, node, cancellationToken)
                 .ConfigureAwait(false);
             states = await stateStores.OpenAsync(directory, store, cancellationToken).ConfigureAwait(false);
-            await EarlierTable
+            await PreviewTable
                 .ConvertAsync(store, states, settings.Process.Cluster, cancellationToken)
                 .ConfigureAwait(false);
             var voter = new Voter(settings, store, states, node, loggers);

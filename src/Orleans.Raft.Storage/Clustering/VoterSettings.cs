@@ -61,7 +61,7 @@ internal sealed record VoterSettings
     public int TailEntries { get; init; } = 100;
 
     /// <summary>
-    /// How long to listen for silos of release 0397ad7: twice their longest pause between attempts to dial.
+    /// How long to listen for silos of the 0.1.0 preview: twice their longest pause between attempts to dial.
     /// </summary>
     public TimeSpan EarlierSilosTime { get; init; } = TimeSpan.FromSeconds(3);
 

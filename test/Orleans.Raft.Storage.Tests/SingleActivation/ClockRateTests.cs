@@ -15,7 +15,7 @@ public sealed class ClockRateTests
 
     [Theory]
     [MemberData(nameof(Leases))]
-    public void A_lease_is_over_before_the_wait_for_it_even_if_one_silo_is_of_release_0c3bbdc(int milliseconds)
+    public void A_lease_is_over_before_the_wait_for_it_even_if_one_silo_is_of_release_0_1_0(int milliseconds)
     {
         var lease = TimeSpan.FromMilliseconds(milliseconds);
         var (mark, earlierMark) = (LeaseMark.Of(lease).DeclaredDead, new LeaseMark(-milliseconds));

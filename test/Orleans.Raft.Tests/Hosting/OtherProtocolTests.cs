@@ -13,7 +13,7 @@ namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
 /// Silos of the first release and of this one in one cluster: neither takes anything from the other, and each is told
-/// to stop all silos, upgrade, and start them. The bytes were recorded with revision 0397ad7.
+/// to stop all silos, upgrade, and start them. The bytes were recorded with the 0.1.0 preview.
 /// </summary>
 public sealed class OtherProtocolTests : IDisposable
 {

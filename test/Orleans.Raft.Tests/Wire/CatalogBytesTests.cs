@@ -6,7 +6,7 @@ using Schema = Orleans.Raft.Wire.Schema;
 namespace Orleans.Raft.Tests.Wire;
 
 /// <summary>
-/// The bytes in <c>Golden/catalog.txt</c> were written by revision 0397ad7, from <see cref="CatalogValues"/>.
+/// The bytes in <c>Golden/catalog.txt</c> were written by the 0.1.0 preview, from <see cref="CatalogValues"/>.
 /// </summary>
 public sealed class CatalogBytesTests
 {

@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Tests.Wire;
 
-/// <summary>Values of the catalog and of silos' records, with every field set that revision 0397ad7 has.</summary>
+/// <summary>Values of the catalog and of silos' records, with every field set that the 0.1.0 preview has.</summary>
 internal static class CatalogValues
 {
     private static readonly Guid Store = new("00112233-4455-6677-8899-aabbccddeeff");

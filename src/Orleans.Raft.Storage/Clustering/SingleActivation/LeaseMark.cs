@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// dead and may serve until its lease is over. 0 means that the silo uses no lease.
 /// </summary>
 /// <remarks>
-/// Silos of release 0c3bbdc write the lease's length, and wait 1.05 times the value that they read. That is too little
+/// Silos of release 0.1.0 write the lease's length, and wait 1.05 times the value that they read. That is too little
 /// for <see cref="ClockRates.MaxRatio"/>, so this release writes a value that is padded by the rest, and such a silo
 /// waits long enough for it. A padded value is odd. An even value is a plain length, to which the reader applies the
 /// whole allowance.

@@ -111,15 +111,15 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     }
 
     /// <summary>
-    /// Applies changes of voters that release 0397ad7 has put into the log. Such a change carries the new voter's
+    /// Applies changes of voters that the 0.1.0 preview has put into the log. Such a change carries the new voter's
     /// binding, and is the only record that a voter has left. The present release writes both to the catalog first.
     /// </summary>
     public void OnConfigured(CommandPosition position, ConfChangeV2 change, ConfState members)
     {
-        if (EarlierVoters.FollowsConfiguration(_catalog.Catalog))
+        if (PreviewVoters.FollowsConfiguration(_catalog.Catalog))
         {
-            _catalog.Change(EarlierVoters.Change(_catalog.Catalog, position.Index, change, members));
-            KeepStarts(EarlierStarts.Change(_starts.Values, change, members));
+            _catalog.Change(PreviewVoters.Change(_catalog.Catalog, position.Index, change, members));
+            KeepStarts(PreviewStarts.Change(_starts.Values, change, members));
             Publish();
         }
     }
@@ -168,9 +168,9 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
             RequireCluster(command.Cluster);
         }
 
-        if (EarlierStarts.Owns(command))
+        if (PreviewStarts.Owns(command))
         {
-            return EarlierStarts.Apply(position.Index, command, _starts, _table);
+            return PreviewStarts.Apply(position.Index, command, _starts, _table);
         }
 
         var start = command.Voter! with { OwnSilo = command.OwnSilo };

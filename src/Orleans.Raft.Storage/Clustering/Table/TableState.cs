@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Clustering;
 /// </summary>
 internal sealed class TableState
 {
-    private EarlierSessions _sessions = new();
+    private PreviewSessions _sessions = new();
 
     // Nonce of the last command that emptied the table.
     private Guid _deletion;
@@ -33,14 +33,14 @@ internal sealed class TableState
         {
             View = TableView.Of(read) with { Voters = TableView.Empty.Voters },
             _deletion = read.Deletion.ToIdentity(),
-            _sessions = new EarlierSessions(read),
+            _sessions = new PreviewSessions(read),
         };
 
     /// <summary>Applies a command.</summary>
     /// <param name="index">Index of its entry.</param>
     /// <param name="command">The command.</param>
     public TableOutcome Apply(long index, TableCommand command) =>
-        EarlierSessions.Owns(command) ? _sessions.Apply(index, command, Decide) : Decide(index, command);
+        PreviewSessions.Owns(command) ? _sessions.Apply(index, command, Decide) : Decide(index, command);
 
     /// <summary>
     /// Ends the rows that earlier processes of a restarted voter have left in the table (<see cref="SiloRow.Ended"/>).

@@ -31,7 +31,7 @@ internal interface IRaftEndpoint : IGrainService
 }
 
 /// <summary>
-/// A question to another silo. Release 0397ad7 knows method and types by these aliases, with the first fields: so
+/// A question to another silo. The 0.1.0 preview knows method and types by these aliases, with the first fields: so
 /// silos of both releases understand each other well enough to refuse each other.
 /// </summary>
 /// <param name="silo">Name of the asking silo.</param>
@@ -49,7 +49,7 @@ internal sealed class EndpointQuestion(string silo, string address)
     [Id(1)]
     public string Address { get; } = address;
 
-    /// <summary>A <see cref="Wire.PeerRequest"/>; null from release 0397ad7.</summary>
+    /// <summary>A <see cref="Wire.PeerRequest"/>; null from the 0.1.0 preview.</summary>
     [Id(2)]
     public byte[]? Request { get; init; }
 
@@ -60,7 +60,7 @@ internal sealed class EndpointQuestion(string silo, string address)
 
 /// <summary>An answer to an <see cref="EndpointQuestion"/>.</summary>
 /// <param name="silo">Name of the answering silo.</param>
-/// <param name="genesis">For release 0397ad7, which reads nothing else.</param>
+/// <param name="genesis">For the 0.1.0 preview, which reads nothing else.</param>
 [GenerateSerializer]
 [Immutable]
 [Alias("Orleans.Raft.BirthAnswer")]
@@ -70,11 +70,11 @@ internal sealed class EndpointAnswer(string silo, byte[] genesis)
     [Id(0)]
     public string Silo { get; } = silo;
 
-    /// <summary>For release 0397ad7: bytes that are no genesis, which ends its start.</summary>
+    /// <summary>For the 0.1.0 preview: bytes that are no genesis, which ends its start.</summary>
     [Id(3)]
     public byte[] Genesis { get; } = genesis;
 
-    /// <summary>A <see cref="Wire.PeerAnswer"/>; null from release 0397ad7.</summary>
+    /// <summary>A <see cref="Wire.PeerAnswer"/>; null from the 0.1.0 preview.</summary>
     [Id(5)]
     public byte[]? Answer { get; init; }
 

@@ -66,7 +66,7 @@ internal sealed class RaftEndpoint(
         return NotForFirstRelease(_raft.Silo);
     }
 
-    /// <summary>The answer for a silo of release 0397ad7: a genesis that it can't read, which ends its start.</summary>
+    /// <summary>The answer for a silo of the 0.1.0 preview: a genesis that it can't read, which ends its start.</summary>
     internal static EndpointAnswer NotForFirstRelease(string silo) => new(silo, [0x0A, 0x01, 0x00]);
 }
 

@@ -2,7 +2,7 @@ using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Clustering;
 
-/// <summary>The bytes in <c>golden.txt</c> were written by revision 0397ad7, from <see cref="TableValues"/>.</summary>
+/// <summary>The bytes in <c>golden.txt</c> were written by the 0.1.0 preview, from <see cref="TableValues"/>.</summary>
 public sealed class TableBytesTests
 {
     private static readonly Dictionary<string, byte[]> Golden = File.ReadLines(

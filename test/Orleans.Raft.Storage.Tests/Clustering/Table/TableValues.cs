@@ -5,7 +5,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Tests.Clustering;
 
 /// <summary>
-/// What the membership table's group stores, with every field set that revision 0397ad7 has; each value with how its
+/// What the membership table's group stores, with every field set that the 0.1.0 preview has; each value with how its
 /// bytes are read and written again.
 /// </summary>
 internal static class TableValues

@@ -32,7 +32,7 @@ public sealed class SmallVolumeTests
     [SkippableFact]
     public async Task A_volume_that_the_log_has_filled_takes_writes_again_after_a_start()
     {
-        // Sizes for a large volume, and no ballast: a directory as releases up to 0c3bbdc leave it.
+        // Sizes for a large volume, and no ballast: a directory as releases up to 0.1.0 leave it.
         using var disk = new SmallDisk(64 << 20);
         await using var silos = new StoringSilos(disk.Directory);
         silos.Configure = silo => silo.AddRaftEngine(options => options.ReserveBytes = 0);

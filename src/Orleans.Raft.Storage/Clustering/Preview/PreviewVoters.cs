@@ -6,11 +6,11 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Builds a catalog from the voters of release 0397ad7. Each voter has saved its state at a different entry and reads
+/// Builds a catalog from the voters of the 0.1.0 preview. Each voter has saved its state at a different entry and reads
 /// later changes from its log. All must get the same catalog, so saved states and changes both go through
 /// <see cref="Of"/> (docs/internals/safety.md#earlier-directories).
 /// </summary>
-internal static class EarlierVoters
+internal static class PreviewVoters
 {
     /// <summary>
     /// Whether the catalog is still derived from the group's configuration. True until the first silo introduces

@@ -1,13 +1,13 @@
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Where a starting voter meets a directory of release 0397ad7 (docs/internals/safety.md#earlier-directories). This
-/// folder has all that knows that release. The directory is converted once, by <see cref="EarlierTable"/>. The
+/// Where a starting voter meets a directory of the 0.1.0 preview (docs/internals/safety.md#earlier-directories). This
+/// folder has all that knows that release. The directory is converted once, by <see cref="PreviewTable"/>. The
 /// converted log still has that release's entries, and a voter that replays them must get what that release got:
-/// <see cref="EarlierVoters"/>, <see cref="EarlierStarts"/> and <see cref="EarlierSessions"/> apply those entries, and
+/// <see cref="PreviewVoters"/>, <see cref="PreviewStarts"/> and <see cref="PreviewSessions"/> apply those entries, and
 /// no others.
 /// </summary>
-internal static class EarlierDirectory
+internal static class PreviewDirectory
 {
     /// <summary>
     /// Throws if the directory has that release's format and must keep it for now. That release can't read a converted
@@ -20,7 +20,7 @@ internal static class EarlierDirectory
         CancellationToken cancellationToken
     )
     {
-        if (!store.Groups.Contains(EarlierTable.LogGroup))
+        if (!store.Groups.Contains(PreviewTable.LogGroup))
         {
             return;
         }
@@ -30,7 +30,7 @@ internal static class EarlierDirectory
             throw new InvalidOperationException($"{settings.Directory} was written by the first release.");
         }
 
-        if (await EarlierSilos.FindAsync(settings, node, cancellationToken).ConfigureAwait(false) is { } other)
+        if (await PreviewSilos.FindAsync(settings, node, cancellationToken).ConfigureAwait(false) is { } other)
         {
             throw new OrleansConfigurationException($"{other} {settings.Directory} was not converted.");
         }

@@ -3,17 +3,17 @@ using Schema = Orleans.Raft.Wire.TableSchema;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// The sessions of commands that release 0397ad7 has put into the log. They decide the outcome of such a command when
+/// The sessions of commands that the 0.1.0 preview has put into the log. They decide the outcome of such a command when
 /// the log is replayed. Later commands use the group's own sessions.
 /// </summary>
-internal sealed class EarlierSessions
+internal sealed class PreviewSessions
 {
     private const int MaxSessions = 1000;
 
     private readonly SortedDictionary<long, TableSession> _sessions = [];
 
     /// <summary>Reads the sessions of a saved state.</summary>
-    public EarlierSessions(Schema.State? saved = null)
+    public PreviewSessions(Schema.State? saved = null)
     {
         foreach (var session in saved?.Sessions.Select(TableSession.Of) ?? [])
         {

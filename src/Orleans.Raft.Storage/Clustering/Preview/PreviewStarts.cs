@@ -4,11 +4,11 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// The starts of voters as release 0397ad7 recorded them. It judged a start by its replica number instead of its name,
+/// The starts of voters as the 0.1.0 preview recorded them. It judged a start by its replica number instead of its name,
 /// and ended the silo of the previous start with a separate command. Voters that replay its log must agree with voters
 /// that have saved the result.
 /// </summary>
-internal static class EarlierStarts
+internal static class PreviewStarts
 {
     /// <summary>Whether that release wrote the command: its converted commands have no nonce.</summary>
     public static bool Owns(TableCommand command) => command.Nonce == Guid.Empty;

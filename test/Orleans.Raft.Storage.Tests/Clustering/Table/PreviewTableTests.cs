@@ -12,8 +12,8 @@ using Schema = Orleans.Raft.Wire.TableSchema;
 
 namespace Orleans.Raft.Storage.Tests.Clustering;
 
-/// <summary>Directories of voters as release 0397ad7 has left them; a real one is opened by EarlierReleaseTests.</summary>
-public sealed class EarlierTableTests
+/// <summary>Directories of voters as the 0.1.0 preview has left them; a real one is opened by EarlierReleaseTests.</summary>
+public sealed class PreviewTableTests
 {
     private static readonly LogStoreSettings Directory = new("", "", "s1");
     private static readonly Guid Group = Guid.NewGuid();
@@ -27,12 +27,12 @@ public sealed class EarlierTableTests
         cluster.Stores.Hang("s1");
         var store = await cluster.Stores.OpenAsync(Directory, default);
         var states = await cluster.Stores.OpenAsync(Directory, store, default);
-        var converting = EarlierTable.ConvertAsync(store, states, "test", default);
+        var converting = PreviewTable.ConvertAsync(store, states, "test", default);
         await Until.TrueAsync(() => cluster.Stores.IsWaiting("s1"), "the conversion writes");
         await store.DisposeAsync();
         await Assert.ThrowsAsync<LogStoreException>(() => converting);
         cluster.Stores.Mend("s1");
-        Assert.Contains(EarlierTable.LogGroup, store.Groups);
+        Assert.Contains(PreviewTable.LogGroup, store.Groups);
 
         var node = await cluster.StartAsync("s1");
         var table = await node.Client.ReadAsync(true, default);
@@ -218,13 +218,13 @@ public sealed class EarlierTableTests
             [Binding(cluster, 1, "s1", first.Identity.StoreId), Binding(cluster, 2, "s2", added.Identity.StoreId)],
             ConfState.Of([new(1), new(2)])
         );
-        var (log, vote) = (await added.OpenAsync(EarlierTable.LogGroup, default), new HardState(7, new(1), 0));
+        var (log, vote) = (await added.OpenAsync(PreviewTable.LogGroup, default), new HardState(7, new(1), 0));
         var batch = new WriteBatch();
         batch.SetMetadata(log, new Schema.VoterMetadata { Incarnation = Group.ToBytes(), Replica = 2 }.ToByteArray());
         batch.SetHardState(log, vote);
         await added.WriteAsync(batch);
 
-        await EarlierTable.ConvertAsync(added, new MemoryStateStore(), "test", default);
+        await PreviewTable.ConvertAsync(added, new MemoryStateStore(), "test", default);
         Assert.Equal(vote, (await added.OpenAsync(CatalogGroups.MetaId, default)).Reader.InitialState.HardState);
         await cluster.StartAllAsync();
         await cluster.HaveRowsAsync(2, "s2");
@@ -276,7 +276,7 @@ public sealed class EarlierTableTests
         var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() => starting);
         Assert.Contains("stop all silos", refusal.Message, StringComparison.Ordinal);
         await using var store = await cluster.Stores.OpenAsync(Directory, default);
-        Assert.Equal([EarlierTable.LogGroup, EarlierTable.StateGroup], store.Groups);
+        Assert.Equal([PreviewTable.LogGroup, PreviewTable.StateGroup], store.Groups);
     }
 
     [Fact]
@@ -298,7 +298,7 @@ public sealed class EarlierTableTests
         var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() => starting.WaitAsync(Until.Limit));
         Assert.Matches("Silo s3 runs the first release.*stop all silos", refusal.Message);
         await using var store = await cluster.Stores.OpenAsync(Directory, default);
-        Assert.Equal([EarlierTable.LogGroup, EarlierTable.StateGroup], store.Groups);
+        Assert.Equal([PreviewTable.LogGroup, PreviewTable.StateGroup], store.Groups);
 
         static Task SaysAsync(Link link, string text) =>
             Until.TrueAsync(() => link.Failure.Contains(text, StringComparison.Ordinal), $"the link says '{text}'");
@@ -325,7 +325,7 @@ public sealed class EarlierTableTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => starting.WaitAsync(Until.Limit));
         await using (var store = await cluster.Stores.OpenAsync(Directory, default))
         {
-            Assert.Equal([EarlierTable.LogGroup, EarlierTable.StateGroup], store.Groups);
+            Assert.Equal([PreviewTable.LogGroup, PreviewTable.StateGroup], store.Groups);
         }
 
         cluster.EarlierSilosTime = TimeSpan.Zero;
@@ -440,8 +440,8 @@ public sealed class EarlierTableTests
             Nonce = Guid.NewGuid(),
         };
         var (log, saved) = (
-            await store.OpenAsync(EarlierTable.LogGroup, default),
-            await store.OpenAsync(EarlierTable.StateGroup, default)
+            await store.OpenAsync(PreviewTable.LogGroup, default),
+            await store.OpenAsync(PreviewTable.StateGroup, default)
         );
         var batch = new WriteBatch();
         batch.SetMetadata(log, note.ToByteArray());
@@ -474,7 +474,7 @@ public sealed class EarlierTableTests
     {
         var (store, states) = (new MemoryLogStore(), new MemoryStateStore());
         await WriteAsync(store, voters, members);
-        await EarlierTable.ConvertAsync(store, states, "test", default);
+        await PreviewTable.ConvertAsync(store, states, "test", default);
         var control = await store.OpenAsync(CatalogGroups.MetaId, default);
         var catalog = new MetaMachine(MetaCodec.ReadRecord(control.Metadata).Genesis);
         var machine = new TableMachine(catalog, "test");

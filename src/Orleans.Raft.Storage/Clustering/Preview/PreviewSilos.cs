@@ -4,11 +4,11 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Finds silos of release 0397ad7 that still run, before a voter converts its directory. Other voters are dialed. Silos
+/// Finds silos of the 0.1.0 preview that still run, before a voter converts its directory. Other voters are dialed. Silos
 /// that don't vote have no port to dial, but they dial every voter, and identify themselves to a listener that speaks
 /// their protocol.
 /// </summary>
-internal sealed class EarlierSilos : ITransportHandler
+internal sealed class PreviewSilos : ITransportHandler
 {
     private readonly TaskCompletionSource<string> _found = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -19,7 +19,7 @@ internal sealed class EarlierSilos : ITransportHandler
         CancellationToken cancellationToken
     )
     {
-        var silos = new EarlierSilos();
+        var silos = new PreviewSilos();
         var self = new PeerIdentity(node.Name, Guid.Empty, 0, Guid.Empty);
         var handshake = new Handshake(node.ClusterId, settings.Process.Secret, () => self) { Protocol = 1 };
         await using var listener = new Listener(handshake, silos, settings.ServerTls, node.Time, NullLogger.Instance);

@@ -7,12 +7,12 @@ using Schema = Orleans.Raft.Wire.TableSchema;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Converts a voter's directory of release 0397ad7, in which the log and the snapshots of the membership table were two
+/// Converts a voter's directory of the 0.1.0 preview, in which the log and the snapshots of the membership table were two
 /// separate groups. They become the log and the state of a control group. Each entry keeps its position, so that all
 /// voters get the same result without asking each other. The conversion takes effect with one write: a crash leaves
 /// either the old or the new format.
 /// </summary>
-internal static class EarlierTable
+internal static class PreviewTable
 {
     /// <summary>The group of the table's log.</summary>
     public static readonly RaftGroupId LogGroup = new("clustering", 0);
@@ -76,10 +76,10 @@ internal static class EarlierTable
     }
 
     private static Catalog CatalogOf(Schema.State state, ConfState members) =>
-        EarlierVoters.Of(
+        PreviewVoters.Of(
             state.Incarnation.ToIdentity(),
             state.Applied.ToNumber(),
-            state.Voters.Select(VoterBinding.Of).Select(EarlierVoters.Place),
+            state.Voters.Select(VoterBinding.Of).Select(PreviewVoters.Place),
             members,
             state.Removed.Select(static replica => new ReplicaId(replica.ToNumber()))
         );
