@@ -39,10 +39,10 @@ internal static class Allowed
         );
     }
 
-    /// <summary>How many fields a type may have by its exception, whose reason begins with the number.</summary>
-    public static IReadOnlyDictionary<string, int> MostFields() =>
+    /// <summary>How many variables a type may have by its exception, whose reason begins with the number.</summary>
+    public static IReadOnlyDictionary<string, int> MostState() =>
         Entries()
-            .Where(entry => entry.Rule == "fields")
+            .Where(entry => entry.Rule == "state")
             .ToDictionary(
                 entry => entry.Subject,
                 entry =>

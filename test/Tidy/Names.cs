@@ -17,8 +17,6 @@ internal static partial class Names
         ["Region"] = "Group",
         ["Fsm"] = "StateMachine",
         ["Lsn"] = "Index",
-        ["Epoch"] = "Term",
-        ["Purge"] = "CompactTo or Reclaim",
         ["Trim"] = "CompactTo or Reclaim",
         ["Rollback"] = "TruncateAfter",
         ["Ping"] = "MsgHeartbeat",

@@ -8,8 +8,6 @@ namespace Orleans.Raft.Tidy;
 /// <summary>One C# file, parsed.</summary>
 internal sealed record SourceFile(string Path, string Text, CompilationUnitSyntax Root)
 {
-    public int Lines { get; } = Text.AsSpan().TrimEnd().Count('\n') + 1;
-
     /// <summary>All nodes in the order of the text, so that the rules share one walk of the tree.</summary>
     public IReadOnlyList<SyntaxNode> Nodes { get; } = Root.DescendantNodes().ToArray();
 

@@ -102,18 +102,24 @@ public sealed class RulesTests
         Assert.Equal(count, Rules.UnsealedPublicClasses([File(code)]).Count());
 
     [Fact]
-    public void Fields_of_all_parts_of_a_class_count_and_an_exception_covers_no_more_than_its_number()
+    public void Fields_and_stored_properties_of_all_parts_of_a_class_count_and_an_exception_covers_no_more_than_its_number()
     {
         SourceFile[] parts =
         [
             File($"partial class C {{ const int A = 1; static int _b; {Declared(1, 20)} }}"),
-            File($"partial class C {{ {Declared(21, 31)} }}"),
+            File($"partial class C {{ {Declared(21, 31)} int P {{ get; }} int Q => field; int R => 1; }}"),
         ];
         var name = $"{parts[0].Path}:C";
-        Assert.Equal("C", Assert.Single(Fields.TooMany(parts, new Dictionary<string, int>())).Name);
-        Assert.Equal("C", Assert.Single(Fields.TooMany(parts, new Dictionary<string, int> { [name] = 31 })).Name);
-        Assert.NotEqual("C", Assert.Single(Fields.TooMany(parts, new Dictionary<string, int> { [name] = 30 })).Name);
-        Assert.Empty(Fields.TooMany(parts[..1], new Dictionary<string, int>()));
+        Assert.Equal("C", Assert.Single(Complexity.TooMuchState(parts, new Dictionary<string, int>())).Name);
+        Assert.Equal(
+            "C",
+            Assert.Single(Complexity.TooMuchState(parts, new Dictionary<string, int> { [name] = 33 })).Name
+        );
+        Assert.NotEqual(
+            "C",
+            Assert.Single(Complexity.TooMuchState(parts, new Dictionary<string, int> { [name] = 32 })).Name
+        );
+        Assert.Empty(Complexity.TooMuchState(parts[..1], new Dictionary<string, int>()));
 
         static string Declared(int first, int last) =>
             string.Concat(Enumerable.Range(first, last - first + 1).Select(number => $"int _f{number};"));
@@ -162,17 +168,23 @@ public sealed class RulesTests
     public void Wrong_arrows_are_found(string code, string layer, int count) =>
         Assert.Equal(count, Layer.All.Single(other => other.Name == layer).WrongArrows([File(code)]).Count());
 
-    [Fact]
-    public void A_method_is_measured_without_its_documentation_and_attributes()
+    [Theory]
+    [InlineData(20, 0)]
+    [InlineData(21, 1)]
+    public void Branches_count_however_they_are_laid_out(int branches, int count)
     {
-        var method = Assert.Single(
-            Scoreboard.MethodsOf([
-                File("class C\n{\n    /// <summary>Long.</summary>\n    [Fact]\n    void M()\n    {\n    }\n}"),
-            ])
-        );
-
-        Assert.Equal(("M", 5, 3), (method.Name, method.Line, method.Lines));
+        var code = $"class C {{ int M(bool b) => {string.Concat(Enumerable.Repeat("b ? 1 : ", branches))}0; }}";
+        Assert.Equal(count, Complexity.TooManyBranches([File(code)]).Count());
     }
+
+    [Theory]
+    [InlineData("var (a, b) = (1, 2);", 1)]
+    [InlineData("(_a, _b) = (_a + 1, b);", 1)]
+    [InlineData("(a, b) = (b, a);", 0)]
+    [InlineData("var (a, b) = Pair();", 0)]
+    [InlineData("for (var (a, b) = (1, 2); ; ) { }", 0)]
+    public void Packed_assignments_are_found(string code, int count) =>
+        Assert.Equal(count, Complexity.PackedAssignments([File($"class C {{ void M() {{ {code} }} }}")]).Count());
 
     [Fact]
     public void A_field_in_a_second_file_of_a_partial_type_is_found()

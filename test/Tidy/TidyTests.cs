@@ -1,27 +1,12 @@
 using Microsoft.CodeAnalysis.CSharp.Syntax;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace Orleans.Raft.Tidy;
 
 /// <summary>The style of CONTRIBUTING.md as far as a program can judge it.</summary>
-public sealed class TidyTests(ITestOutputHelper output)
+public sealed class TidyTests
 {
     private static Repository Repository => Repository.Current;
-
-    [Fact]
-    public void The_scoreboard_is_printed_and_nine_methods_of_ten_have_at_most_30_lines()
-    {
-        var table = Scoreboard.Print(Repository);
-        output.WriteLine(table);
-        // The results folder keeps the table; test/run prints it, since VSTest shows the output of failed tests only.
-        var folder = Path.Combine(Repository.Root, "artifacts");
-        Directory.CreateDirectory(folder);
-        File.WriteAllText(Path.Combine(folder, "scoreboard.md"), table);
-
-        var lengths = Scoreboard.MethodsOf(Repository.Source).Select(method => method.Lines).Order().ToList();
-        Assert.InRange(Scoreboard.At(lengths, 0.9), 0, 30);
-    }
 
     [Fact]
     public void A_test_that_may_be_skipped_is_slow_so_that_the_quick_run_skips_nothing() =>
@@ -40,32 +25,28 @@ public sealed class TidyTests(ITestOutputHelper output)
         );
 
     [Fact]
-    public void A_source_file_has_at_most_800_lines() =>
+    public void A_class_has_no_more_state_than_a_reader_can_follow() =>
         Allowed.Check(
-            "file-length",
-            "A file over 800 lines holds more than one thought: split it by concern.",
-            from file in Repository.Source
-            where file.Lines > 800
-            select new Finding(file.Path, 1, "", $"has {file.Lines} lines")
+            "state",
+            "Such a class may do the work of several: give some of it a class of its own. The reason for an exception "
+                + "begins with the number of variables that the class may have.",
+            Complexity.TooMuchState(Repository.Source, Allowed.MostState())
         );
 
     [Fact]
-    public void A_class_has_at_most_30_instance_fields_all_its_parts_together() =>
+    public void A_method_has_no_more_branches_than_a_reader_can_follow() =>
         Allowed.Check(
-            "fields",
-            "A class with over 30 fields does the work of several: give some of it a class of its own. An exception's "
-                + "reason begins with the number of fields that it may have; that number may only fall.",
-            Fields.TooMany(Repository.Source, Allowed.MostFields())
+            "branches",
+            "Such a method may make several decisions: give each a name.",
+            Complexity.TooManyBranches(Repository.Source)
         );
 
     [Fact]
-    public void A_method_has_at_most_70_lines() =>
+    public void A_statement_makes_one_assignment() =>
         Allowed.Check(
-            "method-length",
-            "A method over 70 lines does not fit on a screen: push the ifs up and the work down.",
-            from method in Scoreboard.MethodsOf(Repository.All)
-            where method.Lines > 70
-            select new Finding(method.File.Path, method.Line, method.Name, $"has {method.Lines} lines")
+            "tuple",
+            "A tuple hides which value goes where: write one assignment on each line.",
+            Complexity.PackedAssignments([.. Repository.Source, .. Repository.Samples])
         );
 
     [Fact]
@@ -236,9 +217,10 @@ public sealed class TidyTests(ITestOutputHelper output)
     {
         string[] rules =
         [
-            "file-length",
-            "fields",
-            "method-length",
+            "state",
+            "branches",
+            "tuple",
+            "seam",
             "line-length",
             "event-number",
             "suppression",
