@@ -162,8 +162,8 @@ public sealed class ClientPackageTests
     }
 
     /// <summary>
-    /// The analyzer of the public API is content with "*REMOVED*". Here that stands only for a type in another package, or
-    /// for an extension method that is a plain static one now: compiled programs find both.
+    /// The analyzer of the public API is content with "*REMOVED*". Here that stands only for a type in another package,
+    /// or for an extension method that is a plain static one now: compiled programs find both.
     /// </summary>
     [Fact]
     public void What_the_first_release_has_shipped_is_forwarded_or_callable_where_it_was()

@@ -5,8 +5,9 @@ using Orleans.Configuration;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Refuses <see cref="MistypedSettings"/> on a voter that has no data, while no other voter listens. It runs before the voter
-/// listens or creates a file. So voters that share a mistake all fail at once, and none waits for those that have failed.
+/// Refuses <see cref="MistypedSettings"/> on a voter that has no data, while no other voter listens. It runs before the
+/// voter listens or creates a file. So voters that share a mistake all fail at once, and none waits for those that have
+/// failed.
 /// </summary>
 internal sealed class FirstStartCheck(
     MistypedSettings mistyped,

@@ -18,8 +18,8 @@ namespace Orleans.Raft.Storage.Provider;
 /// <para>
 /// A read usually just keeps those ids in the ETag. But Orleans' transactions put the earlier ETag back, and take the next
 /// read as the outcome: they may report that the write did not happen. And a grain that reads gives up its attachments.
-/// Such a read <b>resolves</b> the doubt: it writes the record again under a new version, to which the command in doubt can
-/// no longer apply. This class remembers the state objects in doubt, to recognize these reads.
+/// Such a read <b>resolves</b> the doubt: it writes the record again under a new version, to which the command in doubt
+/// can no longer apply. This class remembers the state objects in doubt, to recognize these reads.
 /// </para>
 /// </remarks>
 internal sealed class InDoubtWrites(GroupRouter router)

@@ -10,8 +10,8 @@ namespace Orleans.Raft.Storage.Rows;
 /// A feature's rows, spread over a family of Raft groups. This is the side of the silo that reads and writes them.
 /// </summary>
 /// <remarks>
-/// Each row's key contains a hash (<see cref="RowKey"/>). The hash selects one of 4,096 slots, and each slot belongs to one
-/// group. A command names a row, goes to the group of that row's slot, and is applied there by the feature's
+/// Each row's key contains a hash (<see cref="RowKey"/>). The hash selects one of 4,096 slots, and each slot belongs to
+/// one group. A command names a row, goes to the group of that row's slot, and is applied there by the feature's
 /// <see cref="IRowMachine"/>, which can change any rows of the same slot atomically. Reads return ranges of rows, in pages.
 /// The feature never sees a group. If one refuses a slot, this class finds the owner and tries again.
 /// </remarks>

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// docs/internals/safety.md#applied-index), without a log of its own. One thread writes, so a stalled database stalls
 /// only that thread.
 /// </summary>
-internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJointViews, IDamageWitness
+internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJointViews, IDamageWitness, ISizedStates
 {
     // Reads only flushed data. RocksDB's own log is off, so that is what survives a crash.
     private const int PersistedTier = 2;
@@ -657,6 +657,64 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
         }
 
         return failure;
+    }
+
+    internal void RepeatFlush()
+    {
+        using var use = _gate.TryEnter();
+        try
+        {
+            if (use is not null && !TryStartFlush())
+            {
+                var bytes = ReadNumber("rocksdb.cur-size-all-mem-tables");
+                _handles.Quota.FlushIfFits(bytes, () => _database.Flush(_handles.FlushOptions));
+            }
+        }
+        catch (RocksDbException e)
+        {
+            // RocksDB recovers from a full disk by itself.
+            if (!MayGetRoom(e))
+            {
+                Fail(e);
+            }
+        }
+    }
+
+    // Once all memtables are full, RocksDB starts a flush only for a caller that waits for it.
+    private bool TryStartFlush()
+    {
+        try
+        {
+            _database.Flush(_handles.FlushLaterOptions);
+            return true;
+        }
+        catch (RocksDbException e) when (e.Message.Contains("Writes have been stopped", StringComparison.Ordinal))
+        {
+            return false;
+        }
+    }
+
+    public long MeasureRows(long generation)
+    {
+        using var use = _gate.Enter();
+        return _reclaimer.Measure(StateKeys.FirstRow(generation), StateKeys.FirstRow(generation + 1));
+    }
+
+    public (long Free, long Size)? MeasureVolume()
+    {
+        try
+        {
+            var path = Path.GetFullPath(_path);
+            var volume = new DriveInfo(OperatingSystem.IsWindows() ? Path.GetPathRoot(path)! : path);
+            var free = volume.AvailableFreeSpace;
+            var used = volume.TotalSize - volume.TotalFreeSpace;
+            free = Quota.RoomOf(path) ?? free;
+            return free + used > 0 ? (free, free + used) : null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            return null;
+        }
     }
 
     /// <summary>

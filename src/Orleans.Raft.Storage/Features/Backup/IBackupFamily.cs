@@ -6,8 +6,8 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// A family of groups that is part of every backup. A family joins by registering this service; its state machine only
-/// has to note its changes, and answer queries from the view whose id is <see cref="MarkedGroup.Mark"/>. The moment, the manifest, checksums,
-/// sinks and the schedule are the same for all families.
+/// has to note its changes, and answer queries from the view whose id is <see cref="MarkedGroup.Mark"/>. The moment,
+/// the manifest, checksums, sinks and the schedule are the same for all families.
 /// </summary>
 internal interface IBackupFamily
 {

@@ -117,8 +117,8 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions,
 
     /// <summary>
     /// How many bytes of committed events may wait in one group for one queue of a stream provider. From then on,
-    /// writes with events for that queue get a <see cref="RaftBusyException"/>. Writes during the delivery of a stream's event
-    /// may go on up to four times this, or four times <see cref="MaxStateSize"/> if that is more. If a restore
+    /// writes with events for that queue get a <see cref="RaftBusyException"/>. Writes during the delivery of a
+    /// stream's event may go on up to four times this, or four times <see cref="MaxStateSize"/> if that is more. If a restore
     /// or a split leaves more than that, the limits count from the smallest size that the backlog has had since.
     /// </summary>
     /// <value>8 MiB by default; 1 KiB to 256 MiB.</value>

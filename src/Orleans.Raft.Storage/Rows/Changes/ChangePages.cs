@@ -6,8 +6,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
-/// The rows that <see cref="ChangeNotes"/> name, as of a backup's mark. The notes of all rounds are merged, so the rows come
-/// in the order of their keys, and each once.
+/// The rows that <see cref="ChangeNotes"/> name, as of a backup's mark. The notes of all rounds are merged, so the rows
+/// come in the order of their keys, and each once.
 /// </summary>
 internal static class ChangePages
 {

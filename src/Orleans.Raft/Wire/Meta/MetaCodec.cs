@@ -298,4 +298,80 @@ internal static partial class MetaCodec
 
     private static RaftGroupId ToGroup(string read) =>
         RaftGroupId.TryParse(read, out var group) ? group : throw SchemaBytes.Unexpected("a group", $"'{read}'");
+
+    private static Schema.GroupSplit ToSchema(GroupSplit value) =>
+        new()
+        {
+            Source = (uint)value.Source,
+            FirstSlot = value.Slots.First,
+            LastSlot = value.Slots.Last,
+            Silos = { value.Silos },
+            IsDone = value.IsDone,
+            Configured = (uint)value.Configured,
+        };
+
+    private static GroupSplit ToValue(Schema.GroupSplit read) =>
+        new(read.Source.ToCount(), SlotRange.Of(read.FirstSlot.ToCount(), read.LastSlot.ToCount()), [.. read.Silos])
+        {
+            IsDone = read.IsDone,
+            Configured = read.Configured.ToCount(),
+        };
+
+    private static Schema.FamilyTarget ToSchema(FamilyTarget value) =>
+        new()
+        {
+            Family = value.Family,
+            Factor = (uint)value.Factor,
+            Highest = (uint)value.Highest,
+        };
+
+    private static FamilyTarget ToValue(Schema.FamilyTarget read) =>
+        new(read.Family, read.Factor.ToCount(), read.Highest.ToCount());
+
+    private static Schema.PlanEvent ToSchema(PlanEvent value) =>
+        new()
+        {
+            Kind = (uint)value.Kind,
+            Reason = value.Reason,
+            Time = (ulong)value.Time.UtcTicks,
+            Silo = value.Silo,
+            Change = value.Change is null ? null : ToSchema(value.Change),
+            FirstReplica = (ulong)value.FirstReplica,
+        };
+
+    private static PlanEvent ToValue(Schema.PlanEvent read) =>
+        new((StepKind)read.Kind.ToCount(), read.Reason)
+        {
+            Time = new(Math.Min(read.Time.ToNumber(), DateTimeOffset.MaxValue.UtcTicks), TimeSpan.Zero),
+            Silo = read.Silo,
+            Change = read.Change is null ? null : ToValue(read.Change),
+            FirstReplica = read.FirstReplica.ToNumber(),
+        };
+
+    private static Schema.GroupAudit ToSchema(GroupAudit value) =>
+        new()
+        {
+            Group = value.Group.ToString(),
+            Outcome = (uint)value.Outcome,
+            Time = (ulong)value.Time.UtcTicks,
+            Detail = value.Detail,
+            Damaged = { value.Damaged.Select(ToSchema) },
+            NextReplica = (ulong)value.NextReplica,
+            Strikes = (uint)value.Strikes,
+            MayBeHarmless = value.MayBeHarmless,
+        };
+
+    private static GroupAudit ToValue(Schema.GroupAudit read) =>
+        new(
+            ToGroup(read.Group),
+            (AuditOutcome)read.Outcome.ToCount(),
+            new(Math.Min(read.Time.ToNumber(), DateTimeOffset.MaxValue.UtcTicks), TimeSpan.Zero)
+        )
+        {
+            Detail = read.Detail,
+            Damaged = [.. read.Damaged.Select(ToReplica)],
+            NextReplica = read.NextReplica.ToNumber(),
+            Strikes = read.Strikes.ToCount(),
+            MayBeHarmless = read.MayBeHarmless,
+        };
 }

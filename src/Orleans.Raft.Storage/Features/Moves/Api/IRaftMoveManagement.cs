@@ -63,8 +63,8 @@ public interface IRaftMoveManagement
     /// required except during a move in, because states that have expired in Raft come back.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>A report that counts the fetched states.</returns>
-    /// <exception cref="RaftException">Raft does not serve, or the other storage lacks the state. Or none is named, and the
-    /// provider has <c>DeleteStateOnClear</c>.</exception>
+    /// <exception cref="RaftException">Raft does not serve, or the other storage lacks the state. Or none is named, and
+    /// the provider has <c>DeleteStateOnClear</c>.</exception>
     Task<RaftMoveReport> FetchAsync(
         RaftStateId? state,
         IProgress<RaftMoveReport>? progress,
@@ -77,8 +77,8 @@ public interface IRaftMoveManagement
     /// acknowledged write. It serves again, and Raft keeps its copies. On the way out, the other storage is no longer kept
     /// up to date.
     /// </summary>
-    /// <exception cref="RaftException">The move is finished, a state differs, or the old storage did not get all changes in
-    /// time. Raft still serves.</exception>
+    /// <exception cref="RaftException">The move is finished, a state differs, or the old storage did not get all
+    /// changes in time. Raft still serves.</exception>
     Task BackAsync(CancellationToken cancellationToken = default);
 
     /// <summary>

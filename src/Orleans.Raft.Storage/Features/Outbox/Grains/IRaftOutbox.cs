@@ -36,8 +36,8 @@ public interface IRaftOutbox
     /// the outbox is full, a stream is not a Raft stream, or state and events exceed
     /// <c>RaftGrainStorageOptions.MaxStateSize</c>.</exception>
     /// <exception cref="OutcomeUnknownException">Both were stored, or neither. The state as it is read next tells which.</exception>
-    /// <exception cref="Orleans.Storage.InconsistentStateException">Nothing was stored, because another activation has changed the
-    /// state, or because this call has not read the state since its last failure.</exception>
+    /// <exception cref="Orleans.Storage.InconsistentStateException">Nothing was stored, because another activation has
+    /// changed the state, or because this call has not read the state since its last failure.</exception>
     /// <exception cref="InvalidOperationException">The grain has not loaded a state with the outbox's name.</exception>
     Task WriteAsync(IEnumerable<RaftOutboxEvent> events, CancellationToken cancellationToken = default) =>
         throw new NotSupportedException($"{GetType()} does not implement {nameof(WriteAsync)}.");

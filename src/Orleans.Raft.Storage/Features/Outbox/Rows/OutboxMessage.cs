@@ -30,8 +30,8 @@ internal enum OutboxMessageKind : byte
     CountingWrite = 7,
 
     /// <summary>
-    /// A command that gives the lane in its key an <see cref="OutboxHead.Excess"/>, if it is oversized for the limit in its
-    /// body (8). From <see cref="Wire.FeatureLevels.OversizedLanes"/> on.
+    /// A command that gives the lane in its key an <see cref="OutboxHead.Excess"/>, if it is oversized for the limit in
+    /// its body (8). From <see cref="Wire.FeatureLevels.OversizedLanes"/> on.
     /// </summary>
     AcceptExcess = 8,
 }

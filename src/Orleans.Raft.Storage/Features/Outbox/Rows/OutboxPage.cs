@@ -3,8 +3,8 @@ using Orleans.Raft.Storage.Rows;
 namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
-/// Some rows of an outbox, all of one moment. Little-endian: <see cref="OutboxMessage.Format"/>, flags (bit 0 last, bit 1
-/// uncounted), the first and the last slot (2 each), and of each row its key and its value (4 + n each).
+/// Some rows of an outbox, all of one moment. Little-endian: <see cref="OutboxMessage.Format"/>, flags (bit 0 last, bit
+/// 1 uncounted), the first and the last slot (2 each), and of each row its key and its value (4 + n each).
 /// </summary>
 /// <param name="Slots">The slots that the group owns. The page has no events of other slots.</param>
 /// <param name="Rows">In the order of their keys.</param>

@@ -11,8 +11,8 @@ namespace Orleans.Raft.Storage.Streams;
 /// <remarks>
 /// Orleans runs one <b>pulling agent</b> for each queue. The agent asks a receiver for what is new, looks up the
 /// subscribers of those streams, opens a cursor for each, and delivers what the cursor gives it. Here the receiver
-/// (<see cref="QueueReader"/>) returns only <see cref="StreamNotice"/>s, and this class follows the cursors to find out what
-/// has been delivered. All members run on the agent's scheduler.
+/// (<see cref="QueueReader"/>) returns only <see cref="StreamNotice"/>s, and this class follows the cursors to find out
+/// what has been delivered. All members run on the agent's scheduler.
 /// </remarks>
 /// <param name="rows">The queue.</param>
 /// <param name="serializer">For the batches.</param>

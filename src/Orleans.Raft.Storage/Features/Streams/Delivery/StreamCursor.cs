@@ -5,8 +5,8 @@ namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>
 /// One subscriber's place in one stream. Orleans moves it on only after it has delivered the current batch, so the cursors
-/// tell what is undelivered. A cursor that keeps up finds its next entry in its <see cref="KnownStream"/>, and one that is
-/// behind finds it in the queue's index.
+/// tell what is undelivered. A cursor that keeps up finds its next entry in its <see cref="KnownStream"/>, and one that
+/// is behind finds it in the queue's index.
 /// </summary>
 /// <param name="cache">Its owner.</param>
 /// <param name="stream">Its stream.</param>

@@ -7,8 +7,9 @@ namespace Orleans.Raft;
 /// service, whose key is the provider's name.
 /// </summary>
 /// <remarks>
-/// Methods throw a <see cref="RaftException"/> if they have changed nothing, and an <see cref="OutcomeUnknownException"/> if
-/// the change may have happened. It is safe to repeat any of them. An id that is malformed is an
+/// Methods throw a <see cref="RaftException"/> if they have changed nothing, and an
+/// <see cref="OutcomeUnknownException"/> if the change may have happened. It is safe to repeat any of them. An id that
+/// is malformed is an
 /// <see cref="ArgumentException"/>.
 /// </remarks>
 public interface IRaftStreamManagement

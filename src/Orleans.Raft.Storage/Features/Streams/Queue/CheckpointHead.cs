@@ -3,8 +3,8 @@ using Orleans.Raft.Storage.Rows;
 namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>
-/// The part of a checkpoint that does not grow (<see cref="CheckpointRows"/>). Stored as its members in this order, each as
-/// 8 bytes, little-endian. Scans begin at its two lower bounds, so that the store need not step over deleted rows.
+/// The part of a checkpoint that does not grow (<see cref="CheckpointRows"/>). Stored as its members in this order,
+/// each as 8 bytes, little-endian. Scans begin at its two lower bounds, so that the store need not step over deleted rows.
 /// </summary>
 /// <param name="Revision">Identifies the changes that have led to this checkpoint.</param>
 /// <param name="Position">Where the next reader begins.</param>

@@ -6,13 +6,14 @@ namespace Orleans.Raft.Storage.Streams;
 /// <remarks>
 /// <para>
 /// A provider spreads its streams over a fixed number of <b>queues</b>, and each queue is one Raft group. A queue is a
-/// sequence of <b>entries</b>, with rising numbers (<see cref="QueueGaps"/>). An entry holds the events of one call to publish. An event's
-/// token is the entry's number and the event's place in it, so it never changes. An index finds a stream's entries.
+/// sequence of <b>entries</b>, with rising numbers (<see cref="QueueGaps"/>). An entry holds the events of one call to
+/// publish. An event's token is the entry's number and the event's place in it, so it never changes. An index finds a
+/// stream's entries.
 /// </para>
 /// <para>
 /// Entries are deleted from the front, once the queue's checkpoint says that they are delivered. The front passes
-/// undelivered ones, and leaves them behind (<see cref="HeldStream"/>). Each stream loses its entries in order, and the queue
-/// remembers the last number that it deleted. That tells a subscriber with an old token whether it has missed
+/// undelivered ones, and leaves them behind (<see cref="HeldStream"/>). Each stream loses its entries in order, and the
+/// queue remembers the last number that it deleted. That tells a subscriber with an old token whether it has missed
 /// something, or whether its stream was merely silent.
 /// </para>
 /// </remarks>
