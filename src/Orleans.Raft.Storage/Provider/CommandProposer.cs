@@ -64,7 +64,7 @@ internal sealed partial class CommandProposer(
         if (command.Expectation.AcceptsAbsence)
         {
             // After a purge, a missing record no longer shows that an attachment in doubt was not stored.
-            command = command with { Fence = followsInDoubt ? inDoubt.FenceOf(state) : router.FenceOf(location) };
+            command = command with { Fence = followsInDoubt ? inDoubt.FenceOf(state) : router.Fences.Of(location) };
         }
 
         GrainAnswer answer;
@@ -105,7 +105,7 @@ internal sealed partial class CommandProposer(
 
         if (answer.Verdict is GrainVerdict.Fenced && !followsInDoubt)
         {
-            router.OnFenced(location, answer.Fence);
+            router.Fences.Learn(location, answer.Fence);
             return await SendAsync(call, command, wait, cancellationToken);
         }
 

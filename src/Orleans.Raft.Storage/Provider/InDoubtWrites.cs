@@ -100,7 +100,7 @@ internal sealed class InDoubtWrites(GroupRouter router)
         // If the read fails from here on, the grain may write again. That write accepts the copy if it accepts the original.
         void Accept(OperationId copy)
         {
-            if (found is null && staged is { FollowsInDoubt: true } && FenceOf(state) != router.FenceOf(location))
+            if (found is null && staged is { FollowsInDoubt: true } && FenceOf(state) != router.Fences.Of(location))
             {
                 return;
             }

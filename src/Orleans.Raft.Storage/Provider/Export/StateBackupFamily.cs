@@ -19,6 +19,9 @@ internal sealed class StateBackupFamily(
     TimeProvider time
 ) : RecordBackupFamily(provider, "states", time)
 {
+    // Not the router's, which grains keep current: an overtaken restore could then revive the states that they have cleared.
+    private readonly KnownFences _approvedFences = new();
+
     /// <inheritdoc/>
     public override string? MoveCall => options.Move is { IsOutward: false } ? nameof(options.MoveFrom) : null;
 
@@ -115,7 +118,10 @@ internal sealed class StateBackupFamily(
         // A backing storage takes one call for each state, so batches would only time out before it.
         if (owners.Family.Catalog.FeatureLevel >= FeatureLevels.Batches && options.BackingStorageName is null)
         {
-            var import = new StateImport(router, options.MaxStateSize, RaftImportMode.RestoreCleared);
+            var import = new StateImport(router, options.MaxStateSize, RaftImportMode.RestoreCleared)
+            {
+                Fences = _approvedFences,
+            };
             states = await StateBatches.InsertAsync(router, import, states, cancellationToken);
         }
 
@@ -133,11 +139,11 @@ internal sealed class StateBackupFamily(
         CancellationToken cancellationToken
     )
     {
-        // The router is this family's own, so batches name only the fences that were approved here.
         var record = restored.Record;
         var import = new StateImport(router, options.MaxStateSize, RaftImportMode.RestoreCleared, IsStrayAsync)
         {
             Terms = restored.Terms,
+            Fences = _approvedFences,
             BeforeReviving = () => approve(null),
         };
         return await import.WriteAsync(record, cancellationToken);

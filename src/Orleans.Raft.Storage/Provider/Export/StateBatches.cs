@@ -36,7 +36,7 @@ internal static class StateBatches
                 import.InsertOf(at, state.Record) with
                 {
                     Terms = state.Terms,
-                    Fence = router.FenceOf(at),
+                    Fence = import.Fences.Of(at),
                 }
             ).Encode();
             var size = StateBatchCommand.SizeOf(write);

@@ -23,6 +23,9 @@ internal sealed class StateImport(
     /// </summary>
     public Func<Task>? BeforeReviving { get; init; }
 
+    /// <summary>The fences that its commands name.</summary>
+    public KnownFences Fences { get; init; } = router.Fences;
+
     /// <summary>The index terms of the state, if the import writes only one.</summary>
     public ReadOnlyMemory<byte> Terms { get; init; }
 
@@ -52,7 +55,7 @@ internal sealed class StateImport(
             GrainAnswer answer;
             try
             {
-                var fence = mode is RaftImportMode.KeepCleared ? 0 : router.FenceOf(location);
+                var fence = mode is RaftImportMode.KeepCleared ? 0 : Fences.Of(location);
                 answer = await router.ProposeAsync(
                     location,
                     (command with { Fence = fence }).Encode(),
@@ -83,7 +86,7 @@ internal sealed class StateImport(
                 case { Verdict: GrainVerdict.Fenced } when mode is RaftImportMode.KeepCleared:
                     return StopsAtPurged ? throw Purged(state) : ImportOutcome.Untraced;
                 case { Verdict: GrainVerdict.Fenced }:
-                    router.OnFenced(location, answer.Fence);
+                    Fences.Learn(location, answer.Fence);
                     break;
                 case { Verdict: GrainVerdict.Conflict } when attempt < ImportRun.MaxAttempts:
                     // The next attempt expects the record that was found, or no record if it was deleted meanwhile.

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Records;
@@ -20,14 +19,14 @@ internal readonly record struct StateLocation(ushort Slot, ushort Groups, byte[]
 /// </summary>
 internal sealed class GroupRouter(string serviceId, string providerName, IRaftGroupFactory factory)
 {
-    private const int MaxFences = 1 << 16;
-
-    private readonly ConcurrentDictionary<(int Group, ulong Kind), ulong> _fences = new();
     private readonly IFamilyCatalog _catalog = SuppliedGroups.Adapt(factory);
     private volatile Family? _family;
 
     // Null until the silo is crowded for the first time.
     private FollowedReads? _followed;
+
+    /// <summary>The fences that the groups have told this silo.</summary>
+    public KnownFences Fences { get; } = new();
 
     /// <summary>Counts the calls of grains; null if nothing does.</summary>
     public BusyStates? Busy { get; init; }
@@ -136,21 +135,6 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
             KeepsTerms = TakesTerms,
         };
 
-    /// <summary>The <see cref="GrainCommand.Fence"/> for a state, as far as its group has told it.</summary>
-    public ulong FenceOf(StateLocation location) =>
-        _fences.GetValueOrDefault((location.Group.Id.Index, RecordKey.KindOf(location.Key)));
-
-    /// <summary>Remembers what a group has answered with <see cref="GrainVerdict.Fenced"/>.</summary>
-    public void OnFenced(StateLocation location, ulong fence)
-    {
-        if (_fences.Count >= MaxFences)
-        {
-            _fences.Clear();
-        }
-
-        _fences[(location.Group.Id.Index, RecordKey.KindOf(location.Key))] = fence;
-    }
-
     /// <summary>Proposes a command to the group that owns its slot by now.</summary>
     /// <exception cref="OutcomeUnknownException">Whether it was applied is not known.</exception>
     /// <exception cref="RaftException">It was not applied, or its answer can't be read.</exception>
@@ -162,14 +146,14 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     {
         while (true)
         {
-            command = command with { Fence = FenceOf(location) };
+            command = command with { Fence = Fences.Of(location) };
             var answer = await ProposeAsync(location, command.Encode(), cancellationToken);
             if (answer.Verdict is not GrainVerdict.Fenced)
             {
                 return answer;
             }
 
-            OnFenced(location, answer.Fence);
+            Fences.Learn(location, answer.Fence);
         }
     }
 
