@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Wire;
 
@@ -116,13 +117,18 @@ internal sealed partial class AdminSilo
         where T : class
     {
         var question = $"{topic} {argument}";
-        var replies = await Task.WhenAll(
-            _others.Others.Select(silo => TryAskAsync(silo, question)).Append(AskSelfAsync(question))
+        var replies = await SiloReplies.AskAllAsync(
+            _others.Others.Append(Local.Silo),
+            silo => TrySendAsync(silo, question),
+            static answer => answer.HasAdmin ? answer.Admin : null
         );
         var answers = replies
-            .Where(reply => reply.Text is not null)
-            .ToDictionary(reply => reply.Silo, reply => JsonSerializer.Deserialize<T>(reply.Text!, AdminJson.Options)!);
-        return (answers, [.. replies.Where(reply => reply.IsSilent).Select(reply => reply.Silo)]);
+            .Where(reply => reply.Kind is ReplyKind.Answered)
+            .ToDictionary(
+                reply => reply.Silo,
+                reply => JsonSerializer.Deserialize<T>(reply.Answer!, AdminJson.Options)!
+            );
+        return (answers, [.. replies.Where(reply => reply.IsMissing).Select(reply => reply.Silo)]);
     }
 
     /// <summary>Asks one silo, which may be this one; null if it does not know the answer.</summary>
@@ -174,33 +180,19 @@ internal sealed partial class AdminSilo
         return answer is null ? null : JsonSerializer.Serialize(answer, AdminJson.Options);
     }
 
-    private async Task<Reply> AskSelfAsync(string question)
+    // A silo without this package is not silent: it replies without a text. This silo's own error reaches the caller.
+    private async Task<PeerAnswer?> TrySendAsync(string silo, string question)
     {
         try
         {
-            var asking = Task.Run(() => Answer(question));
+            var asking = silo == Local.Silo ? Task.Run(() => Answer(question)) : _others.AskAsync(silo, question);
             asking.Ignore();
-            return new(Local.Silo, await asking.WaitAsync(AnswerTimeout, Time));
+            return await asking.WaitAsync(AnswerTimeout, Time) is { } text ? new PeerAnswer { Admin = text } : null;
         }
-        catch (TimeoutException exception)
-        {
-            LogSilent(Logger, exception, Local.Silo);
-            return new(Local.Silo, null, IsSilent: true);
-        }
-    }
-
-    private async Task<Reply> TryAskAsync(string silo, string question)
-    {
-        try
-        {
-            var asking = _others.AskAsync(silo, question);
-            asking.Ignore();
-            return new(silo, await asking.WaitAsync(AnswerTimeout, Time));
-        }
-        catch (Exception exception)
+        catch (Exception exception) when (silo != Local.Silo || exception is TimeoutException)
         {
             LogSilent(Logger, exception, silo);
-            return new(silo, null, IsSilent: true);
+            return new PeerAnswer { Failure = exception.Message };
         }
     }
 
@@ -210,9 +202,6 @@ internal sealed partial class AdminSilo
         Message = "The silo {Silo} did not answer the console"
     )]
     private static partial void LogSilent(ILogger logger, Exception exception, string silo);
-
-    // A silo without this package is not silent: it replies without a text.
-    private sealed record Reply(string Silo, string? Text, bool IsSilent = false);
 }
 
 /// <summary>What one <see cref="AdminSilo"/> asks another. The names are sent between silos and must not change.</summary>

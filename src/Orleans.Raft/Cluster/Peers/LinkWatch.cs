@@ -173,12 +173,12 @@ internal sealed partial class LinkWatch(
         var found = Array.FindIndex(answers, static answer => answer is { HasClockTicks: true });
 
         // A silo of release 0.2.0 refuses the request, which also shows that the link works.
+        var reply = SiloReplies.Of(peer, await direct, static answer => answer.HasClockTicks ? answer : null);
         Note(
             peer,
-            await direct is { Failure.Length: > 0 } failed
-            && !failed.Failure.EndsWith(ReplicaRequests.Unsupported, StringComparison.Ordinal)
+            reply is { Kind: ReplyKind.Failed, Failure.Length: > 0 }
                 ? new Probe(
-                    failed.Failure,
+                    reply.Failure,
                     found < 0 ? null : witnesses[found],
                     IsCut: found >= 0 && _failed.GetValueOrDefault(peer) is { Witness: not null }
                 )
