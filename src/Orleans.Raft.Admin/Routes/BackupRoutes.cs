@@ -52,7 +52,7 @@ internal sealed class BackupRoutes : IAdminRoutes
         {
             IsEnabled = true,
             silo.ServiceId,
-            silo.Opened.Catalog.Current?.Cluster,
+            silo.Catalog?.Cluster,
             Place = service.Sink?.ToString(),
             IntervalSeconds = silo.Options.Interval?.TotalSeconds,
             silo.Options.Keep,

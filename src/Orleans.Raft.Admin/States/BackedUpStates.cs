@@ -34,10 +34,7 @@ internal sealed class BackedUpStates(IServiceProvider services, StateChoice choi
         var reader = new PartReader(source, "Searching", parts.Sum(static part => part.Bytes), progress);
         foreach (var part in parts)
         {
-            await SearchAsync(
-                part,
-                chain.ReadAsync(part, reader, silo.Keys, silo.Local.DataDirectory, cancellationToken)
-            );
+            await SearchAsync(part, chain.ReadAsync(part, reader, silo.Keys, silo.DataDirectory, cancellationToken));
         }
 
         try

@@ -9,9 +9,9 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// This silo's Raft, on which all features stand. It opens, renews and closes the <see cref="RaftSilo"/>, and offers its
-/// groups, the catalog, the time and the replicas that lead here. It needs no running Orleans silo: it reaches the other
-/// silos through <see cref="ISiloLinks"/>, and <see cref="RaftHost"/> tells it when to take each step.
+/// This silo's Raft. It opens, renews and closes the <see cref="RaftSilo"/>. Only Hosting, Admin and Testing use it;
+/// features see it through <see cref="IFeatureHost"/>. It needs no running Orleans silo: it reaches the other silos
+/// through <see cref="ISiloLinks"/>, and <see cref="RaftHost"/> tells it when to take each step.
 /// </summary>
 internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
 {

@@ -4,7 +4,6 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft;
-using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Runtime.Hosting;
@@ -53,9 +52,7 @@ public static class RaftServiceCollectionExtensions
         services.AddTransient<ISiloLinks, EndpointPeers>();
         services.AddSingleton<RemainingEngine>();
         services.AddSingleton<LocalRaft>();
-        services.AddSingleton<OpenedSilo>(static provider =>
-            () => provider.GetRequiredService<LocalRaft>() is { IsOpen: true } raft ? raft.Opened : null
-        );
+        services.AddFeatureHost();
         services.AddSingleton<RaftHost>();
         services.AddSingleton<IRaftGroupFactory>(provider => provider.GetRequiredService<LocalRaft>().Groups);
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
@@ -150,6 +147,16 @@ public static class RaftServiceCollectionExtensions
                 options.WellKnownTypeAliases.TryAdd(error.FullName!, error);
             }
         });
+    }
+
+    private static void AddFeatureHost(this IServiceCollection services)
+    {
+        services.AddSingleton<FeatureHost>();
+        services.AddSingleton<IFeatureHost>(static provider => provider.GetRequiredService<FeatureHost>());
+        services.AddSingleton<IBackupHost>(static provider => provider.GetRequiredService<FeatureHost>());
+        services.AddSingleton<OpenedHost>(static provider =>
+            () => provider.GetRequiredService<IFeatureHost>() is { IsOpen: true } host ? host : null
+        );
     }
 
     private static object Make<TStateMachine>(IServiceProvider provider, GroupOrigin origin) =>

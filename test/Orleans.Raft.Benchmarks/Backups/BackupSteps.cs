@@ -88,7 +88,7 @@ internal sealed class BackupSteps(IServiceProvider services) : IWorkerSteps
         );
         foreach (var group in await new BackupGroups(Silo).ListAsync(default))
         {
-            await Silo.Local.Groups.Get(group).ProposeAsync(command, default);
+            await Silo.Groups.Get(group).ProposeAsync(command, default);
         }
     }
 

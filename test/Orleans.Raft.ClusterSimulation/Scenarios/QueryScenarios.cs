@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Storage;
 using Xunit;
 
@@ -94,7 +95,10 @@ internal static class QueryScenarios
     {
         var cluster = await StartAsync(world, silos: 4, groups: 1);
         var (reader, spare) = FindFollowerAndSpare(cluster);
-        var (reads, replica) = (new Hosting.JointReads(reader.Local), reader.Local.Opened.Groups.ReplicaOf(OnlyGroup)!);
+        var (reads, replica) = (
+            new Hosting.JointReads(reader.Services.GetRequiredService<IFeatureHost>()),
+            reader.Local.Opened.Groups.ReplicaOf(OnlyGroup)!
+        );
         var (seen, answers) = (new HashSet<string>(), new List<Task<string?[]>>());
         reader.Machine.Disk.States!.AsideTime = Seconds(1);
         var move = spare.Process.CallAsync(() =>

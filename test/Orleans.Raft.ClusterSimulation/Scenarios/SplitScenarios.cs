@@ -227,7 +227,7 @@ internal static class SplitScenarios
         await silos.WriteAllAsync(0, States, "x");
         var (process, silo) = (silos[0].Process, silos[0].Services.GetRequiredService<BackupSilo>());
         var groups = new BackupGroups(silo);
-        var barrier = new BackupBarrier(silo.Opened.Peers, () => silo.Running, silo.Time);
+        var barrier = silo.Host.NewBarrier();
 
         var before = await process.CallAsync(() => groups.ListAsync(default));
         await SplitAsync(silos, 0);

@@ -20,7 +20,7 @@ internal sealed partial class EvictionGate(
     IOptions<ClusterMembershipOptions> membership,
     OrleansConnections connections,
     ILogger<EvictionGate> logger,
-    OpenedSilo? storage = null,
+    OpenedHost? storage = null,
     IHostEnvironment? environment = null
 )
 {
@@ -148,7 +148,7 @@ internal sealed partial class EvictionGate(
         watched.Contact = watched.Contact.After(
             node.Time.GetElapsedTime(watched.LookedAt, now),
             connections.AreKnown ? connections.SilenceOf(silo) : null,
-            hasWitness: storage?.Invoke()?.Links.IsCut(name) is true,
+            hasWitness: storage?.Invoke()?.Peers.IsCut(name) is true,
             hearsVoters
         );
         watched.LookedAt = now;
@@ -169,7 +169,7 @@ internal sealed partial class EvictionGate(
             [
                 .. from one in _silos where one.Value.Contact.Silence > Overdue select one.Key.ToParsableString(),
             ],
-            Groups = storage?.Invoke()?.Catalog.Current is { } catalog
+            Groups = storage?.Invoke()?.Catalog is { } catalog
                 ? CatalogGroups
                     .Placements(catalog)
                     .Select(static group => group.Staying().Select(static replica => replica.Silo).ToArray())

@@ -17,13 +17,13 @@ internal sealed class BackupGroups(BackupSilo silo)
         var groups = new List<RaftGroupId>();
         foreach (var name in silo.Families.Select(static family => family.Name))
         {
-            var family = await silo.Local.Groups.FindFamilyAsync(name, cancellationToken);
+            var family = await silo.Groups.FindFamilyAsync(name, cancellationToken);
             var indexes = Enumerable.Range(0, family.Count).ToList();
 
             // A new group that owns nothing yet need not have a leader.
             foreach (var (split, target) in family.Unfinished)
             {
-                var source = silo.Local.Groups.GetGroup(name, split.Source);
+                var source = silo.Groups.GetGroup(name, split.Source);
                 var status = await source.ReadAsync(SplitCodec.Status, RaftReadOptions.Linearizable, cancellationToken);
                 if (SplitCodec.TryRead(SplitAnswer.Parser, status)?.Owns(split.Slots.First) is true)
                 {
@@ -42,9 +42,9 @@ internal sealed class BackupGroups(BackupSilo silo)
     public async Task<string?> WhyIncompleteAsync(RaftGroupId[] groups, Guid mark, CancellationToken cancellationToken)
     {
         var query = SplitCodec.Encode(new SplitQuery { View = ByteString.CopyFrom(mark.ToByteArray()) });
-        foreach (var marked in groups.Where(id => silo.Local.HasSlots(id.Name)).GroupBy(static id => id.Name))
+        foreach (var marked in groups.Where(id => silo.Host.HasSlots(id.Name)).GroupBy(static id => id.Name))
         {
-            var first = (await silo.Local.Groups.FindFamilyAsync(marked.Key, cancellationToken)).Groups;
+            var first = (await silo.Groups.FindFamilyAsync(marked.Key, cancellationToken)).Groups;
             var slots = 0;
             await Parallel.ForEachAsync(marked, cancellationToken, async (id, stopping) =>
             {
@@ -63,7 +63,7 @@ internal sealed class BackupGroups(BackupSilo silo)
 
     /// <summary>Reads a group's view at a mark.</summary>
     public MarkedGroup Open(RaftGroupId id, Guid mark, uint? since = null, bool isElsewhere = false, int slots = 1) =>
-        new(silo.Local.Groups.Get(id), mark, silo.Time)
+        new(silo.Groups.Get(id), mark, silo.Time)
         {
             Since = since,
             IsElsewhere = isElsewhere,

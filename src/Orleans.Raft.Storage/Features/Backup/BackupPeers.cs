@@ -35,56 +35,46 @@ internal sealed class BackupPeers(BackupSilo silo)
     private static readonly TimeSpan ApplyLimit = TimeSpan.FromSeconds(5);
 
     // Earlier releases have no increments, and don't know the requests about them.
-    private bool KnowChains => silo.Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.Increments;
+    private bool KnowChains => silo.Catalog?.FeatureLevel >= FeatureLevels.Increments;
 
-    /// <summary>Asks all running silos. The answer of a silo without Raft is null.</summary>
-    public Task<(string Silo, PeerAnswer? Answer)[]> AskAllAsync(BackupRequest request, TimeSpan? timeout = null) =>
-        Task.WhenAll(silo.Running.Select(async other => (other, await AskAsync(other, request, timeout))));
+    /// <summary>Asks all running silos.</summary>
+    public Task<SiloReply<BackupAnswer>[]> AskAllAsync(BackupRequest request, TimeSpan? timeout = null) =>
+        AskAllAsync(silo.Peers.Running, request, timeout);
 
     /// <summary>Whether a silo is still at a backup or restore; null if it does not answer and may be alive.</summary>
     public async Task<bool?> IsRunningAsync(string other, Guid run) =>
         await AskAsync(other, new BackupRequest { Kind = Kind.Describe }) switch
         {
-            null => false,
-            { Backup: { } answer } => answer.Runs.Contains(run.ToBytes()),
-            _ => silo.IsGone(other) ? false : null,
+            { Kind: ReplyKind.NotInstalled } => false,
+            { Answer: { } answer } => answer.Runs.Contains(run.ToBytes()),
+            _ => silo.Peers.IsGone(other) ? false : null,
         };
 
     /// <summary>Makes all running silos act on a version of the catalog. Returns null, or which silo has not.</summary>
     public async Task<string?> FollowAsync(long version) =>
         (await AskAllAsync(new BackupRequest { Kind = Kind.Follow, Number = version }, WorkTimeout))
-            .Where(static one => one.Answer is { Backup: null })
-            .Select(static one =>
-                $"the silo {one.Silo} has not confirmed the restore: {one.Answer!.Failure.TrimEnd('.')}"
-            )
+            .Where(static one => one.IsMissing)
+            .Select(static one => $"the silo {one.Silo} has not confirmed the restore: {one.Reason}")
             .FirstOrDefault();
 
     /// <summary>The backups of each running silo that has a sink or does not answer, beginning with this silo.</summary>
     public async Task<SiloBackups[]> ListAsync() =>
         [
             .. (await AskAllAsync(new BackupRequest { Kind = Kind.List }, ListTimeout))
-                .Where(static one => one.Answer is { Backup: null or { HasData: true } })
+                .Where(static one => one is { IsMissing: true } or { Answer.HasData: true })
                 .Select(static one =>
-                    one.Answer!.Backup is { } listed
+                    one.Answer is { } listed
                         ? JsonSerializer.Deserialize<SiloBackups>(listed.Data.Span, JsonSerializerOptions.Web)!
-                        : new SiloBackups(one.Silo, null, [], one.Answer.Failure)
+                        : new SiloBackups(one.Silo, null, [], one.Failure)
                 ),
         ];
 
     /// <summary>A silo that is writing or restoring a backup; null if none says so.</summary>
     public async Task<string?> FindUserAsync(Guid backup) =>
         (await AskAllAsync(new BackupRequest { Kind = Kind.Describe }))
-            .Where(one => one.Answer?.Backup?.Runs.Contains(backup.ToBytes()) is true)
+            .Where(one => one.Answer?.Runs.Contains(backup.ToBytes()) is true)
             .Select(static one => one.Silo)
             .FirstOrDefault();
-
-    /// <summary>The running silos that do not confirm that they have an <see cref="IBackupFamily.MoveCall"/>.</summary>
-    public async Task<string[]> FindWithoutAsync(string moveCall) =>
-        [
-            .. (await AskAllAsync(new BackupRequest { Kind = Kind.Describe }))
-                .Where(one => one.Answer?.Backup?.MoveCalls.Contains(moveCall) is not true)
-                .Select(static one => one.Silo),
-        ];
 
     /// <summary>The sink that has a backup: this silo's own if possible.</summary>
     /// <inheritdoc cref="LocateAsync"/>
@@ -236,27 +226,26 @@ internal sealed class BackupPeers(BackupSilo silo)
         var traces = silo.Sink is { } sink
             ? await BackupTrace.ReadAllAsync(sink, time, isThorough, cancellationToken)
             : [];
-        var others = KnowChains ? silo.Running.Where(other => other != silo.Name) : [];
+        var others = KnowChains ? silo.Peers.Running.Where(other => other != silo.Name) : [];
         var request = new BackupRequest
         {
             Kind = Kind.At,
             Number = time.UtcTicks,
             File = isThorough ? WithThoroughTraces : WithTraces,
         };
-        foreach (
-            var (other, answer) in await Task.WhenAll(
-                others.Select(async one => (one, await AskAsync(one, request, WorkTimeout)))
-            )
-        )
+        foreach (var reply in await AskAllAsync(others, request, WorkTimeout))
         {
-            traces.AddRange(
-                answer?.Backup is { HasData: true } found ? TracesIn(found.Data)
-                : answer is not { Backup: null } || silo.IsGone(other) ? []
-                : throw new RaftUnavailableException(
-                    $"The silo {other} may have a newer backup, and could not look: {answer.Failure.TrimEnd('.')}. Try again, "
+            if (reply.Answer is { HasData: true } found)
+            {
+                traces.AddRange(TracesIn(found.Data));
+            }
+            else if (reply.IsMissing && !silo.Peers.IsGone(reply.Silo))
+            {
+                throw new RaftUnavailableException(
+                    $"The silo {reply.Silo} may have a newer backup, and could not look: {reply.Reason}. Try again, "
                         + "or name the backups' place with --from."
-                )
-            );
+                );
+            }
         }
 
         // A folder that is gone leaves no trace in its place if it was the last one of its chain.
@@ -299,19 +288,19 @@ internal sealed class BackupPeers(BackupSilo silo)
     private async Task<BackupAnswer> FollowHereAsync(long version, CancellationToken cancellationToken)
     {
         // A silo without a catalog serves no grain, and gets a newer one first.
-        if (silo.Opened.Record.Genesis is null)
+        if (!silo.Host.HasJoined)
         {
             return new BackupAnswer();
         }
 
         // With the commit index on disk, the silo knows of the restore after a restart even before an election.
-        if (silo.Opened.Groups.ReplicaOf(CatalogGroups.MetaId) is { } replica)
+        if (silo.Host.ControlReplica is { } replica)
         {
             await silo.WaitAsync(() => replica.HasApplied(version), ApplyLimit, cancellationToken);
             replica.PostStoreCommit();
         }
 
-        if (!(silo.Opened.Catalog.Current?.Version >= version))
+        if (!(silo.Catalog?.Version >= version))
         {
             await silo.Ledger.ReadAsync(cancellationToken);
         }
@@ -329,9 +318,7 @@ internal sealed class BackupPeers(BackupSilo silo)
     }
 
     private bool HasNoWrites() =>
-        silo.Opened.Groups.All.All(group =>
-            group.Client.WaitingCount == 0 || silo.Families.All(family => family.Name != group.Descriptor.Id.Name)
-        );
+        !silo.Host.AwaitedGroups.Any(group => silo.Families.Any(family => family.Name == group.Name));
 
     private async Task<BackupAnswer> ListHereAsync(CancellationToken cancellationToken)
     {
@@ -371,8 +358,14 @@ internal sealed class BackupPeers(BackupSilo silo)
         return new BackupAnswer();
     }
 
-    private Task<PeerAnswer?> AskAsync(string other, BackupRequest request, TimeSpan? timeout = null) =>
-        silo.Opened.Peers.AskAsync(other, new PeerRequest { Backup = request }, timeout);
+    private Task<SiloReply<BackupAnswer>> AskAsync(string other, BackupRequest request, TimeSpan? timeout = null) =>
+        silo.Peers.AskAsync(other, new PeerRequest { Backup = request }, static answer => answer.Backup, timeout);
+
+    private Task<SiloReply<BackupAnswer>[]> AskAllAsync(
+        IEnumerable<string> asked,
+        BackupRequest request,
+        TimeSpan? timeout
+    ) => silo.Peers.AskAllAsync(asked, new PeerRequest { Backup = request }, static answer => answer.Backup, timeout);
 
     private async Task<BackupAnswer> RequireAsync(
         string other,
@@ -381,10 +374,10 @@ internal sealed class BackupPeers(BackupSilo silo)
     )
     {
         // The request reports a failure as its answer, so it leaves no exception behind if the wait is cancelled.
-        var answer = await AskAsync(other, request, WorkTimeout).WaitAsync(cancellationToken);
-        return answer?.Backup
+        var reply = await AskAsync(other, request, WorkTimeout).WaitAsync(cancellationToken);
+        return reply.Answer
             ?? throw new RaftUnavailableException(
-                $"The silo {other}, which has the backup '{request.Backup}', failed: {answer?.Failure.TrimEnd('.')}."
+                $"The silo {other}, which has the backup '{request.Backup}', failed: {reply.Reason}."
             );
     }
 

@@ -28,7 +28,7 @@ internal sealed class BackupRun(
     // Half of what a stop waits for, which leaves time to clean up.
     private static readonly TimeSpan FinishLimit = TimeSpan.FromSeconds(3);
 
-    private readonly BackupBarrier _barrier = new(silo.Opened.Peers, () => silo.Running, silo.Time);
+    private readonly BackupBarrier _barrier = silo.Host.NewBarrier();
     private readonly BackupGroups _owners = new(silo);
 
     // All groups, in the order in which they are written, and how many are finished.
@@ -166,12 +166,12 @@ internal sealed class BackupRun(
     // own groups.
     private async Task RequireUnknownElsewhereAsync(string[] leftOut)
     {
-        foreach (var (other, answer) in leftOut.Length == 0 ? [] : await peers.AskAllAsync(new BackupRequest()))
+        foreach (var reply in leftOut.Length == 0 ? [] : await peers.AskAllAsync(new BackupRequest()))
         {
-            if (answer?.Backup?.Families.FirstOrDefault(family => leftOut.Contains(family)) is { } missing)
+            if (reply.Answer?.Families.FirstOrDefault(family => leftOut.Contains(family)) is { } missing)
             {
                 throw new RaftException(
-                    $"The backup would lack '{missing}', which {other} has and {silo.Name} does not. Register the same "
+                    $"The backup would lack '{missing}', which {reply.Silo} has and {silo.Name} does not. Register the same "
                         + "Raft grain storage providers and reminders on all silos."
                 );
             }
@@ -364,7 +364,7 @@ internal sealed class BackupRun(
         }
 
         var (records, largest) = await producing;
-        var isBelow = silo.Opened.Catalog.Current?.FeatureLevel < family.FeatureLevel;
+        var isBelow = silo.Catalog?.FeatureLevel < family.FeatureLevel;
         return part with
         {
             FeatureLevel = records == 0 || isBelow ? 0 : family.FeatureLevel,
@@ -383,7 +383,7 @@ internal sealed class BackupRun(
         CancellationToken cancellationToken
     )
     {
-        var slots = silo.Local.Groups.Find(family.Name)?.Slots() ?? [];
+        var slots = silo.Groups.Find(family.Name)?.Slots() ?? [];
         MarkedGroup[] groups =
         [
             .. _groups

@@ -9,7 +9,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Clai
 
     // Null if backups are to get no increments, or some silos don't know them yet.
     private TimeSpan? IncrementInterval =>
-        Silo.Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.Increments ? Silo.Options.IncrementInterval : null;
+        Silo.Catalog?.FeatureLevel >= FeatureLevels.Increments ? Silo.Options.IncrementInterval : null;
 
     protected override BackupClaim? ClaimOf(BackupNotes notes) => notes.Claim;
 

@@ -32,7 +32,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     /// <summary>How current the backups are; null while this silo has no catalog.</summary>
     /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
     public BackupCondition? Condition =>
-        silo.Opened.Catalog.Current is null
+        silo.Catalog is null
             ? null
             : BackupSchedule.Judge(
                 silo.Ledger.Known,
@@ -89,7 +89,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
     {
-        silo.Local.Answers.Set(PeerRequest.QuestionOneofCase.Backup, async request => new PeerAnswer
+        silo.Peers.Answer(PeerRequest.QuestionOneofCase.Backup, async request => new PeerAnswer
         {
             Backup = await Peers.AnswerAsync(request.Backup),
         });
@@ -334,11 +334,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             : copies;
         var notes = await silo.Ledger.ReadAsync(cancellationToken);
         var now = silo.Time.GetUtcNow();
-        foreach (
-            var backup in copies.Where(one =>
-                one.Problem is null && one.Cluster == silo.Opened.Catalog.Current?.Cluster
-            )
-        )
+        foreach (var backup in copies.Where(one => one.Problem is null && one.Cluster == silo.Catalog?.Cluster))
         {
             // An operator may give up the intact marks of a damaged chain. The schedule keeps them.
             if (
@@ -359,7 +355,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     // If the backup was the last good one, the newest other one of this cluster takes its place.
     private async Task ForgetAsync(string name, bool isDamaged)
     {
-        var cluster = silo.Opened.Catalog.Current?.Cluster;
+        var cluster = silo.Catalog?.Cluster;
         var own = (await Peers.ListAsync()).SelectMany(place => place.Backups).Where(one => one.Cluster == cluster);
         await NoteAsync(name, notes =>
             notes.IsBeyondChain(name)
@@ -425,7 +421,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
 
     private IEnumerable<Measurement<double>> MeasureIncrements()
     {
-        if (silo.Options.IncrementInterval is { } interval && silo.Opened.Catalog.Current is not null)
+        if (silo.Options.IncrementInterval is { } interval && silo.Catalog is not null)
         {
             var chain = silo.Ledger.Known.ChainOrNone;
             var uptime = silo.Time.GetElapsedTime(_started);
@@ -436,7 +432,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     }
 
     private IEnumerable<Measurement<double>> MeasureDamage() =>
-        silo.Opened.Catalog.Current is null ? [] : [new(silo.Ledger.Known.Faults.Count())];
+        silo.Catalog is null ? [] : [new(silo.Ledger.Known.Faults.Count())];
 
     // Without a backup the age is huge, so that an alert on it fires.
     private IEnumerable<Measurement<double>> MeasureAge() =>

@@ -3,23 +3,32 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
-using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>What the parts of a silo's backup service have in common.</summary>
-internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, SiloDirectory members, BackupLedger ledger)
+internal sealed class BackupSilo(IServiceProvider services, IFeatureHost raft, IBackupHost host, BackupLedger ledger)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
     private static readonly Backoff Jitter = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1));
 
     public IServiceProvider Services => services;
 
-    public LocalRaft Local => raft;
+    public IBackupHost Host => host;
 
-    public RaftSilo Opened => raft.Opened;
+    /// <inheritdoc cref="IFeatureHost.Catalog"/>
+    public Catalog? Catalog => raft.Catalog;
+
+    public RaftGroupFactory Groups => raft.Groups;
+
+    public FeaturePeers Peers => raft.Peers;
+
+    public Pacer Pacer => raft.Pacer;
+
+    public string DataDirectory => raft.DataDirectory;
 
     public string Name => raft.Silo;
 
@@ -36,7 +45,7 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
     public string ServiceId => services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
 
     /// <summary>The cluster's identity; empty while this silo has no catalog.</summary>
-    public Guid Cluster => Opened.Catalog.Current?.Cluster ?? Guid.Empty;
+    public Guid Cluster => Catalog?.Cluster ?? Guid.Empty;
 
     /// <summary>The claims, backups and restores that this silo is running, each with the id of what it works on.</summary>
     public ConcurrentDictionary<Guid, Guid> Runs { get; } = new();
@@ -55,11 +64,9 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
                 .OrderBy(static family => family.Name, StringComparer.Ordinal),
         ];
 
-    /// <inheritdoc cref="SiloDirectory.RunningFrom"/>
-    public IEnumerable<string> Running => members.RunningFrom(Name);
-
-    /// <summary>Whether membership no longer shows a silo as living.</summary>
-    public bool IsGone(string silo) => members.IsGone(silo);
+    /// <summary>This silo's replicas that lead a group of one of the <see cref="Families"/>.</summary>
+    public IEnumerable<Replica> Leaders =>
+        raft.Leaders.Where(leader => Families.Any(family => family.Name == leader.Group.Name));
 
     /// <exception cref="RaftException">This silo has no sink.</exception>
     public IRaftBackupSink RequireSink() =>
@@ -73,8 +80,8 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
     /// <summary>Waits for the feature level of backups, which a new cluster reaches within moments.</summary>
     /// <exception cref="RaftException">The cluster does not have it.</exception>
     public async Task<Catalog> RequireLevelAsync(CancellationToken cancellationToken) =>
-        await ledger.ReachesLevelAsync(FeatureLevels.Backups, cancellationToken) ? Opened.Catalog.Current!
-        : Opened.Catalog.Current is null
+        await ledger.ReachesLevelAsync(FeatureLevels.Backups, cancellationToken) ? Catalog!
+        : Catalog is null
             ? throw new RaftUnavailableException($"The silo {Name} has not joined its cluster yet. Try again.")
         : throw new RaftException(
             "Backups of the whole cluster need this release on all silos. Upgrade the others, or remove those that are "

@@ -61,7 +61,7 @@ internal abstract class ClaimScheduler(BackupSilo silo, BackupPeers peers)
         var last = ClaimOf(known);
         _seen = last == _seen.Claim ? _seen : (last, silo.Time.GetTimestamp());
         if (
-            silo.Opened.Catalog.Current is not { FeatureLevel: >= FeatureLevels.Backups }
+            silo.Catalog is not { FeatureLevel: >= FeatureLevels.Backups }
             || silo.Ledger.WhyClosed is not null
             || !IsDue(known, now)
             || (last?.Ended > now && MustWaitBehind(last, now - LastMarkOf(known)))
@@ -78,7 +78,7 @@ internal abstract class ClaimScheduler(BackupSilo silo, BackupPeers peers)
     // once. If this silo did the same, their backups would displace all earlier ones. So it only fills gaps.
     private bool MustWaitBehind(BackupClaim last, TimeSpan? sinceMark) =>
         last.Silo != silo.Name
-        && !silo.IsGone(last.Silo)
+        && !silo.Peers.IsGone(last.Silo)
         && (
             last.Failure is null
                 ? silo.Time.GetElapsedTime(_seen.Since) < 2 * Interval

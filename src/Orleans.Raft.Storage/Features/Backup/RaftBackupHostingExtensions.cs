@@ -86,7 +86,7 @@ public static class RaftBackupHostingExtensions
         services.AddSingleton<ConfiguredStore>();
         services.AddTransient<IConfigurationValidator, RaftBackupOptionsValidator>();
         services.AddSingleton(static provider => new ClusterLedger(
-            provider.GetRequiredService<LocalRaft>(),
+            provider.GetRequiredService<IFeatureHost>(),
             provider.GetRequiredService<IOptions<RaftBackupOptions>>().Value.WaitForRestore
         ));
         services.AddSingleton<BackupLedger>().AddSingleton<BackupSilo>().AddSingleton<BackupService>();

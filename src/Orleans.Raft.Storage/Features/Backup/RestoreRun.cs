@@ -141,7 +141,7 @@ internal sealed class RestoreRun(
         {
             throw Refused(
                 $"The backup needs feature level {newest.FeatureLevel} for '{newest.Name}', and this cluster has "
-                    + $"{silo.Opened.Catalog.Current?.FeatureLevel}. Start all its silos with the release that wrote the "
+                    + $"{silo.Catalog?.FeatureLevel}. Start all its silos with the release that wrote the "
                     + "backup, or a later one."
             );
         }
@@ -285,7 +285,7 @@ internal sealed class RestoreRun(
 
         var reader = new PartReader(sink, "Restoring", backup.Bytes, progress: null);
         return await new RestoreWriter(silo, _run, backup, progress).WriteAsync(
-            part => chain.ReadAsync(part, reader, silo.Keys, silo.Local.DataDirectory, cancellationToken),
+            part => chain.ReadAsync(part, reader, silo.Keys, silo.DataDirectory, cancellationToken),
             cancellationToken
         );
     }

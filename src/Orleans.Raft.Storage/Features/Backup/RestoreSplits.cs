@@ -24,7 +24,7 @@ internal sealed class RestoreSplits(BackupSilo silo, IProgress<RaftBackupProgres
     public async Task RunAsync(BackupChain chain, RaftBackup backup, CancellationToken cancellationToken)
     {
         if (
-            await silo.Opened.Survey.ObserveAsync(cancellationToken)
+            await silo.Host.ObserveAsync(cancellationToken)
             is not
             (var catalog, { Settings: { Mode: AutopilotMode.On } settings })
         )
@@ -33,7 +33,7 @@ internal sealed class RestoreSplits(BackupSilo silo, IProgress<RaftBackupProgres
         }
 
         var holders = catalog.Silos.Count(static one => Holders.Includes(one) && !one.IsDead);
-        foreach (var part in backup.Parts.Where(part => silo.Local.HasSlots(part.Name)))
+        foreach (var part in backup.Parts.Where(part => silo.Host.HasSlots(part.Name)))
         {
             // Not the sum, since increments repeat the same states, and groups never merge.
             var bytes = chain.PartsOf(part).Max(static one => one.Part.Bytes);
@@ -61,7 +61,7 @@ internal sealed class RestoreSplits(BackupSilo silo, IProgress<RaftBackupProgres
             var count = family.Count;
             foreach (var index in due.Where(index => !family.IsSplitting(index)).Take(MaxAtOnce))
             {
-                count = 1 + (await silo.Opened.Splits.RequestAsync(new(name, index), cancellationToken)).Index;
+                count = 1 + (await silo.Host.SplitAsync(new(name, index), cancellationToken)).Index;
             }
 
             if (
@@ -76,6 +76,6 @@ internal sealed class RestoreSplits(BackupSilo silo, IProgress<RaftBackupProgres
             }
         }
 
-        CatalogFamily? Find() => silo.Opened.Catalog.Current?.FamilyOf(name);
+        CatalogFamily? Find() => silo.Catalog?.FamilyOf(name);
     }
 }

@@ -147,7 +147,7 @@ internal sealed class RestoreWriter(
 
     private string ReadHistory()
     {
-        var catalog = silo.Opened.Catalog.Current
+        var catalog = silo.Catalog
             ?? throw new RaftUnavailableException(
                 $"The silo {silo.Name} is rejoining its cluster. Run the restore again."
             );

@@ -1,4 +1,3 @@
-using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Wire;
 
@@ -8,7 +7,7 @@ namespace Orleans.Raft.Storage.Expiry;
 /// The switch that stops all expiry in the cluster (docs/internals/safety.md#expiry-pause). It is stored in the
 /// catalog, beside the note of the last restore, which pauses expiry by its mere presence.
 /// </summary>
-internal sealed class ExpiryPause(LocalRaft raft, ClusterLedger ledger, ExpiryPeers peers)
+internal sealed class ExpiryPause(IFeatureHost raft, ClusterLedger ledger, ExpiryPeers peers)
 {
     // A new cluster reaches its feature level just after its start.
     private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(5);
@@ -21,7 +20,7 @@ internal sealed class ExpiryPause(LocalRaft raft, ClusterLedger ledger, ExpiryPe
     public string? Reason => raft.IsOpen ? ledger.Known.WhyExpiryPaused() : null;
 
     /// <summary>Whether the cluster has reached the feature level of expiry.</summary>
-    public bool IsSupported => raft.IsOpen && raft.Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.Indexes;
+    public bool IsSupported => raft.IsOpen && raft.Catalog?.FeatureLevel >= FeatureLevels.Indexes;
 
     /// <summary>Whether states may be deleted now.</summary>
     /// <exception cref="RaftException">The catalog could not be read.</exception>

@@ -7,12 +7,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>What expiry asks other silos, both ends: their times, their active grains, and to follow a pause.</summary>
-internal sealed class ExpiryPeers(
-    LocalRaft raft,
-    SiloDirectory members,
-    ClusterLedger ledger,
-    ILocalActivations activations
-)
+internal sealed class ExpiryPeers(IFeatureHost raft, ClusterLedger ledger, ILocalActivations activations)
 {
     // Enough to outvote three wrong clocks. More would only add messages in a large cluster.
     private const int MaxClocks = 7;
@@ -22,7 +17,7 @@ internal sealed class ExpiryPeers(
     /// <summary>Asks the silos that make up the cluster's clock, which are the same for every silo.</summary>
     public ClockPoll PollClocks()
     {
-        if (!raft.IsOpen || raft.Opened.Catalog.Current is not { } catalog)
+        if (!raft.IsOpen || raft.Catalog is not { } catalog)
         {
             return new ClockPoll([], Majority: 1);
         }
@@ -31,7 +26,7 @@ internal sealed class ExpiryPeers(
         [
             .. catalog
                 .Silos.Select(static binding => binding.Silo)
-                .Where(silo => silo == raft.Silo || !members.IsGone(silo))
+                .Where(silo => silo == raft.Silo || !raft.Peers.IsGone(silo))
                 .Distinct(StringComparer.Ordinal)
                 .Order(StringComparer.Ordinal)
                 .Take(MaxClocks),
@@ -88,29 +83,28 @@ internal sealed class ExpiryPeers(
         return answer;
     }
 
-    private async Task<DateTimeOffset?> AskClockAsync(string silo) =>
-        await raft.Opened.Peers.AskAsync(silo, new PeerRequest { Clock = true }) is { HasClockTicks: true } answer
-            ? new DateTimeOffset(answer.ClockTicks, TimeSpan.Zero)
-            : null;
+    private static DateTimeOffset? ClockIn(PeerAnswer answer) =>
+        answer.HasClockTicks ? new DateTimeOffset(answer.ClockTicks, TimeSpan.Zero) : null;
 
-    private Task<ExpiryAnswer[]> AskAllAsync(ExpiryRequest request, TimeSpan? timeout)
+    private async Task<DateTimeOffset?> AskClockAsync(string silo) =>
+        (await raft.Peers.AskAsync(silo, new PeerRequest { Clock = true }, ClockIn)).Answer;
+
+    private async Task<ExpiryAnswer[]> AskAllAsync(ExpiryRequest request, TimeSpan? timeout)
     {
         // A silo that is joining has no grains yet, and one that is leaving still has.
-        var silos = members
-            .Members.Where(static member => member.Value.Status is not (SiloStatus.Joining or SiloStatus.Dead))
+        var silos = raft
+            .Peers.Members.Where(static member => member.Value.Status is not (SiloStatus.Joining or SiloStatus.Dead))
             .Select(static member => member.Key)
             .Union([raft.Silo], StringComparer.Ordinal);
-        return Task.WhenAll(silos.Select(AskAsync));
-
-        async Task<ExpiryAnswer> AskAsync(string silo) =>
-            await raft.Opened.Peers.AskAsync(silo, new PeerRequest { Expiry = request }, timeout) switch
-            {
-                // It runs without Raft, so none of its grains has such a state.
-                null => new ExpiryAnswer(),
-                { Expiry: { } answer } => answer,
-                var failed => throw new RaftUnavailableException(
-                    $"The silo {silo} did not answer: {failed.Failure.TrimEnd('.')}."
-                ),
-            };
+        var replies = await raft.Peers.AskAllAsync(
+            silos,
+            new() { Expiry = request },
+            static one => one.Expiry,
+            timeout
+        );
+        return Array.ConvertAll(replies, static reply => reply.IsMissing
+                ? throw new RaftUnavailableException($"The silo {reply.Silo} did not answer: {reply.Reason}.")
+                // A silo without Raft has no grain with such a state.
+                : reply.Answer ?? new ExpiryAnswer());
     }
 }

@@ -14,7 +14,7 @@ namespace Orleans.Raft.Storage.Expiry;
 /// Runs a <see cref="GroupSweep"/> for each expiry in each group that this silo leads. A sweep reads only local rows
 /// until something is due, so idle groups keep sleeping.
 /// </summary>
-internal sealed partial class ExpirySweeper(IServiceProvider services, LocalRaft raft)
+internal sealed partial class ExpirySweeper(IServiceProvider services, IFeatureHost raft)
     : ILifecycleParticipant<ISiloLifecycle>
 {
     // With these, a silo has at most 1,024 deletions under way, which is enough to fill the groups' batches.
@@ -33,7 +33,7 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, LocalRaft
     public void Participate(ISiloLifecycle observer)
     {
         var peers = services.GetRequiredService<ExpiryPeers>();
-        raft.Answers.Set(PeerRequest.QuestionOneofCase.Expiry, async request => new PeerAnswer
+        raft.Peers.Answer(PeerRequest.QuestionOneofCase.Expiry, async request => new PeerAnswer
         {
             Expiry = await peers.AnswerAsync(request.Expiry),
         });
@@ -91,7 +91,7 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, LocalRaft
                         expiry,
                         replica,
                         raft.Groups.GetGroup(replica.Group.Name, replica.Group.Index),
-                        raft.Opened.Pacer
+                        raft.Pacer
                     );
             }
         }

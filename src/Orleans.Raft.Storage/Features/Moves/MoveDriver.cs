@@ -54,7 +54,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     public Task RunAsync(CancellationToken stopping) =>
         RoundLoop.RunAsync(Interval, move.Time, DriveAsync, Fail, stopping);
 
-    private bool Drives(MoveNote note) => move.Local.IsOpen && move.Local.Opened.Control.IsLeader && move.Note == note;
+    private bool Drives(MoveNote note) => move.IsDriver && move.Note == note;
 
     private async Task DriveAsync(CancellationToken stopping)
     {
@@ -213,7 +213,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     {
         var began = move.Time.GetTimestamp();
         var visit = await move.Transfer.CopyBehindAsync(gate, id, type, cancellationToken);
-        await RestAsync(move.Local.Opened.Pacer, visit, move.Time.GetElapsedTime(began), cancellationToken);
+        await RestAsync(move.Pacer, visit, move.Time.GetElapsedTime(began), cancellationToken);
         return visit;
     }
 

@@ -61,7 +61,7 @@ internal sealed class MoveHost
             Find(services, name) is { } host
                 ? !host.Move.Note.IsWhole
                 : ClusterLedger.Of(services) is { } ledger
-                    && services.GetRequiredService<LocalRaft>().IsOpen
+                    && services.GetRequiredService<IFeatureHost>().IsOpen
                     && ledger.Known.MoveOf(name) is { IsWhole: false }
         )
         {
@@ -172,7 +172,8 @@ internal sealed class MoveHost
                 return;
             }
 
-            host.Move.Local.Answers.Set(PeerRequest.QuestionOneofCase.Move, request => AnswerAsync(services, request));
+            var peers = services.GetRequiredService<IFeatureHost>().Peers;
+            peers.Answer(PeerRequest.QuestionOneofCase.Move, request => AnswerAsync(services, request));
 
             // Grains wait for a switch from their silo's start on, and until its stop has deactivated them.
             var work = new BackgroundWork(host.Move.Time);

@@ -264,8 +264,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             _ => CatchUpLimit,
         };
 
-    private static bool AwaitsInserts((string Silo, MoveActivity? Activity, string Failure)[] silos) =>
-        silos.Any(static one => one.Activity?.AwaitedInserts > 0);
+    private static bool AwaitsInserts(MoveReply[] silos) => silos.Any(static one => one.Activity?.AwaitedInserts > 0);
 
     private Task<int> CountAsync(byte table, CancellationToken cancellationToken) =>
         move.Groups.CountAsync(table, RaftMoveStatus.MaxCount, cancellationToken);
@@ -473,7 +472,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     {
         // A leader without the move would never end the switch.
         var silos = await peers.HurryAsync();
-        if (Array.Find(silos, static one => MovePeers.IsUndeclared(one.Failure)).Failure is { } failure)
+        if (Array.Find(silos, static one => one.IsUndeclared)?.Failure is { } failure)
         {
             throw Refused($"The switch cannot begin, because {failure}. Deploy the same configuration to all silos.");
         }

@@ -120,7 +120,7 @@ internal sealed partial class MoveMirror(ProviderMove move)
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        foreach (var replica in move.Local.Leaders.Where(one => one.Group.Name == move.Provider))
+        foreach (var replica in move.Leaders)
         {
             ReadOnlyMemory<byte> from = (byte[])[MoveRows.Pending];
             while (!from.IsEmpty && replica.IsLeader)

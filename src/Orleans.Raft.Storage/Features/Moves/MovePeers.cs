@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Wire;
 
@@ -27,19 +27,36 @@ internal sealed record MoveActivity(
     int AwaitedInserts
 );
 
+/// <summary>What one silo has said about a move.</summary>
+/// <param name="Silo">The silo.</param>
+/// <param name="Activity">What it does for the move; null if it has not told any.</param>
+/// <param name="Failure">Why it has not, as a clause.</param>
+internal sealed record MoveReply(string Silo, MoveActivity? Activity, string Failure)
+{
+    /// <summary>Whether the silo is known to run without the move.</summary>
+    public bool IsUndeclared { get; private init; }
+
+    public static MoveReply Of(SiloReply<string> reply) =>
+        reply switch
+        {
+            { Answer: [_, ..] json } => new(
+                reply.Silo,
+                JsonSerializer.Deserialize<MoveActivity>(json, JsonSerializerOptions.Web),
+                ""
+            ),
+            { IsMissing: true } => new(reply.Silo, null, $"the silo {reply.Silo} does not answer: {reply.Reason}"),
+            _ => new(reply.Silo, null, $"the silo {reply.Silo} does not declare the move") { IsUndeclared = true },
+        };
+}
+
 /// <summary>Asks the running silos about a move.</summary>
-internal sealed class MovePeers(string provider, IServiceProvider services)
+internal sealed class MovePeers(string provider, FeaturePeers peers)
 {
     /// <summary>How long a silo has to answer.</summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(4);
 
-    private const string Undeclared = "does not declare the move";
-
-    /// <summary>Whether a failure of <see cref="AskAsync()"/> is that of a silo which runs without the move.</summary>
-    public static bool IsUndeclared(string failure) => failure.EndsWith(Undeclared, StringComparison.Ordinal);
-
     /// <summary>Each silo's activity, or why it has not told any.</summary>
-    public Task<(string Silo, MoveActivity? Activity, string Failure)[]> AskAsync() => AskAsync(new(provider));
+    public Task<MoveReply[]> AskAsync() => AskAsync(new(provider));
 
     /// <summary>Tells the silos that the note has changed. One that misses this learns it from the catalog.</summary>
     public void Announce() => AskAsync(new(provider, Follows: true)).Ignore();
@@ -54,25 +71,17 @@ internal sealed class MovePeers(string provider, IServiceProvider services)
     public Task AwaitETagsAsync() => AskAsync(new(provider, Follows: true, Checks: true));
 
     /// <summary>Like <see cref="AskAsync()"/>, and each silo's mirror begins its next round without a rest.</summary>
-    public Task<(string Silo, MoveActivity? Activity, string Failure)[]> HurryAsync() =>
-        AskAsync(new(provider, Hurries: true));
+    public Task<MoveReply[]> HurryAsync() => AskAsync(new(provider, Hurries: true));
 
-    private Task<(string Silo, MoveActivity? Activity, string Failure)[]> AskAsync(MoveQuestion question)
+    private async Task<MoveReply[]> AskAsync(MoveQuestion question)
     {
-        var text = JsonSerializer.Serialize(question, JsonSerializerOptions.Web);
-        var local = services.GetRequiredService<LocalRaft>();
-        return Task.WhenAll(services.GetRequiredService<SiloDirectory>().RunningFrom(local.Silo).Select(AskOneAsync));
-
-        async Task<(string, MoveActivity?, string)> AskOneAsync(string silo) =>
-            await local.Opened.Peers.AskAsync(silo, new PeerRequest { Move = text }, Timeout) switch
-            {
-                { Move: [_, ..] answer } => (
-                    silo,
-                    JsonSerializer.Deserialize<MoveActivity>(answer, JsonSerializerOptions.Web),
-                    ""
-                ),
-                null or { HasMove: true } => (silo, null, $"the silo {silo} {Undeclared}"),
-                var failed => (silo, null, $"the silo {silo} does not answer: {failed.Failure.TrimEnd('.')}"),
-            };
+        var request = new PeerRequest { Move = JsonSerializer.Serialize(question, JsonSerializerOptions.Web) };
+        var replies = await peers.AskAllAsync(
+            peers.Running,
+            request,
+            static one => one.HasMove ? one.Move : null,
+            Timeout
+        );
+        return Array.ConvertAll(replies, MoveReply.Of);
     }
 }

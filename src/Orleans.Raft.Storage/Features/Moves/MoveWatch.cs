@@ -50,7 +50,7 @@ internal sealed partial class MoveWatch(ProviderMove move)
             ),
         };
 
-    private RaftStateId Row => move.Other.RowOf($"silo-{move.Local.Silo}");
+    private RaftStateId Row => move.Other.RowOf($"silo-{move.Silo}");
 
     public void OnMirrored() => Volatile.Write(ref _hasMirrored, true);
 
@@ -82,7 +82,7 @@ internal sealed partial class MoveWatch(ProviderMove move)
     private async Task RunRoundAsync(CancellationToken cancellationToken)
     {
         var note = move.Note;
-        var leads = move.Local.IsOpen && move.Local.Opened.Control.IsLeader;
+        var leads = move.IsDriver;
         if (note is { Epoch: 0, Phase: RaftMovePhase.InOther } && !_isRecorded)
         {
             _isRecorded = await move.TryRecordAsync(cancellationToken);

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.States;
@@ -38,6 +38,7 @@ internal sealed class ProviderMove
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly IServiceProvider _services;
+    private readonly IFeatureHost _host;
     private Task _refresh = Task.CompletedTask;
     private volatile bool _isKnownEmpty;
     private StorageProbe? _probe;
@@ -55,7 +56,7 @@ internal sealed class ProviderMove
         Declared = options.Move!;
         _services = services;
         (Router, Serializers, Foreign) = parts;
-        Local = services.GetRequiredService<LocalRaft>();
+        _host = services.GetRequiredService<IFeatureHost>();
         Ledger = services.GetRequiredService<ClusterLedger>();
         Logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(LogCategories.Moves);
         var other = services.GetRequiredKeyedService<IGrainStorage>(Declared.OtherProvider);
@@ -98,14 +99,26 @@ internal sealed class ProviderMove
 
     public StateTransfer Transfer { get; }
 
-    public LocalRaft Local { get; }
+    /// <summary>This silo's name.</summary>
+    public string Silo => _host.Silo;
 
-    public MovePeers Peers => field ??= new(Provider, _services);
+    /// <summary>Whether this silo is the one that carries the phases out.</summary>
+    public bool IsDriver => _host.LeadsControlGroup;
 
-    public TimeProvider Time => Local.Time;
+    /// <summary>The provider's groups; null while they do not exist.</summary>
+    public CatalogFamily? Family => _host.Catalog?.FamilyOf(Provider);
+
+    /// <summary>This silo's replicas that lead one of those groups.</summary>
+    public IEnumerable<Replica> Leaders => _host.Leaders.Where(one => one.Group.Name == Provider);
+
+    public Pacer Pacer => _host.Pacer;
+
+    public MovePeers Peers => field ??= new(Provider, _host.Peers);
+
+    public TimeProvider Time => _host.Time;
 
     /// <summary>The note as this silo knows it. Before the first move, the declaration says which storage serves.</summary>
-    public MoveNote Note => NoteIn(Local.IsOpen ? Ledger.Known : new());
+    public MoveNote Note => NoteIn(_host.IsOpen ? Ledger.Known : new());
 
     /// <summary>Whether <see cref="RequireEmptyAsync"/> has passed on this silo.</summary>
     public bool IsKnownEmpty => _isKnownEmpty;
@@ -117,7 +130,10 @@ internal sealed class ProviderMove
 
     /// <summary>Yields to callers after the work on one state, which began at a timestamp.</summary>
     public Task RestAsync(long began, Func<bool>? isUrgent, CancellationToken cancellationToken) =>
-        Local.Opened.Pacer.RestAsync(Time.GetElapsedTime(began), StateWeight, isUrgent, cancellationToken);
+        Pacer.RestAsync(Time.GetElapsedTime(began), StateWeight, isUrgent, cancellationToken);
+
+    /// <summary>Notes a failed call of a grain, for the health check.</summary>
+    public void OnFailed(TimeSpan waited, string error) => _host.Groups.OnFailed(Provider, waited, error);
 
     public void CountOpenCalls(int change) => Interlocked.Add(ref _openCalls, change);
 
@@ -153,10 +169,10 @@ internal sealed class ProviderMove
     public async Task<bool> TryRecordAsync(CancellationToken cancellationToken)
     {
         if (
-            !Local.IsOpen
+            !_host.IsOpen
             || !Ledger.HasLevel(FeatureLevels.WatchedMoves)
             || Ledger.WhyClosed is not null
-            || Local.Opened.Catalog.Current?.FamilyOf(Provider) is not { } family
+            || Family is not { } family
         )
         {
             return false;
@@ -259,7 +275,7 @@ internal sealed class ProviderMove
             return listed;
         }
 
-        var probe = LazyInitializer.EnsureInitialized(ref _probe, () => new(this, $"rules-{Local.Silo}"));
+        var probe = LazyInitializer.EnsureInitialized(ref _probe, () => new(this, $"rules-{Silo}"));
         var folding = await probe.FindFoldingAsync(cancellationToken);
         return folding.RowOf(id) == folding.RowOf(listed)
             ? id

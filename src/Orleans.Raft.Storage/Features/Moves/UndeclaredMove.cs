@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
-using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
@@ -19,7 +18,7 @@ internal sealed class UndeclaredMove(string provider, IServiceProvider services)
     {
         if (
             ClusterLedger.Of(services) is { } ledger
-            && services.GetRequiredService<LocalRaft>() is { IsOpen: true } local
+            && services.GetRequiredService<IFeatureHost>() is { IsOpen: true } local
             && ledger.Known.MoveOf(provider)
                 is ({ Phase: not RaftMovePhase.InRaft } or { IsAbandoned: true, IsSettled: false })
                     and var note
@@ -75,8 +74,8 @@ internal sealed class UndeclaredMove(string provider, IServiceProvider services)
                 "The move is under way. Declare it again, and finish it or go back.",
             _ when !ledger.HasLevel(FeatureLevels.WatchedMoves) =>
                 $"This needs feature level {FeatureLevels.WatchedMoves}. Finish the upgrade of the cluster.",
-            _ => (await new MovePeers(provider, services).AskAsync())
-                .Where(static one => !MovePeers.IsUndeclared(one.Failure))
+            _ => (await new MovePeers(provider, services.GetRequiredService<IFeatureHost>().Peers).AskAsync())
+                .Where(static one => !one.IsUndeclared)
                 .Select(static one =>
                     $"The silo {one.Silo} may still use the other storage. Remove the move from all silos."
                 )

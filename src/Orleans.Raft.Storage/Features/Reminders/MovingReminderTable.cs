@@ -15,9 +15,8 @@ internal sealed partial class MovingReminderTable(
     IReminderTable source,
     IReminderTable target,
     RaftReminderCatalog catalog,
-    BackupSilo silo,
+    IFeatureHost host,
     ClusterLedger ledger,
-    BackupPeers peers,
     ILogger<MovingReminderTable> logger
 ) : IReminderTable, IDisposable
 {
@@ -81,7 +80,7 @@ internal sealed partial class MovingReminderTable(
             _move ??= Task.Run(MoveAsync);
         }
 
-        await _move.WaitAsync(WaitLimit, silo.Time);
+        await _move.WaitAsync(WaitLimit, host.Time);
         return target;
     }
 
@@ -100,17 +99,17 @@ internal sealed partial class MovingReminderTable(
                     return;
                 }
 
-                var isLeader = silo.Opened.Control.IsLeader;
+                var isLeader = host.LeadsControlGroup;
                 await (
                     isLeader || pauses % QuietPauses == QuietPauses - 1 ? RequireAllMoveAsync() : Task.CompletedTask
                 );
                 await (isLeader ? CopyAsync(note, goal, stopping) : Task.CompletedTask);
-                await Task.Delay(Pauses.After(pauses), silo.Time, stopping);
+                await Task.Delay(Pauses.After(pauses), host.Time, stopping);
             }
             catch (Exception exception) when (!stopping.IsCancellationRequested)
             {
                 LogNotMoved(exception);
-                await Task.Delay(PauseAfterFailure, silo.Time, stopping);
+                await Task.Delay(PauseAfterFailure, host.Time, stopping);
             }
         }
     }
@@ -118,7 +117,7 @@ internal sealed partial class MovingReminderTable(
     // A silo of the former deployment still changes the old table.
     private async Task RequireAllMoveAsync()
     {
-        if (await peers.FindWithoutAsync(Call) is [_, ..] others)
+        if (await DeclaredMoves.FindWithoutAsync(host, Call) is [_, ..] others)
         {
             throw new RaftException(
                 $"The reminders are copied only when all running silos have {Call}, which {string.Join(", ", others)} "

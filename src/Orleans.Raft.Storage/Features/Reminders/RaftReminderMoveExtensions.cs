@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.Reminders;
 
@@ -58,9 +57,8 @@ public static class RaftReminderMoveExtensions
                 tables[isOutward ? 1 : 0],
                 tables[isOutward ? 0 : 1],
                 (RaftReminderCatalog)provider.GetRequiredService<IRaftReminderCatalog>(),
-                provider.GetRequiredService<BackupSilo>(),
+                provider.GetRequiredService<IFeatureHost>(),
                 provider.GetRequiredService<ClusterLedger>(),
-                provider.GetRequiredService<BackupService>().Peers,
                 provider.GetRequiredService<ILogger<MovingReminderTable>>()
             );
         });

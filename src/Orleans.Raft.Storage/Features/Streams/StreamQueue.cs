@@ -1,4 +1,3 @@
-using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
@@ -11,11 +10,11 @@ internal sealed class StreamQueue
     private const long MaxReserve = 64 << 20;
 
     private readonly RowFamily _family;
-    private readonly LocalRaft _raft;
+    private readonly IFeatureHost _raft;
     private readonly QueueLimits _limits;
     private readonly Func<int> _featureLevel;
 
-    public StreamQueue(RowFamily family, LocalRaft raft, int index, QueueLimits limits, Func<int> featureLevel)
+    public StreamQueue(RowFamily family, IFeatureHost raft, int index, QueueLimits limits, Func<int> featureLevel)
     {
         _family = family;
         _raft = raft;

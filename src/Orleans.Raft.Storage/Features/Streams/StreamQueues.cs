@@ -1,5 +1,4 @@
 using Orleans.Configuration;
-using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Streams;
 
@@ -10,7 +9,7 @@ internal sealed class StreamQueues(
     string name,
     RaftStreamOptions options,
     RowFamily family,
-    LocalRaft raft,
+    IFeatureHost raft,
     TimeProvider time
 )
 {

@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Provider;
 internal static class BackingFactory
 {
     /// <summary>Creates the state machine, with a backing storage if the options name one.</summary>
-    public static object CreateMachine(
+    public static IStoredStateMachine CreateMachine(
         IServiceProvider services,
         string name,
         RaftGrainStorageOptions options,
@@ -37,7 +37,12 @@ internal static class BackingFactory
             time,
             logger
         );
-        var others = new GroupPayloadSource(serviceId, name, origin, services.GetRequiredService<LocalRaft>().Groups);
+        var others = new GroupPayloadSource(
+            serviceId,
+            name,
+            origin,
+            services.GetRequiredService<IFeatureHost>().Groups
+        );
         return new BackedStateMachine(
             origin,
             rows,

@@ -28,7 +28,7 @@ internal static class IndexRegistration
             new IndexBuilder(
                 Get<IndexGroups>(provider),
                 Get<LocalIndexes>(provider),
-                provider.GetRequiredService<LocalRaft>(),
+                provider.GetRequiredService<IFeatureHost>(),
                 provider.GetSummarizedLog<IndexBuilder>()
             )
         );
@@ -37,12 +37,12 @@ internal static class IndexRegistration
                 Get<IndexGroups>(provider),
                 Get<LocalIndexes>(provider),
                 CreatePeers(provider, name)!,
-                provider.GetRequiredService<LocalRaft>(),
+                provider.GetRequiredService<IFeatureHost>(),
                 provider.GetSummarizedLog<IndexBuilder>()
             )
         );
         services.TryAddKeyedSingleton(name, (provider, _) =>
-            new SiloPages(name, provider.GetRequiredService<LocalRaft>())
+            new SiloPages(name, provider.GetRequiredService<IFeatureHost>())
         );
         services.TryAddKeyedSingleton<IIndexReader>(name, (provider, _) => new IndexReader(
                 Get<IndexGroups>(provider),
@@ -111,16 +111,16 @@ internal static class IndexRegistration
             if (IsOfCluster(services))
             {
                 services
-                    .GetRequiredService<LocalRaft>()
-                    .Answers.Set(PeerRequest.QuestionOneofCase.IndexPages, AnswerAsync);
+                    .GetRequiredService<IFeatureHost>()
+                    .Peers.Answer(PeerRequest.QuestionOneofCase.IndexPages, AnswerAsync);
             }
 
             if (HasBuilder(services, name))
             {
                 services.GetRequiredKeyedService<IndexBuilder>(name).Participate(observer);
                 services
-                    .GetRequiredService<LocalRaft>()
-                    .Answers.Set(PeerRequest.QuestionOneofCase.Index, request =>
+                    .GetRequiredService<IFeatureHost>()
+                    .Peers.Answer(PeerRequest.QuestionOneofCase.Index, request =>
                         Task.FromResult(new PeerAnswer { DeclaresIndex = Declares(request.Index) })
                     );
             }

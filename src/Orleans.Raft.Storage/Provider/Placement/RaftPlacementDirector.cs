@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
-using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.States;
 using Orleans.Runtime.Placement;
 
@@ -14,8 +13,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// called and nothing is waited for.
 /// </summary>
 internal sealed class RaftPlacementDirector(
-    LocalRaft raft,
-    SiloDirectory silos,
+    IFeatureHost raft,
     IClusterManifestProvider manifests,
     IOptions<ClusterOptions> cluster,
     IServiceProvider services
@@ -60,7 +58,7 @@ internal sealed class RaftPlacementDirector(
 
     private async Task<SiloAddress?> LeaderSiloAsync(RaftPlacement placement, GrainId grain)
     {
-        if (!raft.Finder.TryGet(placement.ProviderName, out _))
+        if (raft.Groups.Find(placement.ProviderName) is null)
         {
             return null;
         }
@@ -70,7 +68,7 @@ internal sealed class RaftPlacementDirector(
         return
             raft.TryFind(location.Group.Id, out var runtime)
             && runtime.Descriptor.SiloOf(runtime.Client.Leader) is { } silo
-            ? silos.FindActive(silo)
+            ? raft.Peers.FindActive(silo)
             : null;
     }
 }

@@ -15,7 +15,7 @@ namespace Orleans.Raft.Storage.Provider;
 internal sealed partial class TombstonePurger(
     string provider,
     IOptionsMonitor<RaftGrainStorageOptions> monitor,
-    LocalRaft raft,
+    IFeatureHost raft,
     ILogger<TombstonePurger> logger
 ) : ILifecycleParticipant<ISiloLifecycle>
 {
@@ -67,7 +67,7 @@ internal sealed partial class TombstonePurger(
 
     private async Task PurgeAsync(TimeSpan retention, CancellationToken stopping)
     {
-        if (!raft.IsOpen || !(raft.Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.Purges))
+        if (!raft.IsOpen || !(raft.Catalog?.FeatureLevel >= FeatureLevels.Purges))
         {
             return;
         }
@@ -76,7 +76,7 @@ internal sealed partial class TombstonePurger(
         await RunStepsAsync(
             raft.Leaders.Where(one => one.Group.Name == provider),
             async replica => replica.IsLeader && await TryStepAsync(replica, retention, stopping),
-            raft.Opened.Pacer,
+            raft.Pacer,
             raft.Time,
             stopping
         );

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
@@ -26,10 +25,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
     }
 
     // A provider whose groups do not exist yet has no states.
-    private bool MayHideStates =>
-        !move.IsKnownEmpty
-        && move.Note.Epoch == 0
-        && move.Local.Opened.Catalog.Current?.FamilyOf(move.Provider) is not null;
+    private bool MayHideStates => !move.IsKnownEmpty && move.Note.Epoch == 0 && move.Family is not null;
 
     /// <inheritdoc/>
     public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
@@ -90,11 +86,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
             move.Refresh();
             if (!await deadline.TryPauseAsync(Pauses.After(pauses), cancellationToken))
             {
-                move.Local.OnFailed(
-                    move.Provider,
-                    PauseLimit,
-                    $"neither it nor '{move.Other.Name}' serves its states."
-                );
+                move.OnFailed(PauseLimit, $"neither it nor '{move.Other.Name}' serves its states.");
                 throw new RaftUnavailableException(
                     $"State {call.Id}: neither '{move.Other.Name}' nor '{move.Provider}' has served it within "
                         + $"{PauseLimit}. Nothing was done. "
@@ -145,7 +137,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
             // Its message may have keys, or a connection string.
             var error =
                 $"its states are in '{move.Other.Name}', and a call there has thrown {exception.GetType().Name}.";
-            move.Local.OnFailed(move.Provider, move.Time.GetElapsedTime(began), error);
+            move.OnFailed(move.Time.GetElapsedTime(began), error);
             throw;
         }
         finally

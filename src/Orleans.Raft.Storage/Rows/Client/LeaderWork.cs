@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Rows;
 internal sealed partial class LeaderWork(
     RowFamily family,
     TimeSpan interval,
-    LocalRaft raft,
+    IFeatureHost raft,
     ILogger<LeaderWork> logger
 ) : ILifecycleParticipant<ISiloLifecycle>
 {

@@ -4,7 +4,8 @@ using Orleans.Raft.Hosting;
 namespace Orleans.Raft.Storage.Notes;
 
 /// <summary>The ledger for the features that have no sections of their own.</summary>
-internal sealed class ClusterLedger(LocalRaft raft, bool waitsForRestore) : Ledger<ClusterNotes>(raft, waitsForRestore)
+internal sealed class ClusterLedger(IFeatureHost raft, bool waitsForRestore)
+    : Ledger<ClusterNotes>(raft, waitsForRestore)
 {
     /// <summary>The silo's ledger; null where a test supplies the groups, and there is no catalog.</summary>
     public static ClusterLedger? Of(IServiceProvider services) =>

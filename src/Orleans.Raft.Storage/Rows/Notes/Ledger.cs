@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Notes;
 /// Reads and changes the <see cref="ClusterNotes"/> in the catalog, and tells providers whether grains may use them
 /// (docs/internals/safety.md#restoring).
 /// </summary>
-internal abstract class Ledger<TNotes>(LocalRaft raft, bool waitsForRestore) : IServiceGate
+internal abstract class Ledger<TNotes>(IFeatureHost raft, bool waitsForRestore) : IServiceGate
     where TNotes : ClusterNotes
 {
     private const int MaxAttempts = 20;
@@ -27,7 +27,7 @@ internal abstract class Ledger<TNotes>(LocalRaft raft, bool waitsForRestore) : I
         {
             // After a renewal of its directory, the silo serves grains for a moment without a catalog.
             var parsed = _parsed;
-            var catalog = raft.Opened.Catalog.Current;
+            var catalog = raft.Catalog;
             return
                 catalog is null
                 || (ReferenceEquals(catalog.BackupNotes, parsed.Text) && catalog.Dropped == parsed.Dropped)
@@ -69,20 +69,20 @@ internal abstract class Ledger<TNotes>(LocalRaft raft, bool waitsForRestore) : I
             .After(LevelLimit, raft.Time)
             .UntilAsync(() => HasLevel(level), PollInterval, cancellationToken);
 
-    public bool HasLevel(int level) => raft.Opened.Catalog.Current?.FeatureLevel >= level;
+    public bool HasLevel(int level) => raft.Catalog?.FeatureLevel >= level;
 
     /// <summary>The first note of a family's move.</summary>
     /// <exception cref="RaftUnavailableException">The family's groups do not exist yet.</exception>
     public MoveNote BeginMove(string family, RaftMovePhase phase, long epoch, bool isOutward) =>
         new(phase, epoch, epoch, isOutward)
         {
-            Incarnation = raft.Opened.Catalog.Current?.FamilyOf(family)?.Incarnation
+            Incarnation = raft.Catalog?.FamilyOf(family)?.Incarnation
                 ?? throw new RaftUnavailableException($"The groups of '{family}' do not exist yet. Try again."),
         };
 
     /// <summary>The notes as decided by now.</summary>
     public async Task<TNotes> ReadAsync(CancellationToken cancellationToken) =>
-        Learn(await raft.Opened.Control.ReadAsync(cancellationToken));
+        NotesOf(await raft.ReadCatalogAsync(cancellationToken));
 
     /// <summary>Changes the notes atomically, and returns them with the catalog's version.</summary>
     /// <param name="change">Computes the new notes. It is applied until it changes nothing, so it must recognize its own
@@ -98,7 +98,7 @@ internal abstract class Ledger<TNotes>(LocalRaft raft, bool waitsForRestore) : I
         {
             try
             {
-                if (await raft.Opened.Control.TryChangeAsync(PlanAsync, cancellationToken) is ({ } unchanged, _))
+                if (await raft.TryChangeCatalogAsync(PlanAsync, cancellationToken) is ({ } unchanged, _))
                 {
                     return unchanged;
                 }
@@ -115,7 +115,7 @@ internal abstract class Ledger<TNotes>(LocalRaft raft, bool waitsForRestore) : I
 
         ValueTask<CatalogPlan<(TNotes, long)?>> PlanAsync(Catalog catalog)
         {
-            var notes = Learn(catalog);
+            var notes = NotesOf(catalog);
             var next = change(notes);
             return new(
                 // The notes hold lists, which records compare by reference.
@@ -136,12 +136,6 @@ internal abstract class Ledger<TNotes>(LocalRaft raft, bool waitsForRestore) : I
                 .Moves?.Where(move => !CatalogDrops.Has(catalog.Dropped, new(move.Key, move.Value.Incarnation, 0)))
                 .ToDictionary(),
         };
-    }
-
-    private TNotes Learn(Catalog catalog)
-    {
-        raft.Opened.Catalog.Take(catalog);
-        return NotesOf(catalog);
     }
 
     private sealed record Parsed(string Text, ImmutableArray<DroppedFamily> Dropped, TNotes Notes);

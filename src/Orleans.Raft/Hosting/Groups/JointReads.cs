@@ -20,7 +20,7 @@ namespace Orleans.Raft.Hosting;
 /// </para>
 /// </remarks>
 /// <param name="raft">The silo.</param>
-internal sealed class JointReads(LocalRaft raft)
+internal sealed class JointReads(IFeatureHost raft)
 {
     // Further reads go to their groups one by one, which reject them in an overload.
     private const int MaxOpen = 256;

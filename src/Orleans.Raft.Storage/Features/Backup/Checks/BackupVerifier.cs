@@ -52,7 +52,7 @@ internal sealed class BackupVerifier(
             try
             {
                 await verify(
-                    new PacedSink(silo.RequireSink(), silo.Opened.Pacer),
+                    new PacedSink(silo.RequireSink(), silo.Pacer),
                     name,
                     kept.Keys is null ? null : silo.Keys,
                     stopping

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Orleans.Raft.Cluster;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Backup;
@@ -150,7 +149,7 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupClai
             var asked = (groups[index], chain.Round, chain.Kept);
             if (!_raised.TryGetValue(asked, out kept[index]))
             {
-                var answer = await silo.Local.Groups.Get(groups[index]).ProposeAtOnceAsync(command, stopping);
+                var answer = await silo.Groups.Get(groups[index]).ProposeAtOnceAsync(command, stopping);
                 kept[index] = _raised[asked] = ChangeCodec.ReadAnswer(answer).Rounds.Kept;
             }
         });
@@ -171,7 +170,7 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupClai
 
     private ChainHistory HistoryNow() =>
         ChainHistory.Of(
-            silo.Opened.Catalog.Current!,
+            silo.Catalog!,
             silo.Families.Select(static one => one.Name).Except(_elsewhere),
             silo.Keys.Encrypts
         );

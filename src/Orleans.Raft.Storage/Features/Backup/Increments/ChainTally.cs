@@ -96,7 +96,7 @@ internal sealed class ChainTally(BackupSilo silo, CancellationToken stopping) : 
             Forget();
         }
 
-        _keys ??= new(silo.Local.DataDirectory);
+        _keys ??= new(silo.DataDirectory);
         var reader = new PartReader(sink, "Counting", 0, progress: null);
         foreach (var link in links)
         {
@@ -111,10 +111,7 @@ internal sealed class ChainTally(BackupSilo silo, CancellationToken stopping) : 
                 await foreach (var record in reader.ReadRecordsAsync(link, part, silo.Keys, stopping))
                 {
                     change += _keys.Set(record, family);
-                    if (
-                        ++read % RecordsBetweenLooks == 0
-                        && silo.Opened.Shared.Store.GetStatus().Shortage is { } shortage
-                    )
+                    if (++read % RecordsBetweenLooks == 0 && silo.Host.Shortage is { } shortage)
                     {
                         throw new IOException($"The table of keys gives way to the log, because {shortage}.");
                     }

@@ -142,7 +142,7 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
         try
         {
             return await sink.FindAsync(name, cancellationToken) is { Problem: null } found ? found
-                : previous.Silo == Silo.Name || Silo.IsGone(previous.Silo)
+                : previous.Silo == Silo.Name || Silo.Peers.IsGone(previous.Silo)
                     ? throw new ChainEndedException($"'{name}' is not in {sink}")
                 : throw new RaftException(
                     $"The silo {Silo.Name} does not find '{name}', which {previous.Silo} has written, in {sink}. Give all "

@@ -36,7 +36,7 @@ internal sealed class NoteSweeper(BackupSilo silo, BackupPeers peers)
 
     private async Task RunOnceAsync(CancellationToken stopping)
     {
-        if (silo.Opened.Catalog.Current is not { FeatureLevel: >= FeatureLevels.Increments })
+        if (silo.Catalog is not { FeatureLevel: >= FeatureLevels.Increments })
         {
             return;
         }
@@ -48,7 +48,7 @@ internal sealed class NoteSweeper(BackupSilo silo, BackupPeers peers)
         {
             var failures = 0;
             await Parallel.ForEachAsync(
-                silo.Local.Leaders.Where(leader => silo.Families.Any(family => family.Name == leader.Group.Name)),
+                silo.Leaders,
                 new ParallelOptions { MaxDegreeOfParallelism = GroupsAtOnce, CancellationToken = stopping },
                 async (leader, token) => Interlocked.Add(ref failures, await TrySweepAsync(leader, token) ? 0 : 1)
             );
@@ -109,7 +109,7 @@ internal sealed class NoteSweeper(BackupSilo silo, BackupPeers peers)
             while (state.HasStaleNotes || (state.Rounds.IsNoting && state.Rounds.Round < kept))
             {
                 state = ChangeCodec.ReadAnswer(
-                    await silo.Local.Groups.Get(leader.Group).ProposeAsync(command, cancellationToken)
+                    await silo.Groups.Get(leader.Group).ProposeAsync(command, cancellationToken)
                 );
             }
 

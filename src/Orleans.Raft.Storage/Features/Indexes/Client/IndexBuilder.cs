@@ -20,7 +20,7 @@ namespace Orleans.Raft.Storage.Indexes;
 /// many makes this silo work on them at once, and without rests.
 /// </para>
 /// </remarks>
-internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes indexes, LocalRaft raft, ILogger logger)
+internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes indexes, IFeatureHost raft, ILogger logger)
     : ILifecycleParticipant<ISiloLifecycle>
 {
     private const int MaxWorking = 16;
@@ -222,7 +222,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
                 if (step.HasMore)
                 {
                     var took = raft.Time.GetElapsedTime(began);
-                    await raft.Opened.Pacer.RestAsync(took, weight: 1, () => IsHurried(group, builder), stopping);
+                    await raft.Pacer.RestAsync(took, weight: 1, () => IsHurried(group, builder), stopping);
                 }
 
                 began = raft.Time.GetTimestamp();

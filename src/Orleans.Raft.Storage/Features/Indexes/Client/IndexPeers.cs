@@ -1,10 +1,9 @@
-using Orleans.Raft.Hosting;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>Asks the other running silos which indexes of a provider they declare.</summary>
-internal sealed class IndexPeers(string provider, LocalRaft raft, SiloDirectory members)
+internal sealed class IndexPeers(string provider, IFeatureHost raft)
 {
     /// <summary>A silo that declares an index; null if none does.</summary>
     /// <exception cref="RaftUnavailableException">A silo did not answer.</exception>
@@ -14,24 +13,21 @@ internal sealed class IndexPeers(string provider, LocalRaft raft, SiloDirectory 
         {
             Index = new IndexQuestion { Provider = provider, Id = index.Id },
         };
-        var silos = members
-            .Members.Where(member => member.Key != raft.Silo && member.Value.Status is SiloStatus.Active)
+        var silos = raft
+            .Peers.Members.Where(member => member.Key != raft.Silo && member.Value.Status is SiloStatus.Active)
             .Select(static member => member.Key)
             .Order(StringComparer.Ordinal);
-        return (await Task.WhenAll(silos.Select(AskAsync)).WaitAsync(cancellationToken))
-            .OfType<string>()
-            .FirstOrDefault();
+        var replies = await raft.Peers.AskAllAsync(silos, request, DeclaresIn).WaitAsync(cancellationToken);
+        if (Array.FindAll(replies, static one => one.IsMissing) is [var missing, ..])
+        {
+            throw new RaftUnavailableException(
+                $"The silo {missing.Silo} did not say whether it declares index '{index.Name}': {missing.Reason}. "
+                    + "Nothing was dropped."
+            );
+        }
 
-        async Task<string?> AskAsync(string silo) =>
-            await raft.Opened.Peers.AskAsync(silo, request) switch
-            {
-                // It runs without Raft.
-                null => null,
-                { HasDeclaresIndex: true } answer => answer.DeclaresIndex ? silo : null,
-                var failed => throw new RaftUnavailableException(
-                    $"The silo {silo} did not say whether it declares index '{index.Name}': "
-                        + $"{failed.Failure.TrimEnd('.')}. Nothing was dropped."
-                ),
-            };
+        return replies.Where(static one => one.Answer is true).Select(static one => one.Silo).FirstOrDefault();
     }
+
+    private static bool? DeclaresIn(PeerAnswer answer) => answer.HasDeclaresIndex ? answer.DeclaresIndex : null;
 }

@@ -20,7 +20,7 @@ internal sealed partial class IndexWatch(
     IndexGroups groups,
     LocalIndexes indexes,
     IndexPeers peers,
-    LocalRaft raft,
+    IFeatureHost raft,
     ILogger logger
 ) : IHealthFindings, ILifecycleParticipant<ISiloLifecycle>
 {

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Indexes;
 /// other silos as possible serve the rest. Each of them merges its groups' entries in one <see cref="JointReads"/>, and
 /// so reads only the states that it returns. A page is the same as the group's own answer could be.
 /// </summary>
-internal sealed class SiloPages(string provider, LocalRaft raft)
+internal sealed class SiloPages(string provider, IFeatureHost raft)
 {
     private const int MaxBytes = 4 * RangeReading.PageBytes;
 
@@ -141,7 +141,7 @@ internal sealed class SiloPages(string provider, LocalRaft raft)
         return own.Count > 1 ? [.. shares, (raft.Silo, own.ToArray())] : shares;
 
         bool MayServe(GroupMember member) =>
-            !member.IsLeaving && member.Silo != raft.Silo && raft.Opened.Channels.IsAlive(member.Silo);
+            !member.IsLeaving && member.Silo != raft.Silo && raft.Peers.IsAlive(member.Silo);
     }
 
     private Task<IndexPage?[]> ReadHereAsync(
@@ -165,8 +165,13 @@ internal sealed class SiloPages(string provider, LocalRaft raft)
             Groups = { groups.Select(static group => group.Index) },
             Read = UnsafeByteOperations.UnsafeWrap(read.Encode()),
         };
-        var answer = await raft.Opened.Peers.AskAsync(silo, new PeerRequest { IndexPages = request }, AnswerLimit);
-        return answer?.IndexPages is { } served
+        var reply = await raft.Peers.AskAsync(
+            silo,
+            new() { IndexPages = request },
+            static one => one.IndexPages,
+            AnswerLimit
+        );
+        return reply.Answer is { } served
             ?
             [
                 .. groups.Zip(served.Pages, static (group, page) =>

@@ -29,7 +29,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
     private static readonly Backoff Pauses = Backoff.Doubling(TimeSpan.FromMilliseconds(25), QuietFailures);
 
     private readonly IServiceProvider _services;
-    private readonly LocalRaft _raft;
+    private readonly IFeatureHost _raft;
     private readonly ClusterLedger _ledger;
     private readonly LaneCarrier _carrier;
     private readonly ILogger _logger;
@@ -42,7 +42,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
 
     private volatile Dictionary<Replica, Survey> _surveys = [];
 
-    public OutboxRelay(IServiceProvider services, LocalRaft raft, ClusterLedger ledger, IMeterFactory meters)
+    public OutboxRelay(IServiceProvider services, IFeatureHost raft, ClusterLedger ledger, IMeterFactory meters)
     {
         _services = services;
         _raft = raft;
@@ -226,7 +226,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
         var options = _services.GetRequiredKeyedService<IOutboxOptions>(source.Id.Name);
         var head = await ReadHeadAsync(source.Id, lane);
         var limit = EventOperation.LimitOf(options, WriteOrigin.Delivery);
-        if (head.IsOversized(limit) && OutboxMessage.KnowsExcess(_raft.Opened.Catalog.FeatureLevel))
+        if (head.IsOversized(limit) && OutboxMessage.KnowsExcess(_raft.HighestSeenLevel))
         {
             await source.ProposeAsync(OutboxMessage.AcceptExcess(lane, limit).Encode(), cancellationToken);
             return false;

@@ -85,7 +85,7 @@ public static class RaftStreamSiloBuilderExtensions
                 name,
                 provider.GetRequiredService<IOptionsMonitor<RaftStreamOptions>>().Get(name),
                 provider.GetRequiredKeyedService<RowFamily>(family),
-                provider.GetRequiredService<LocalRaft>(),
+                provider.GetRequiredService<IFeatureHost>(),
                 SiloTime.Of(provider)
             )
             {

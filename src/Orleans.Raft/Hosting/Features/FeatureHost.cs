@@ -1,0 +1,68 @@
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Hosting;
+
+/// <summary>Serves the features from the <see cref="RaftSilo"/> that is open at the moment of each call.</summary>
+internal sealed class FeatureHost(LocalRaft raft, SiloDirectory silos) : IFeatureHost, IBackupHost
+{
+    public string Silo => raft.Silo;
+
+    public string DataDirectory => raft.DataDirectory;
+
+    public TimeProvider Time => raft.Time;
+
+    public bool IsOpen => raft.IsOpen;
+
+    public Catalog? Catalog => raft.Opened.Catalog.Current;
+
+    public int HighestSeenLevel => raft.Opened.Catalog.FeatureLevel;
+
+    public bool LeadsControlGroup => raft.IsOpen && raft.Opened.Control.IsLeader;
+
+    public RaftGroupFactory Groups => raft.Groups;
+
+    public Replica[] Leaders => raft.Leaders;
+
+    public FeaturePeers Peers { get; } = new(raft, silos);
+
+    public Pacer Pacer => raft.Opened.Pacer;
+
+    public bool HasJoined => raft.Opened.Record.Genesis is not null;
+
+    public Replica? ControlReplica => raft.Opened.Groups.ReplicaOf(CatalogGroups.MetaId);
+
+    public IEnumerable<RaftGroupId> AwaitedGroups =>
+        from runtime in raft.Opened.Groups.All
+        where runtime.Client.WaitingCount != 0
+        select runtime.Descriptor.Id;
+
+    public string? Shortage => raft.Opened.Shared.Store.GetStatus().Shortage;
+
+    public bool TryFind(RaftGroupId id, out GroupRuntime runtime) => raft.TryFind(id, out runtime);
+
+    public async Task<Catalog> ReadCatalogAsync(CancellationToken cancellationToken) =>
+        Learn(await raft.Opened.Control.ReadAsync(cancellationToken));
+
+    public Task<(T Result, bool IsOutdated)> TryChangeCatalogAsync<T>(
+        Func<Catalog, ValueTask<CatalogPlan<T>>> plan,
+        CancellationToken cancellationToken
+    ) => raft.Opened.Control.TryChangeAsync(catalog => plan(Learn(catalog)), cancellationToken);
+
+    public bool HasSlots(string family) => raft.HasSlots(family);
+
+    public BackupBarrier NewBarrier() => new(raft.Opened.Peers, () => Peers.Running, Time);
+
+    public Task<(Catalog Catalog, Observations Seen)?> ObserveAsync(CancellationToken cancellationToken) =>
+        raft.Opened.Survey.ObserveAsync(cancellationToken);
+
+    public Task<RaftGroupId> SplitAsync(RaftGroupId group, CancellationToken cancellationToken) =>
+        raft.Opened.Splits.RequestAsync(group, cancellationToken);
+
+    private Catalog Learn(Catalog catalog)
+    {
+        raft.Opened.Catalog.Take(catalog);
+        return catalog;
+    }
+}
