@@ -24,8 +24,7 @@ internal sealed class ChecklistCommand : IRemoteCommand
         {
             return session.Show(await session.Client.GetAsync("checklist"), list => Print(session, list));
         }
-        catch (CommandException exception)
-            when (exception.Status is 404 && exception.Message.Contains("no such route", StringComparison.Ordinal))
+        catch (CommandException exception) when (exception.IsUnknownRoute)
         {
             throw new CommandException(ExitCode.Failed, "Nothing was checked. Ask a silo of release 0.5.0 or later.");
         }

@@ -107,8 +107,7 @@ internal sealed class SiloCommand : IRemoteCommand
             var plan = await session.Client.GetAsync($"{Route(session)}/removal", ("successor", successor), address);
             return (plan.Text("effect"), plan["successor"]?.ToString());
         }
-        catch (CommandException exception)
-            when (exception.Status is 404 && !exception.Message.Contains("no silo", StringComparison.Ordinal))
+        catch (CommandException exception) when (exception.IsUnknownRoute)
         {
             var silo = await session.Client.GetAsync(Route(session));
             var vote = silo.Is("isVoter") ? $" Its vote will pass to {successor ?? "a spare"}." : "";

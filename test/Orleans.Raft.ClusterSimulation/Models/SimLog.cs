@@ -1,4 +1,5 @@
 using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.ClusterSimulation;
 
@@ -50,8 +51,9 @@ internal sealed class SimLog(World world, SimDisk disk) : ILogStore
             OldestPendingAge = _pending.TryPeek(out var oldest) ? world.Now - oldest.Since : TimeSpan.Zero,
             Shortage =
                 !disk.IsFull ? null
-                : disk.LacksFiles ? Shortages.OfFiles
+                : disk.LacksFiles ? WireTexts.NoFiles
                 : "the volume is full",
+            LacksFiles = disk.IsFull && disk.LacksFiles,
             LastSequence = _content.Sequence,
         };
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Engine;
 
@@ -32,7 +33,7 @@ internal static class OpenFiles
 
     /// <summary>Describes a lack of descriptors, and names the limit.</summary>
     public static string Exhausted =>
-        $"{Shortages.OfFiles} (it has reached the system's limit or its own, 'ulimit -n'"
+        $"{WireTexts.NoFiles} (it has reached the system's limit or its own, 'ulimit -n'"
         + (Limit is { } limit ? $", which was {limit} when the store opened)" : ")");
 
     /// <summary>Whether a state store of this process has lacked a descriptor in the last seconds.</summary>

@@ -14,8 +14,8 @@ internal sealed class RoomWatch(IFileSystem files, string directory, long reserv
     // The reserve is at most the volume's size divided by this.
     private const int LeastPart = 10;
 
-    private volatile string? _shortage;
-    private volatile string? _refusal;
+    private volatile Shortage? _shortage;
+    private volatile Shortage? _refusal;
     private long _room;
 
     /// <summary>Free bytes above the reserve; null if the volume does not report its free space.</summary>
@@ -25,18 +25,18 @@ internal sealed class RoomWatch(IFileSystem files, string directory, long reserv
     public bool IsShort => _shortage is not null;
 
     /// <summary>Describes the shortage; null while there is room.</summary>
-    public string? Shortage => _shortage;
+    public Shortage? Shortage => _shortage;
 
     /// <summary>The system had no room for a file.</summary>
     public void OnRefused(NoRoomException refusal)
     {
         if (refusal is NoHandlesException)
         {
-            _refusal = refusal.Message;
+            _refusal = new(refusal.Message, IsOfFiles: true);
         }
         else
         {
-            _refusal = $"the volume of {directory} has no room for a file that the log needs ({refusal.Message})";
+            _refusal = new($"the volume of {directory} has no room for a file that the log needs ({refusal.Message})");
             files.LookForQuota(directory);
         }
 
@@ -57,14 +57,21 @@ internal sealed class RoomWatch(IFileSystem files, string directory, long reserv
         var least = IsShort ? kept + (kept / 8) : kept;
         _shortage =
             _refusal is { } refusal ? refusal
-            : free < least && Quota.RoomOf(directory) is not null ? $"the disk quota for {directory} is used up"
+            : free < least && Quota.RoomOf(directory) is not null ? new($"the disk quota for {directory} is used up")
             : free < least
-                ? string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"the volume of {directory} has {free >> 20} MiB left, and {kept >> 20} MiB are kept free "
-                        + $"(RaftEngineOptions.ReserveBytes)"
+                ? new(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"the volume of {directory} has {free >> 20} MiB left, and {kept >> 20} MiB are kept free "
+                            + $"(RaftEngineOptions.ReserveBytes)"
+                    )
                 )
-            : OpenFiles.AreExhausted ? OpenFiles.Exhausted
+            : OpenFiles.AreExhausted ? new(OpenFiles.Exhausted, IsOfFiles: true)
             : null;
     }
 }
+
+/// <summary>What a store lacks.</summary>
+/// <param name="Description">For people to read.</param>
+/// <param name="IsOfFiles">True for file descriptors, and false for space.</param>
+internal sealed record Shortage(string Description, bool IsOfFiles = false);

@@ -140,6 +140,7 @@ internal sealed class WalLogStore : ILogStore
     public LogStoreStatus GetStatus()
     {
         var figures = _log.Segments.GetFigures();
+        var shortage = _room.Shortage;
         return new LogStoreStatus
         {
             Failure = Volatile.Read(ref _failure),
@@ -151,7 +152,8 @@ internal sealed class WalLogStore : ILogStore
             TotalBytes = figures.TotalBytes,
             LiveBytes = figures.LiveBytes,
             DamagedGroups = _log.DamagedGroups,
-            Shortage = _room.Shortage,
+            Shortage = shortage?.Description,
+            LacksFiles = shortage is { IsOfFiles: true },
             RoomBytes = _room.Room,
         };
     }

@@ -20,7 +20,7 @@ internal sealed class ExpiryManagement(IServiceProvider services, ExpiryPause pa
 
     /// <summary>Reports a pause, unless a restore has caused it and nothing expires anyway.</summary>
     public IEnumerable<Finding> Find() =>
-        pause.Reason is { } reason && (reason is ByOperator || Providers.Any(static one => one.All is not []))
+        pause.Reason is { } reason && (pause.IsRequested || Providers.Any(static one => one.All is not []))
             ? [Finding.Degraded($"Expiry is paused, because {reason}.", Remedies.ExpiryPaused())]
             : [];
 

@@ -19,6 +19,9 @@ internal sealed class ExpiryPause(IFeatureHost raft, ClusterLedger ledger, Expir
     /// <summary>Why expiry is paused, as far as this silo knows; null if it is not.</summary>
     public string? Reason => raft.IsOpen ? ledger.Known.WhyExpiryPaused() : null;
 
+    /// <summary>Whether the pause is from <see cref="PauseAsync"/>, and not only from a restore.</summary>
+    public bool IsRequested => raft.IsOpen && ledger.Known.ExpiryPause is not null;
+
     /// <summary>Whether the cluster has reached the feature level of expiry.</summary>
     public bool IsSupported => raft.IsOpen && raft.Catalog?.FeatureLevel >= FeatureLevels.Indexes;
 

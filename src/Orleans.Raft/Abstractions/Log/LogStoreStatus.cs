@@ -23,6 +23,9 @@ public sealed record LogStoreStatus
     /// </summary>
     public string? Shortage { get; init; }
 
+    /// <summary>True while the <see cref="Shortage"/> is one of file descriptors, and not of space.</summary>
+    internal bool LacksFiles { get; init; }
+
     /// <summary>Bytes that may still be written to the volume before a shortage; null where that is unknown.</summary>
     internal long? RoomBytes { get; init; }
 

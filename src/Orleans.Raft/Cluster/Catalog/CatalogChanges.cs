@@ -10,9 +10,6 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 internal static class CatalogChanges
 {
-    /// <summary>The refusal of a change that was planned from an earlier catalog. The proposer plans again.</summary>
-    public const string Outdated = "the catalog has changed meanwhile";
-
     /// <summary>Applies all steps and returns null, or returns why not; then the catalog is unchanged.</summary>
     /// <param name="catalog">The catalog.</param>
     /// <param name="change">The change.</param>
@@ -26,7 +23,7 @@ internal static class CatalogChanges
 
         if (change.IfVersion is { } version && version != catalog.Version)
         {
-            return Outdated;
+            return WireTexts.CatalogOutdated;
         }
 
         var next = catalog with { Version = index };

@@ -48,7 +48,7 @@ internal sealed class ControlGroup(GroupRegistry groups, GroupFinder finder, Sil
     public async Task<bool> ProposeAsync(CatalogChange change, CancellationToken cancellationToken)
     {
         var refusal = await DecideAsync(MetaCodec.Encode(change), cancellationToken);
-        if (refusal is CatalogChanges.Outdated)
+        if (refusal is WireTexts.CatalogOutdated)
         {
             return false;
         }

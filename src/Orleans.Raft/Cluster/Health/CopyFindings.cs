@@ -17,8 +17,8 @@ internal sealed record CopyFindings(
     ImmutableArray<string> NonHolders
 )
 {
-    /// <summary>The failure of a silo that has entered the catalog since the last round. It may well run.</summary>
-    public const string NotAsked = "it has not answered yet";
+    /// <summary>Stands for a silo that has entered the catalog since the last round. It may well run.</summary>
+    public static readonly PeerAnswer NotAsked = new() { Failure = "it has not answered yet" };
 
     /// <summary>Nothing is lacking.</summary>
     public static CopyFindings None { get; } = new([], [], ImmutableSortedDictionary<string, string>.Empty, []);
@@ -174,7 +174,7 @@ internal sealed record CopyFindings(
 
     /// <summary>Why no replica of a silo can write; null if they can, or if that is unknown.</summary>
     public static string? WhyNotWriting(SiloFacts? facts) =>
-        facts is { LacksFiles: true } ? $"can't be used, since {Shortages.OfFiles}"
+        facts is { LacksFiles: true } ? $"can't be used, since {WireTexts.NoFiles}"
         : facts is { IsShort: true } ? "is full"
         : facts is { IsHanging: true } ? "hangs"
         : null;
@@ -208,7 +208,7 @@ internal sealed record CopyFindings(
         {
             foreach (var (silo, report) in group.Copies.Where(copy => !IsWorking(copy, answers)))
             {
-                if (answers[silo].Failure != NotAsked)
+                if (!ReferenceEquals(answers[silo], NotAsked))
                 {
                     silos.TryAdd(silo, Explain(group.Id.ToString(), answers[silo], report));
                 }
@@ -313,9 +313,9 @@ internal sealed record CopyFindings(
             .. from reported in groups
             from copy in reported.Copies
             where copy.Report is { Fault.Length: > 0 } or { Damage.Length: > 0 }
-            where copy.Report.Fault != Replica.Hangs || answers[copy.Silo].Report.Stall.Length == 0
+            where copy.Report.Fault != WireTexts.Hangs || answers[copy.Silo].Report.Stall.Length == 0
             where answers[copy.Silo].Report is { Waits.Length: 0, Facts: null or { Failure.Length: 0 } }
-            select (reported.Id, copy.Silo, copy.Report.Fault == Replica.Hangs),
+            select (reported.Id, copy.Silo, copy.Report.Fault == WireTexts.Hangs),
         ];
 
     private static ImmutableArray<string> FindStuck(ReportedGroup[] stopped, Dictionary<string, PeerAnswer> answers) =>
@@ -323,8 +323,8 @@ internal sealed record CopyFindings(
             .. stopped
                 .SelectMany(static group => group.Copies)
                 .Where(copy =>
-                    copy.Report?.Fault is Replica.Hangs
-                    || answers[copy.Silo].Report?.Facts?.Failure is SiloGauge.StoreFailed
+                    copy.Report?.Fault is WireTexts.Hangs
+                    || answers[copy.Silo].Report?.Facts?.Failure is WireTexts.StoreFailed
                 )
                 .Select(static copy => copy.Silo)
                 .Distinct()
@@ -342,7 +342,7 @@ internal sealed record CopyFindings(
     private static string Explain(string group, PeerAnswer answer, ReplicaReport? report) =>
         answer.Report is null ? $"is unavailable: {answer.Failure}"
         : WhyNotWriting(answer.Report.Facts) is { } disk ? $"can't write, because its disk {disk}"
-        : answer.Report.Stall.Length > 0 && report?.Fault is "" or Replica.Hangs ? answer.Report.Stall
+        : answer.Report.Stall.Length > 0 && report?.Fault is "" or WireTexts.Hangs ? answer.Report.Stall
         : report is null ? $"does not run its replica of {group}"
         : $"has a replica of {group} that is not working: "
             + (
@@ -378,7 +378,7 @@ internal sealed record CopyFindings(
         public IEnumerable<ReplicaReport> Reports => Copies.Select(static copy => copy.Report).OfType<ReplicaReport>();
 
         public bool IsElecting =>
-            Reports.Any(static report => report.HeldUp == Replica.KnowsNoLeader)
+            Reports.Any(static report => report.HeldUp == WireTexts.KnowsNoLeader)
             && Reports.All(static report => report.Role != (int)RaftRole.Leader);
 
         public bool HasFault => Reports.Any(static report => report.Fault.Length > 0);

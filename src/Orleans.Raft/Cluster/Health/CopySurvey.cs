@@ -29,7 +29,8 @@ internal sealed class CopySurvey(
     PeerClient peers
 )
 {
-    private const string WithoutRaft = "it runs without Raft";
+    // Stands for a silo that has no endpoint.
+    private static readonly PeerAnswer WithoutRaft = new() { Failure = "it runs without Raft" };
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
@@ -75,9 +76,7 @@ internal sealed class CopySurvey(
 
     /// <summary>The silos that have not answered when they were last asked.</summary>
     public IEnumerable<string> Unanswered =>
-        _answers
-            .Where(static one => one.Value is { Report: null, Failure: not WithoutRaft })
-            .Select(static one => one.Key);
+        _answers.Where(static one => IsSilent(one.Value)).Select(static one => one.Key);
 
     /// <summary>Surveys until the silo stops.</summary>
     public Task RunAsync(CancellationToken stopping) =>
@@ -138,8 +137,7 @@ internal sealed class CopySurvey(
             asked,
             FindUnlisted(known),
             placement => IsEarly(placement, answers),
-            silo =>
-                answers.GetValueOrDefault(silo) is { Report: null, Failure: not WithoutRaft } && members.IsActive(silo)
+            silo => IsSilent(answers.GetValueOrDefault(silo)) && members.IsActive(silo)
         );
 
     // A replica of the control group that has no leader after a restart may not have applied the entries that created
@@ -180,7 +178,10 @@ internal sealed class CopySurvey(
     private PeerAnswer AnswerOf(string silo, IReadOnlyDictionary<string, PeerAnswer> answers) =>
         silo != settings.Silo && members.IsGone(silo)
             ? new PeerAnswer { Failure = "it is dead or has left the cluster" }
-            : answers.GetValueOrDefault(silo) ?? new PeerAnswer { Failure = CopyFindings.NotAsked };
+            : answers.GetValueOrDefault(silo) ?? CopyFindings.NotAsked;
+
+    private static bool IsSilent(PeerAnswer? answer) =>
+        answer is { Report: null } && !ReferenceEquals(answer, WithoutRaft);
 
     private bool IsSurveyor(Catalog known) => catalog.IsFollowed || FindSurveyors(known).Contains(settings.Silo);
 
@@ -273,7 +274,7 @@ internal sealed class CopySurvey(
         await Task.WhenAll(
             asked.Select(async silo =>
                 _answers[silo] = await peers.AskAsync(silo, new PeerRequest { Report = "", IsBrief = true })
-                    ?? new PeerAnswer { Failure = WithoutRaft }
+                    ?? WithoutRaft
             )
         );
         var found = watched.ToDictionary(

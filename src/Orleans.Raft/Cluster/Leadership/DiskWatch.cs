@@ -133,7 +133,7 @@ internal sealed partial class DiskWatch(
         if (status.Shortage is not null && _fullSince is null)
         {
             _fullSince = now;
-            LogDiskFull(settings.Silo, status.Shortage, Shortages.RemedyFor(status.Shortage));
+            LogDiskFull(settings.Silo, status.Shortage, Shortages.RemedyFor(status.LacksFiles));
         }
         else if (status.Shortage is null && _fullSince is not null)
         {

@@ -15,9 +15,6 @@ namespace Orleans.Raft.Cluster;
 /// </remarks>
 internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock clock, TimeSpan interval)
 {
-    /// <summary>The outcome of a claim that was not made, and is tried again after an interval.</summary>
-    public const string Postponed = "another replica is catching up";
-
     // Pause after leadership was given away or requested in vain: long enough for a disk to recover, short enough for
     // leadership to return within a minute at the default interval.
     private const int HoldIntervals = 6;
@@ -59,8 +56,8 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
             FindNext() is { } group && most-- > 0 && clock.Now - _since >= interval && ReferenceEquals(plan, port.Plan)
         )
         {
-            var failure = await port.ClaimAsync(group, cancellationToken).ConfigureAwait(false);
-            if (failure == Postponed)
+            var (failure, isPostponed) = await port.ClaimAsync(group, cancellationToken).ConfigureAwait(false);
+            if (isPostponed)
             {
                 _claims[group] = _claims[group] with { NotBefore = clock.Now + interval };
                 continue;

@@ -79,7 +79,7 @@ internal sealed partial class PreferredGroups(
     }
 
     /// <inheritdoc/>
-    public async Task<string?> ClaimAsync(RaftGroupId group, CancellationToken cancellationToken)
+    public async Task<ClaimOutcome> ClaimAsync(RaftGroupId group, CancellationToken cancellationToken)
     {
         if (
             !groups.TryFind(group, out var own)
@@ -87,7 +87,7 @@ internal sealed partial class PreferredGroups(
             || LeaderOf(own, replica) is not { } leader
         )
         {
-            return "its leader is not known any more";
+            return new("its leader is not known any more");
         }
 
         // Asks the leader how far this replica lags: the replica knows nothing of entries that were not sent yet.
@@ -96,26 +96,26 @@ internal sealed partial class PreferredGroups(
             reports.SelectMany(report => report.Replicas).FirstOrDefault() is not { Role: (int)RaftRole.Leader } leading
         )
         {
-            return $"{leader} does not answer or does not lead any more";
+            return new($"{leader} does not answer or does not lead any more");
         }
 
         var seen = leading.Peers.FirstOrDefault(peer => peer.Replica == replica.Id.Value);
         if (seen is null || leading.Committed - seen.Match > GroupRuntime.ReadyLag)
         {
-            return $"{leader} sees this replica at {seen?.Match ?? 0} of {leading.Committed}";
+            return new($"{leader} sees this replica at {seen?.Match ?? 0} of {leading.Committed}");
         }
 
         if (LeaderBalancer.WouldCostSnapshot(leading.Peers, replica.CompactedIndex))
         {
-            return LeaderBalancer.Postponed;
+            return new(IsPostponed: true);
         }
 
         var transfer = new LeaderTransfer { Group = group.ToString(), Replica = replica.Id.Value };
         var answer = await peers.ActAsync(leader, new PeerRequest { Transfer = transfer });
         var deadline = Deadline.After(2 * settings.ElectionTimeout, settings.Time);
         return await deadline.UntilAsync(() => replica.IsLeader, settings.TickInterval, cancellationToken)
-            ? null
-            : $"{leader} answers: {answer.Reason}";
+            ? default
+            : new ClaimOutcome($"{leader} answers: {answer.Reason}");
     }
 
     /// <inheritdoc/>

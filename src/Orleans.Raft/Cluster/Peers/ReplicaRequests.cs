@@ -25,9 +25,6 @@ internal sealed class ReplicaRequests(
     SiloFindings findings
 )
 {
-    /// <summary>Ends the failure of a request that a silo does not know. Earlier releases send the same text.</summary>
-    public const string Unsupported = "does not support requests of this kind";
-
     /// <summary>Answers a request; a failure is returned as an answer, too.</summary>
     public async Task<PeerAnswer> AnswerAsync(PeerRequest request)
     {
@@ -47,7 +44,7 @@ internal sealed class ReplicaRequests(
                     ClockTicks = settings.Time.GetUtcNow().UtcTicks,
                 },
                 _ => await settings.Answers.TryAnswerAsync(request)
-                    ?? new PeerAnswer { Failure = $"{settings.Silo} {Unsupported}" },
+                    ?? new PeerAnswer { Failure = $"{settings.Silo} {WireTexts.Unsupported}" },
             };
         }
         catch (Exception exception)

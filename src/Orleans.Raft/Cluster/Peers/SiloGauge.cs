@@ -22,9 +22,6 @@ internal sealed class SiloGauge(
     SiloProgress progress
 )
 {
-    /// <summary>The failure that a silo reports after an error of its disk.</summary>
-    public const string StoreFailed = "its store has failed";
-
     private static readonly TimeSpan MeasuringPause = TimeSpan.FromSeconds(1);
 
     // A write that has waited this long shows a broken disk, not a busy one.
@@ -62,7 +59,7 @@ internal sealed class SiloGauge(
         var placement = settings.Placement();
         var status = disk.Status;
         var failure =
-            disk.Failure is not null ? StoreFailed
+            disk.Failure is not null ? WireTexts.StoreFailed
             : progress.Damage is not null ? "its data directory is damaged"
             : status.OldestPendingAge > HangLimit ? "its disk hangs"
             : progress.Refusal is not null ? "its data directory was rejected"
@@ -95,7 +92,7 @@ internal sealed class SiloGauge(
             DiskBytes = volume?.Size ?? 0,
             FreeBytes = volume?.Free ?? 0,
             IsShort = status.Shortage is not null,
-            LacksFiles = status.Shortage is { } shortage && Shortages.IsOfFiles(shortage),
+            LacksFiles = status.LacksFiles,
             IsHanging = status.OldestPendingAge >= DiskWatch.LongestBusy * settings.ElectionTimeout,
             IdleGroups =
             {

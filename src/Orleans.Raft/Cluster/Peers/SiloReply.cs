@@ -63,7 +63,7 @@ internal static class SiloReplies
             return new(silo, ReplyKind.Answered, answer, "");
         }
 
-        var isUnsupported = envelope.Failure.EndsWith(ReplicaRequests.Unsupported, StringComparison.Ordinal);
+        var isUnsupported = envelope.Failure.EndsWith(WireTexts.Unsupported, StringComparison.Ordinal);
         return new(silo, isUnsupported ? ReplyKind.Unsupported : ReplyKind.Failed, default, envelope.Failure);
     }
 }

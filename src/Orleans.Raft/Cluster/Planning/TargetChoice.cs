@@ -10,7 +10,7 @@ internal readonly record struct TargetChoice(PlannedSilo? Silo, string? Obstacle
     private const string NoHolder = "every other holder is lost or has a replica of the group. Start another holder";
 
     /// <summary>There is no candidate, and there will be none until a holder joins or returns.</summary>
-    public bool IsExhausted => Obstacle is NoHolder;
+    public bool IsExhausted { get; private init; }
 
     /// <summary>
     /// Chooses among the settled holders with room: in the zone that has the fewest of the group's other replicas, the
@@ -29,7 +29,9 @@ internal readonly record struct TargetChoice(PlannedSilo? Silo, string? Obstacle
         var able = free.Where(silo => !silo.IsRunning || (silo.CanRun(group) && silo.HasRoom(group, limit))).ToArray();
         if (able.Length == 0)
         {
-            return new(null, free.Length == 0 ? NoHolder : DescribeUnable(free, group));
+            return free.Length == 0
+                ? new(null, NoHolder) { IsExhausted = true }
+                : new(null, DescribeUnable(free, group));
         }
 
         var ranked =

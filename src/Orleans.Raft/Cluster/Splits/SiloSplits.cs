@@ -71,7 +71,7 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
 
             if (isLasting || !await deadline.TryPauseAsync(settings.TickInterval, cancellationToken))
             {
-                var reason = $"{group} can't be split: {obstacle ?? CatalogChanges.Outdated}. Nothing was changed.";
+                var reason = $"{group} can't be split: {obstacle ?? WireTexts.CatalogOutdated}. Nothing was changed.";
                 throw isLasting ? settings.Errors.Refused(reason) : settings.Errors.Unavailable(reason);
             }
         }

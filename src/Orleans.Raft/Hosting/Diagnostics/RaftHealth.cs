@@ -26,6 +26,9 @@ internal sealed record RaftHealth
     /// </summary>
     public string? Shortage { get; init; }
 
+    /// <inheritdoc cref="LogStoreStatus.LacksFiles"/>
+    public bool LacksFiles { get; init; }
+
     /// <summary>Describes a grain call filter that rejects Raft's calls between silos, or is null.</summary>
     public string? Rejection { get; init; }
 
@@ -87,7 +90,7 @@ internal sealed record RaftHealth
     /// <summary>The remedy for the worst of this silo's own faults; null if it has none.</summary>
     public Remedy? OwnRemedy =>
         Rejection is not null ? Remedies.CallsRejected(Silo)
-        : Shortage is not null && Shortages.IsOfFiles(Shortage) ? Remedies.OpenFiles(Silo)
+        : LacksFiles ? Remedies.OpenFiles(Silo)
         : Shortage is not null ? Remedies.DiskFull(Silo)
         : IsDamaged ? Remedies.DirectoryDamaged(Silo)
         : IsStalled && StoreFailure is null ? Remedies.DiskHangs(Silo)

@@ -58,6 +58,7 @@ internal sealed class RaftHealthReporter(string silo, RaftSilo raft, SiloDirecto
             Kept = progress.Damage is null ? null : raft.Audit.Directory.Obstacle,
             IsDamaged = progress.Damage is not null,
             Shortage = status.Shortage,
+            LacksFiles = status.LacksFiles,
             OldestWrite = status.OldestPendingAge,
             IsStalled = raft.Disk.IsHanging,
             Faulted = faulted,

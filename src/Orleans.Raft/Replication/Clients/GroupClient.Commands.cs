@@ -310,7 +310,7 @@ internal sealed partial class GroupClient
             shortage is null
                 ? $"{_group}: no leader took the command within {_settings.Budget}; it was not done. Is a "
                     + $"majority of the group's silos running? See Troubleshooting in the manual. {DescribeTarget_NeedsGate()}"
-                : $"{_group}: the command was not done, because {shortage}. {Shortages.RemedyFor(shortage)}; "
+                : $"{_group}: the command was not done, because {shortage}. {Shortages.RemedyForRefusal(shortage)}; "
                     + "writes then resume without a restart."
         );
     }

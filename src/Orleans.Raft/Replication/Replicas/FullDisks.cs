@@ -59,7 +59,7 @@ internal static class FullDisks
     }
 
     private static string? DescribeOwn(ReplicaContext context) =>
-        context.Silo.Store.GetStatus().Shortage is { } shortage
-            ? $"{(Shortages.IsOfFiles(shortage) ? "writes wait" : "the disk is full")} on silo {context.Silo.Name}: {shortage}"
+        context.Silo.Store.GetStatus() is { Shortage: { } shortage } status
+            ? $"{(status.LacksFiles ? "writes wait" : "the disk is full")} on silo {context.Silo.Name}: {shortage}"
             : null;
 }

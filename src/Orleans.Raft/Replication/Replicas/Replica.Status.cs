@@ -7,12 +7,6 @@ namespace Orleans.Raft.Replication;
 /// <content>A replica's status.</content>
 internal sealed partial class Replica
 {
-    /// <summary>The fault in a brief report of a replica that has not stopped, and does not respond.</summary>
-    public const string Hangs = "hangs";
-
-    /// <summary>Why a replica is not ready during an election. Earlier releases report the same text.</summary>
-    public const string KnowsNoLeader = "knows no leader";
-
     /// <summary>Entries known to be committed and not applied here, roughly; read from any thread.</summary>
     public long Lag =>
         Math.Max(0, Math.Max(Volatile.Read(ref _leaderCommit), Node.Committed) - Volatile.Read(ref _applied));
@@ -130,7 +124,7 @@ internal sealed partial class Replica
             return "has no vote yet";
         }
 
-        return _context.Soft.Leader.IsNone ? KnowsNoLeader
+        return _context.Soft.Leader.IsNone ? WireTexts.KnowsNoLeader
             : Lag > maxLag ? $"is {Lag} entries behind"
             : null;
     }
@@ -168,7 +162,7 @@ internal sealed partial class Replica
             Applied = Volatile.Read(ref _applied),
             Fault =
                 _fault is null && !IsHanging ? ""
-                : _fault is null ? Hangs
+                : _fault is null ? WireTexts.Hangs
                 : "has faulted",
             HeldUp = _fault is null ? WhyNotReady(GroupRuntime.ReadyLag) ?? "" : "",
             StoppedEntry = StoppedAt?.Entry ?? 0,

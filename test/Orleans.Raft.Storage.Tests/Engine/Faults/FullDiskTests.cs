@@ -36,6 +36,7 @@ public sealed class FullDiskTests(ITestOutputHelper output)
         disk.FillUpTo(1 << 20);
         await Until.TrueAsync(() => store.IsFull, "the store is short of room");
         Assert.Contains("1 MiB are kept free (RaftEngineOptions.ReserveBytes)", store.GetStatus().Shortage);
+        Assert.False(store.GetStatus().LacksFiles);
 
         // What has to be written, a vote for instance, still is.
         await DiskFailureTests.Write(store, log, 1, Payload(1));

@@ -58,6 +58,7 @@ public sealed class OpenFilesTests(ITestOutputHelper output)
         await Until.TrueAsync(() => store.IsFull, "the log is short of descriptors");
         Assert.Contains("'ulimit -n'", store.GetStatus().Shortage);
         Assert.DoesNotContain("volume", store.GetStatus().Shortage);
+        Assert.True(store.GetStatus().LacksFiles);
         Assert.False(writing.IsCompleted);
 
         disk.IsOutOfHandles = null;

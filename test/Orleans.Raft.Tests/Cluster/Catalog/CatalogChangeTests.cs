@@ -16,7 +16,7 @@ public sealed class CatalogChangeTests
         var version = _scene.Catalog.Version;
         Assert.Null(_scene.Apply(new CatalogChange(version, [new CatalogStep.Retire("db-0")])));
         Assert.Equal(
-            CatalogChanges.Outdated,
+            WireTexts.CatalogOutdated,
             _scene.Apply(new CatalogChange(version, [new CatalogStep.Retire("db-1")]))
         );
         Assert.Equal(["db-1", "db-2"], Holders.Of(_scene.Catalog));

@@ -15,7 +15,7 @@ public sealed class StopVerdictTests
         ["full"] = static report => report.Facts.IsShort = true,
         ["no files"] = static report => (report.Facts.IsShort, report.Facts.LacksFiles) = (true, true),
         ["disk hangs"] = static report => report.Facts.IsHanging = true,
-        ["stalled"] = static report => (report.Stall, report.Replicas[^1].Fault) = ("has stalled", Replica.Hangs),
+        ["stalled"] = static report => (report.Stall, report.Replicas[^1].Fault) = ("has stalled", WireTexts.Hangs),
         ["lags"] = static report => report.Replicas[^1].HeldUp = "is behind",
         ["calls fail"] = static report =>
             report.FailedCalls.Add(
@@ -93,10 +93,10 @@ public sealed class StopVerdictTests
     {
         var worst = Judge("well", "no files", "no files")[0];
         Assert.Equal(Verdict.Unavailable, worst.Severity);
-        Assert.Matches($"^Writes fail in 2 groups.*db-1 can't be used, since {Shortages.OfFiles}", worst.Message);
+        Assert.Matches($"^Writes fail in 2 groups.*db-1 can't be used, since {WireTexts.NoFiles}", worst.Message);
         Assert.Equal(Remedies.OpenFiles("db-1").Text, worst.Remedy);
         Assert.Contains(
-            Shortages.OfFiles,
+            WireTexts.NoFiles,
             Assert.Single(Judge("well", "well", "no files")).Message,
             StringComparison.Ordinal
         );

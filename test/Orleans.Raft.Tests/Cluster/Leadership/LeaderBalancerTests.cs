@@ -62,7 +62,7 @@ public sealed class LeaderBalancerTests
         Pass(TimeSpan.FromSeconds(20), new Random(1));
 
         var claim = Assert.Single(_silos[0].Open);
-        claim.Answer.SetResult("given up");
+        claim.Answer.SetResult(new("given up"));
         Assert.True(SpinWait.SpinUntil(() => _silos[0].Open.Count == 2, TimeSpan.FromSeconds(10)));
         Assert.NotEqual(claim.Group, _silos[0].Open[1].Group);
     }
@@ -229,7 +229,7 @@ public sealed class LeaderBalancerTests
 
         public Dictionary<RaftGroupId, long> GivenAway { get; } = [];
 
-        public List<(RaftGroupId Group, TaskCompletionSource<string?> Answer)> Open { get; } = [];
+        public List<(RaftGroupId Group, TaskCompletionSource<ClaimOutcome> Answer)> Open { get; } = [];
 
         object? ILeaderBalancingPort.Plan => IsUp ? Groups : null;
 
@@ -258,18 +258,18 @@ public sealed class LeaderBalancerTests
                 )),
             ];
 
-        Task<string?> ILeaderBalancingPort.ClaimAsync(RaftGroupId group, CancellationToken cancellationToken)
+        Task<ClaimOutcome> ILeaderBalancingPort.ClaimAsync(RaftGroupId group, CancellationToken cancellationToken)
         {
             if (IsSlow)
             {
-                var answer = new TaskCompletionSource<string?>();
+                var answer = new TaskCompletionSource<ClaimOutcome>();
                 Open.Add((group, answer));
                 return answer.Task;
             }
 
             _test._leaders[group] = Name;
             _test._moves[group] = _test._moves.GetValueOrDefault(group) + 1;
-            return Task.FromResult<string?>(null);
+            return Task.FromResult(new ClaimOutcome());
         }
 
         void ILeaderBalancingPort.Claimed(RaftGroupId group, string? failure) { }

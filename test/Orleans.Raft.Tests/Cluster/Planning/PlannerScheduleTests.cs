@@ -151,7 +151,7 @@ public sealed class PlannerScheduleTests
         var entry = cluster.Catalog.Version + 1;
         var request = new CatalogChange(cluster.Catalog.Version, [new CatalogStep.Retire("s2")]);
         Assert.Null(Apply(request, 0));
-        Assert.Equal(CatalogChanges.Outdated, Apply(late, 1));
+        Assert.Equal(WireTexts.CatalogOutdated, Apply(late, 1));
         Assert.Empty(cluster.Catalog.Events);
 
         string? Apply(CatalogChange change, int offset) =>
