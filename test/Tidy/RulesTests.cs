@@ -169,6 +169,21 @@ public sealed class RulesTests
         Assert.Equal(count, Layer.All.Single(other => other.Name == layer).WrongArrows([File(code)]).Count());
 
     [Theory]
+    [InlineData("Orleans.Raft.Storage/Provider", "class C(LocalRaft raft);", 1)]
+    [InlineData("Orleans.Raft.Storage/Provider", "class C(IFeatureHost host);", 0)]
+    [InlineData("Orleans.Raft.Storage/Provider", "class C(IBackupHost host);", 1)]
+    [InlineData("Orleans.Raft.Storage/Features/Backup", "class C(IBackupHost host);", 0)]
+    [InlineData("Orleans.Raft.Storage/Features/Streams/Delivery", "class C { object M() => s.Get<RaftHost>(); }", 1)]
+    [InlineData("Orleans.Raft.Journaling", "class C(Cluster.RaftSilo silo);", 1)]
+    [InlineData("Orleans.Raft.Storage/Clustering", "class C(RaftSilo own);", 0)]
+    [InlineData("Orleans.Raft.Storage/Clustering", "class C(LocalRaft raft);", 1)]
+    [InlineData("Orleans.Raft.Admin", "class C(LocalRaft raft);", 0)]
+    [InlineData("Orleans.Raft/Hosting/Features", "interface I { Func<RaftSilo> Opened { get; } }", 1)]
+    [InlineData("Orleans.Raft/Hosting/Features", "class C(LocalRaft raft) { public T M() => PeerClient.Timeout; }", 0)]
+    public void Ways_around_the_host_are_found(string folder, string code, int count) =>
+        Assert.Equal(count, SiloAccess.AroundTheHost([Repository.Parse($"src/{folder}/Planted.cs", code)]).Count());
+
+    [Theory]
     [InlineData(20, 0)]
     [InlineData(21, 1)]
     public void Branches_count_however_they_are_laid_out(int branches, int count)

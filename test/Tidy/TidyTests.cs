@@ -183,6 +183,15 @@ public sealed class TidyTests
     }
 
     [Fact]
+    public void A_feature_sees_its_silo_only_through_the_host() =>
+        Allowed.Check(
+            "host",
+            "A feature that knows the parts of a silo breaks when they change, or when a renewal replaces them: use "
+                + "IFeatureHost, and add to it only the one thing that is needed.",
+            SiloAccess.AroundTheHost(Repository.Source)
+        );
+
+    [Fact]
     public void The_arrows_between_layers_form_no_cycle() =>
         Assert.Empty(
             from place in Layer.All.Index()
@@ -237,6 +246,7 @@ public sealed class TidyTests
             "partial-field",
             "skip",
             "arrow",
+            "host",
             "namespace",
         ];
         Assert.All(Allowed.Entries(), entry => Assert.Contains(entry.Rule, rules));
