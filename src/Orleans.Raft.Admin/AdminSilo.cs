@@ -26,8 +26,8 @@ internal sealed partial class AdminSilo
     private static readonly ConditionalWeakTable<LocalRaft, AdminSilo> Instances = [];
 
     private readonly ExtensionClient _others;
-    private readonly SiloFigureReader _figures;
-    private readonly SiloWatch _watch;
+    private readonly SiloStatisticsReader _figures;
+    private readonly SiloMonitor _watch;
     private readonly Lazy<RaftPrometheusExporter> _metrics;
 
     private AdminSilo(IServiceProvider services, LocalRaft raft)
@@ -40,13 +40,13 @@ internal sealed partial class AdminSilo
         var lifetime = services.GetRequiredService<IHostApplicationLifetime>();
         var stopping = lifetime.ApplicationStopping;
         _others = ActivatorUtilities.CreateInstance<ExtensionClient>(services);
-        _figures = new SiloFigureReader(services, raft, Time);
+        _figures = new SiloStatisticsReader(services, raft, Time);
         lifetime.ApplicationStarted.Register(() => Task.Run(_figures.Measure, stopping).Ignore());
         var meters = services.GetRequiredService<System.Diagnostics.Metrics.IMeterFactory>();
-        var watch = _watch = new SiloWatch(services, raft, Logger, stopping);
+        var watch = _watch = new SiloMonitor(services, raft, Logger, stopping);
         lifetime.ApplicationStarted.Register(() => Task.Run(watch.FollowAsync, stopping).Ignore());
         History = new SiloHistory(meters, Time, Logger, () => watch.Sample(_figures.ReadLevels()), stopping);
-        Jobs = new JobBoard(raft.Silo, Options.JobTimeout, Time, Logger, stopping);
+        Jobs = new JobRunner(raft.Silo, Options.JobTimeout, Time, Logger, stopping);
         Status = new ClusterReader(this);
         _metrics = new(() =>
         {
@@ -74,7 +74,7 @@ internal sealed partial class AdminSilo
 
     public ClusterHistory ClusterHistory { get; } = new();
 
-    public JobBoard Jobs { get; }
+    public JobRunner Jobs { get; }
 
     public ClusterReader Status { get; }
 
@@ -102,16 +102,16 @@ internal sealed partial class AdminSilo
     }
 
     /// <summary>Asks this silo and all others that run; returns the answers that are not null, by silo.</summary>
-    public async Task<Dictionary<string, T>> AskAllAsync<T>(SiloTopic topic, string argument = "")
+    public async Task<Dictionary<string, T>> AskAllAsync<T>(AdminRequestKind topic, string argument = "")
         where T : class => (await PollAsync<T>(topic, argument)).Answers;
 
     /// <summary>When silos have left and returned, as far as the silos that run have seen it.</summary>
-    public async Task<SiloComings> ReadComingsAsync() =>
-        SiloComings.Merge((await AskAllAsync<SiloComings>(SiloTopic.Comings)).Values);
+    public async Task<SiloPresenceHistory> ReadComingsAsync() =>
+        SiloPresenceHistory.Merge((await AskAllAsync<SiloPresenceHistory>(AdminRequestKind.Comings)).Values);
 
     /// <summary>Like <see cref="AskAllAsync"/>, and also names the silos that failed or did not answer in time.</summary>
     public async Task<(Dictionary<string, T> Answers, string[] Silent)> PollAsync<T>(
-        SiloTopic topic,
+        AdminRequestKind topic,
         string argument = ""
     )
         where T : class
@@ -132,7 +132,7 @@ internal sealed partial class AdminSilo
     }
 
     /// <summary>Asks one silo, which may be this one; null if it does not know the answer.</summary>
-    public async Task<T?> AskAsync<T>(string silo, SiloTopic topic, string argument)
+    public async Task<T?> AskAsync<T>(string silo, AdminRequestKind topic, string argument)
         where T : class
     {
         var question = $"{topic} {argument}";
@@ -143,7 +143,7 @@ internal sealed partial class AdminSilo
     /// <summary>Answers this silo or another one; null if the question is not known.</summary>
     public async Task<string?> AnswerAsync(string question)
     {
-        if (question.Split(' ', 2) is not [nameof(SiloTopic.Transfer), var argument])
+        if (question.Split(' ', 2) is not [nameof(AdminRequestKind.Transfer), var argument])
         {
             return Answer(question);
         }
@@ -157,25 +157,28 @@ internal sealed partial class AdminSilo
     // The topics that need no waiting.
     private string? Answer(string question)
     {
-        if (question.Split(' ', 2) is not [var name, var argument] || !Enum.TryParse<SiloTopic>(name, out var topic))
+        if (
+            question.Split(' ', 2) is not [var name, var argument]
+            || !Enum.TryParse<AdminRequestKind>(name, out var topic)
+        )
         {
             return null;
         }
 
         object? answer = topic switch
         {
-            SiloTopic.Figures => _figures.Read(),
-            SiloTopic.History => History.Read(),
-            SiloTopic.Comings => _watch.ReadComings(),
-            SiloTopic.Groups => _watch.ReadGroups(),
-            SiloTopic.Usage => _watch.ReadUsage(_figures.Folders),
-            SiloTopic.Jobs => Jobs.List(),
-            SiloTopic.Job => Jobs.Find(argument)?.View,
-            SiloTopic.CancelJob => Jobs.Find(argument)?.Cancel(),
-            SiloTopic.TakeJobState => Jobs.Find(argument)?.TakeState(),
-            SiloTopic.Diagnostics => SiloDiagnostics.Read(this),
-            SiloTopic.Setup => SiloSetup.Read(this),
-            SiloTopic.Transfer => null,
+            AdminRequestKind.Figures => _figures.Read(),
+            AdminRequestKind.History => History.Read(),
+            AdminRequestKind.Comings => _watch.ReadComings(),
+            AdminRequestKind.Groups => _watch.ReadGroups(),
+            AdminRequestKind.Usage => _watch.ReadUsage(_figures.Folders),
+            AdminRequestKind.Jobs => Jobs.List(),
+            AdminRequestKind.Job => Jobs.Find(argument)?.View,
+            AdminRequestKind.CancelJob => Jobs.Find(argument)?.Cancel(),
+            AdminRequestKind.TakeJobState => Jobs.Find(argument)?.TakeState(),
+            AdminRequestKind.Diagnostics => SiloDiagnostics.Read(this),
+            AdminRequestKind.Setup => SiloSetup.Read(this),
+            AdminRequestKind.Transfer => null,
         };
         return answer is null ? null : JsonSerializer.Serialize(answer, AdminJson.Options);
     }
@@ -205,7 +208,7 @@ internal sealed partial class AdminSilo
 }
 
 /// <summary>What one <see cref="AdminSilo"/> asks another. The names are sent between silos and must not change.</summary>
-internal enum SiloTopic
+internal enum AdminRequestKind
 {
     Figures,
     History,

@@ -53,13 +53,13 @@ public static class RaftAspireExtensions
         ArgumentOutOfRangeException.ThrowIfGreaterThan(silos, MaxSilos);
         ArgumentOutOfRangeException.ThrowIfLessThan(firstPort, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(firstPort, ushort.MaxValue + 1 - (silos * PortsPerSilo));
-        var isIsolated = Isolation.IsAskedFor(builder);
-        firstPort = isIsolated ? Isolation.FindPorts() : firstPort;
+        var isIsolated = TestIsolation.IsAskedFor(builder);
+        firstPort = isIsolated ? TestIsolation.FindPorts() : firstPort;
         var ports = new PortRange(name, firstPort, firstPort + (silos * PortsPerSilo));
         RequireLocal(builder, ports);
 
         var data = isIsolated
-            ? Isolation.CreateDirectory(builder)
+            ? TestIsolation.CreateDirectory(builder)
             : Path.Combine(builder.AppHostDirectory, "raft-data");
         var numbers = Enumerable.Range(1, silos).ToArray();
         var voters = string.Join(',', numbers.Select(number => $"s{number}={Loopback}:{ports.Of(number, Port.Voter)}"));

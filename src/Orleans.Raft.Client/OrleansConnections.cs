@@ -33,7 +33,7 @@ internal sealed class OrleansConnections(IServiceProvider services)
     /// <summary>Whether this release of Orleans has all that the class uses.</summary>
     public bool AreKnown { get; } = !FindDifferences(services).Any();
 
-    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
         from member in (Member[])(Has(services, typeof(ILocalSiloDetails)) ? [Silence, Close, Break] : [Break, Mask])
         where member.Method?.ReturnType != member.Result || !Has(services, member.Method.ReflectedType!)

@@ -77,8 +77,8 @@ internal sealed class JournalMachine : IRowMachine
     /// <inheritdoc/>
     public IEnumerable<RowCommand> FindWork(IStateReader rows, DateTimeOffset now) =>
         rows.Scan(JournalKeys.AllLoose.From, JournalKeys.AllLoose.To)
-            .Where(mark => LooseRun.Parser.ParseFrom(mark.Value).Due <= now.UtcTicks)
-            .Select(static mark => new RowCommand(Sweep, mark.Key, mark.Value));
+            .Where(looseRow => LooseRun.Parser.ParseFrom(looseRow.Value).Due <= now.UtcTicks)
+            .Select(static looseRow => new RowCommand(Sweep, looseRow.Key, looseRow.Value));
 
     private static RowAnswer Write(in SlotRows rows, byte kind, ReadOnlySpan<byte> key, JournalWrite write)
     {
@@ -89,7 +89,7 @@ internal sealed class JournalMachine : IRowMachine
             // A write that is sent again after an unknown outcome finds that it was the last one.
             if (head is not null && head.Extent.LastWrite == write.Run?.Id)
             {
-                return RowAnswer.Of(RowVerdict.Done, head.Extent.ToByteArray());
+                return RowAnswer.Of(RowResult.Done, head.Extent.ToByteArray());
             }
 
             // Without a mark, an earlier copy of this write has entered the run in the head.
@@ -98,25 +98,25 @@ internal sealed class JournalMachine : IRowMachine
                 Drop(rows, key, [staged]);
             }
 
-            return RowAnswer.Of(RowVerdict.NoMatch, new JournalExtent { Version = found }.ToByteArray());
+            return RowAnswer.Of(RowResult.NoMatch, new JournalExtent { Version = found }.ToByteArray());
         }
 
         if (kind == Delete || (kind == Settle && head is null))
         {
             Drop(rows, key, head?.Runs ?? []);
             rows.Delete(key);
-            return RowAnswer.Of(RowVerdict.Done);
+            return RowAnswer.Of(RowResult.Done);
         }
 
         head ??= NewHead(rows);
         if (kind != Settle && !TryAddContent(rows, kind, key, head, write))
         {
-            return RowAnswer.Of(RowVerdict.NoMatch);
+            return RowAnswer.Of(RowResult.NoMatch);
         }
 
         head.Extent.Version = VersionOf(rows);
         rows.Put(key, head.ToByteArray());
-        return RowAnswer.Of(RowVerdict.Done, head.Extent.ToByteArray());
+        return RowAnswer.Of(RowResult.Done, head.Extent.ToByteArray());
     }
 
     // False if the staged parts are no longer complete.
@@ -131,13 +131,13 @@ internal sealed class JournalMachine : IRowMachine
         var run = write.Run;
         if (run.Parts > 0)
         {
-            var mark = JournalKeys.LooseOf(key, run.Id);
-            if (StagedParts(rows, mark) != run.Parts)
+            var looseRow = JournalKeys.LooseOf(key, run.Id);
+            if (StagedParts(rows, looseRow) != run.Parts)
             {
                 return false;
             }
 
-            rows.Delete(mark);
+            rows.Delete(looseRow);
         }
 
         if (kind == Replace)
@@ -166,18 +166,18 @@ internal sealed class JournalMachine : IRowMachine
         return true;
     }
 
-    private static RowVerdict AddStaged(in SlotRows rows, ReadOnlySpan<byte> key, JournalStage stage)
+    private static RowResult AddStaged(in SlotRows rows, ReadOnlySpan<byte> key, JournalStage stage)
     {
         var run = stage.Run;
-        var mark = JournalKeys.LooseOf(key, stage.Run.Id);
-        if (run.Parts == 0 ? rows.Get(mark) is not null : StagedParts(rows, mark) != run.Parts)
+        var looseRow = JournalKeys.LooseOf(key, stage.Run.Id);
+        if (run.Parts == 0 ? rows.Get(looseRow) is not null : StagedParts(rows, looseRow) != run.Parts)
         {
-            return RowVerdict.NoMatch;
+            return RowResult.NoMatch;
         }
 
         rows.Put(JournalKeys.PartOf(key, run.Id, run.Parts), stage.Part.ToByteArray());
-        rows.Put(mark, new LooseRun { Parts = run.Parts + 1, Due = stage.Due }.ToByteArray());
-        return RowVerdict.Done;
+        rows.Put(looseRow, new LooseRun { Parts = run.Parts + 1, Due = stage.Due }.ToByteArray());
+        return RowResult.Done;
     }
 
     private static RowAnswer Describe(in SlotRows rows, byte kind, ReadOnlySpan<byte> key, JournalUpdate update)
@@ -185,7 +185,7 @@ internal sealed class JournalMachine : IRowMachine
         var head = Find(rows, key);
         if (kind == Create ? head is not null : head is null || (update.HasEtag && update.Etag != head.Etag))
         {
-            return RowAnswer.Of(RowVerdict.NoMatch);
+            return RowAnswer.Of(RowResult.NoMatch);
         }
 
         head ??= NewHead(rows);
@@ -198,7 +198,7 @@ internal sealed class JournalMachine : IRowMachine
             .ToArray();
         if (properties.Sum(static one => one.CalculateSize()) > MaxPropertyBytes)
         {
-            return RowAnswer.Of(RowVerdict.NoMatch, head.Etag.ToByteArray());
+            return RowAnswer.Of(RowResult.NoMatch, head.Etag.ToByteArray());
         }
 
         if (kind == Create || !properties.SequenceEqual(head.Properties))
@@ -210,19 +210,19 @@ internal sealed class JournalMachine : IRowMachine
         }
 
         head.Runs.Clear();
-        return RowAnswer.Of(RowVerdict.Done, head.ToByteArray());
+        return RowAnswer.Of(RowResult.Done, head.ToByteArray());
     }
 
     // A mark that has changed since it was found due belongs to a writer that is still staging.
-    private static RowVerdict SweepIfUnchanged(in SlotRows rows, ReadOnlySpan<byte> mark, ReadOnlySpan<byte> found)
+    private static RowResult SweepIfUnchanged(in SlotRows rows, ReadOnlySpan<byte> looseRow, ReadOnlySpan<byte> found)
     {
-        if (rows.Get(mark) is not { } present || !found.SequenceEqual(present))
+        if (rows.Get(looseRow) is not { } present || !found.SequenceEqual(present))
         {
-            return RowVerdict.NoMatch;
+            return RowResult.NoMatch;
         }
 
-        DeleteSome(rows, mark);
-        return RowVerdict.Done;
+        DeleteSome(rows, looseRow);
+        return RowResult.Done;
     }
 
     // Deletes from the first run at once, and leaves the rest to the leader.
@@ -230,21 +230,21 @@ internal sealed class JournalMachine : IRowMachine
     {
         for (var i = 0; i < runs.Count; i++)
         {
-            var mark = JournalKeys.LooseOf(key, runs[i].Id);
+            var looseRow = JournalKeys.LooseOf(key, runs[i].Id);
             if (i == 0)
             {
-                DeleteSome(rows, mark);
+                DeleteSome(rows, looseRow);
             }
             else
             {
-                MarkForDeletion(rows, mark);
+                MarkForDeletion(rows, looseRow);
             }
         }
     }
 
-    private static void DeleteSome(in SlotRows rows, ReadOnlySpan<byte> mark)
+    private static void DeleteSome(in SlotRows rows, ReadOnlySpan<byte> looseRow)
     {
-        var parts = rows.Scan(JournalKeys.PartsOfLoose(mark), SweptRows, SweptBytes);
+        var parts = rows.Scan(JournalKeys.PartsOfLoose(looseRow), SweptRows, SweptBytes);
         foreach (var part in parts)
         {
             rows.Delete(part);
@@ -252,19 +252,19 @@ internal sealed class JournalMachine : IRowMachine
 
         if (parts.Count < SweptRows && parts.Sum(static part => (long)part.Value.Length) < SweptBytes)
         {
-            rows.Delete(mark);
+            rows.Delete(looseRow);
         }
         else
         {
-            MarkForDeletion(rows, mark);
+            MarkForDeletion(rows, looseRow);
         }
     }
 
-    private static void MarkForDeletion(in SlotRows rows, ReadOnlySpan<byte> mark) =>
-        rows.Put(mark, new LooseRun { Parts = 0, Due = 1 }.ToByteArray());
+    private static void MarkForDeletion(in SlotRows rows, ReadOnlySpan<byte> looseRow) =>
+        rows.Put(looseRow, new LooseRun { Parts = 0, Due = 1 }.ToByteArray());
 
-    private static int StagedParts(in SlotRows rows, byte[] mark) =>
-        rows.Get(mark) is { } found ? LooseRun.Parser.ParseFrom(found).Parts : 0;
+    private static int StagedParts(in SlotRows rows, byte[] looseRow) =>
+        rows.Get(looseRow) is { } found ? LooseRun.Parser.ParseFrom(found).Parts : 0;
 
     private static JournalHead? Find(in SlotRows rows, ReadOnlySpan<byte> key) =>
         rows.Get(key) is { } found ? JournalHead.Parser.ParseFrom(found) : null;

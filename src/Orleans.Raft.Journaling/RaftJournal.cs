@@ -94,12 +94,12 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
         }
 
         var answer = await Rows.ProposeAsync(new(JournalMachine.Create, _key, content), cancellationToken);
-        if (answer.Verdict is RowVerdict.Done)
+        if (answer.Result is RowResult.Done)
         {
             _seen = JournalHead.Parser.ParseFrom(answer.Value.Span).Extent;
         }
 
-        return answer.Verdict is RowVerdict.Done;
+        return answer.Result is RowResult.Done;
     }
 
     /// <inheritdoc/>
@@ -129,7 +129,7 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
 
         await BeginAsync(cancellationToken);
         var answer = await UpdateAsync(update, cancellationToken);
-        if (answer.Verdict is RowVerdict.Done && JobShards.SetsOwner(id, set))
+        if (answer.Result is RowResult.Done && JobShards.SetsOwner(id, set))
         {
             // The former owner may still be repeating a write, which would give the new one a conflict.
             var fence = new RowCommand(JournalMachine.Settle, _key, new JournalWrite().ToByteArray());
@@ -139,7 +139,7 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
             );
         }
 
-        return answer.Verdict is RowVerdict.Done
+        return answer.Result is RowResult.Done
                 ? JournalProperties.ToMetadata(JobShards.AfterUpdate(JournalHead.Parser.ParseFrom(answer.Value.Span)))
             : answer.Value.IsEmpty ? null
             : throw JournalProperties.TooLarge();
@@ -168,14 +168,14 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
             try
             {
                 var answer = await Rows.ProposeAsync(command, cancellationToken);
-                if (answer.Verdict is RowVerdict.Done || !isInDoubt)
+                if (answer.Result is RowResult.Done || !isInDoubt)
                 {
                     return answer;
                 }
 
                 var found = await Rows.ReadAsync(RowKey.HashOf(_key), [KeyRange.OfKey(_key)], cancellationToken);
                 return found is [var row] && JournalProperties.Has(JournalHead.Parser.ParseFrom(row.Value.Span), update)
-                    ? RowAnswer.Of(RowVerdict.Done, row.Value.ToArray())
+                    ? RowAnswer.Of(RowResult.Done, row.Value.ToArray())
                     : answer;
             }
             catch (OutcomeUnknownException)
@@ -272,7 +272,7 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
         var extent = JournalExtent.Parser.ParseFrom(answer.Value.Span);
         var isDeleted = isRepeated && kind == JournalMachine.Delete && extent.Version.IsEmpty;
         _seen =
-            answer.Verdict is RowVerdict.Done || isDeleted ? extent
+            answer.Result is RowResult.Done || isDeleted ? extent
             : answer.Rows.Count == 0 ? throw Expired()
             : throw Conflict(write.Expected, extent.Version);
     }
@@ -303,7 +303,7 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
                 new(JournalMachine.Stage, _key, stage.ToByteArray()),
                 cancellationToken
             );
-            if (answer.Verdict is not RowVerdict.Done)
+            if (answer.Result is not RowResult.Done)
             {
                 throw Expired();
             }

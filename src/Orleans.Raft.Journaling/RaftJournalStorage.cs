@@ -26,7 +26,7 @@ internal sealed class RaftJournalStorage(
 
     public TimeProvider Time => time;
 
-    public DoubtfulWrites Doubts { get; } = new();
+    public InDoubtJournalWrites Doubts { get; } = new();
 
     public JobShards Jobs { get; } = new(services, time);
 

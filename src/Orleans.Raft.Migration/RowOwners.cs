@@ -31,7 +31,7 @@ internal sealed class RowOwners(RaftMoveContext context)
             let text = grainFor(named.Key)
             where text is not null
             from type in named.Select(static state => $"{state.GrainType}")
-            where text.StartsWith(hasLostSigns ? KeyFolding.WithoutSigns(type) : type, StringComparison.Ordinal)
+            where text.StartsWith(hasLostSigns ? KeyCollisionKinds.WithoutSigns(type) : type, StringComparison.Ordinal)
             let end = EndOfArguments(text, type.Length)
             where end + 1 < text.Length && text[end] == separator
             select new RaftStateId(GrainId.Create(type + text[type.Length..end], text[(end + 1)..]), named.Key)
@@ -141,14 +141,14 @@ internal sealed class RowOwners(RaftMoveContext context)
 
     private bool HasRule(RaftStateId id) => _classes.IsForeign(id) || context.Move.Declared.OwnerRuleOf(id) is not null;
 
-    private bool IsClaimed(RaftStateId id) =>
+    private bool IsOwned(RaftStateId id) =>
         _classes.IsForeign(id) || context.Move.Declared.OwnerRuleOf(id)!(context.Move.RestoreKey(id).GrainId);
 
     // With rules, the move itself chooses. A row that they all disown would be lost without a word.
     private RaftStateId[] Choose(IEnumerable<RaftStateId> fitting)
     {
         RaftStateId[] all = [.. fitting.Distinct()];
-        if (all is not [var first, _, ..] || (all.All(HasRule) && all.Any(IsClaimed)))
+        if (all is not [var first, _, ..] || (all.All(HasRule) && all.Any(IsOwned)))
         {
             return all;
         }

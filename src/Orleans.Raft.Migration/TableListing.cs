@@ -22,7 +22,7 @@ internal static class TableListing
     )
     {
         var client = options.TableServiceClient ?? await ProviderConnections.CreateAsync<TableServiceClient>(options);
-        var stored = KeyFolding.WithoutSigns(service);
+        var stored = KeyCollisionKinds.WithoutSigns(service);
         var first = $"{stored}_";
         var end = $"{stored}{(char)('_' + 1)}";
         var rows = client
@@ -36,7 +36,7 @@ internal static class TableListing
         await foreach (var row in rows.Where(static row => Has(row, "Data") || Has(row, "StringData")))
         {
             var ids = owners.OfText(
-                name => KeyFolding.WithoutSigns(name) == row.RowKey ? row.PartitionKey[first.Length..] : null,
+                name => KeyCollisionKinds.WithoutSigns(name) == row.RowKey ? row.PartitionKey[first.Length..] : null,
                 likelyName: row.RowKey,
                 hasLostSigns: true
             );

@@ -11,7 +11,7 @@ internal sealed class SubscriptionLog : IIncomingGrainCallFilter
 
     private readonly ConcurrentDictionary<GuidId, QualifiedStreamId> _made = new();
 
-    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences() =>
         (OrleansStreaming.Find(Rendezvous)?.GetMethods() ?? []).Any(static method =>
             method.Name == Register

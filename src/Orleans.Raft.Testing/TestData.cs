@@ -193,11 +193,10 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
             var location = await router.LocateAsync(record.GrainId, record.StateName, cancellationToken);
             while (await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken) is { } found)
             {
-                var expected = Expectation.Exactly(found.Version);
+                var expected = WritePrecondition.Exactly(found.Version);
                 var command = new GrainCommand(GrainCommandKind.Delete, location, OperationIds.Next(), expected);
                 if (
-                    (await router.ProposeAsync(location, command, cancellationToken)).Verdict
-                    is not GrainVerdict.Conflict
+                    (await router.ProposeAsync(location, command, cancellationToken)).Result is not GrainResult.Conflict
                 )
                 {
                     return;

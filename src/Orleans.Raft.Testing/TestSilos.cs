@@ -56,7 +56,7 @@ internal sealed class TestSilos
         {
             client?.Invoke(one);
             RealTime.Keep(one.Services);
-            one.Services.AddSingleton<IOutgoingGrainCallFilter>(new CallWatch(faults, this));
+            one.Services.AddSingleton<IOutgoingGrainCallFilter>(new CallMonitor(faults, this));
             one.Services.AddSingleton<IOutgoingGrainCallFilter>(_killedCalls);
             foreach (var provider in Services.GetServices<StreamQueues>())
             {
@@ -277,7 +277,7 @@ internal sealed class TestSilos
         services.AddSingleton<IJobObserver>(Jobs);
 
         // Last on the way out, so that a held delivery does not count as a call. First on the way in, to see every call.
-        var watch = new CallWatch(faults, this);
+        var watch = new CallMonitor(faults, this);
         services.AddSingleton<IOutgoingGrainCallFilter>(watch);
         services.Insert(0, ServiceDescriptor.Singleton<IIncomingGrainCallFilter>(watch));
         foreach (var agents in services.Where(static one => one.ServiceType == typeof(AgentSettings)).ToArray())

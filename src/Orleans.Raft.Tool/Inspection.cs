@@ -123,7 +123,7 @@ internal static class Inspection
         {
             Condition = voter.Condition > silo.Condition ? voter.Condition : silo.Condition,
             Problems = [.. silo.Problems, .. voter.Problems],
-            Notes = [.. silo.Notes, $"{voter.Directory}: {Verdict(voter)}"],
+            Notes = [.. silo.Notes, $"{voter.Directory}: {Conclusion(voter)}"],
         };
     }
 
@@ -148,7 +148,7 @@ internal static class Inspection
             output.WriteLine(problem);
         }
 
-        output.WriteLine(Verdict(report));
+        output.WriteLine(Conclusion(report));
         return (int)report.Condition;
     }
 
@@ -305,10 +305,10 @@ internal static class Inspection
             output.WriteLine($"problem: {problem}");
         }
 
-        output.WriteLine(Verdict(report));
+        output.WriteLine(Conclusion(report));
     }
 
-    private static string Verdict(EngineReport report) =>
+    private static string Conclusion(EngineReport report) =>
         report.Condition switch
         {
             EngineCondition.Clean => "clean",

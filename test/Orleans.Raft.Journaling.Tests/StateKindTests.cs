@@ -164,7 +164,7 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
     }
 
     [Fact]
-    public async Task The_change_feed_has_no_event_of_a_transaction_that_aborts_before_or_after_it_is_prepared()
+    public async Task An_aborted_transaction_adds_no_event_to_the_change_feed()
     {
         var first = GrainOf(Test, "transactional").AsReference<IJointTallyGrain>();
         var second = Test.Client.GetGrain<IJointTallyGrain>(GrainId.Create("transactional", "b"));
@@ -235,7 +235,7 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
         await using var target = await StartAsync(static options => options.BackingStorageName = "other");
         await target.Services.GetRequiredService<IRaftBackups>().RestoreAsync("b", sink);
         await AddToAllAsync(target, 2);
-        var backing = target.Services.GetRequiredService<OtherStorage>();
+        var backing = target.Services.GetRequiredService<NonRaftStorage>();
         await Until.TrueAsync(() => backing.States.Count >= Plain.Length + Wrapped.Length);
     }
 
@@ -245,14 +245,14 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
     [Trait("Suite", "Slow")]
     public async Task Every_kind_of_a_grain_storage_moves_while_its_grain_is_active(bool isOutward)
     {
-        OtherStorage other = null!;
+        NonRaftStorage other = null!;
         await using var test = await StartAsync(options =>
             (isOutward ? options.MoveTo("other", List) : options.MoveFrom("other", List)).WithState<Tally>(
                 "made",
                 "state"
             )
         );
-        other = test.Services.GetRequiredService<OtherStorage>();
+        other = test.Services.GetRequiredService<NonRaftStorage>();
         var move = test.Services.GetRequiredKeyedService<IRaftMoveManagement>(Provider);
         await AddToAllAsync(test, 1);
         var rehearsal = await move.RehearseAsync();
@@ -302,9 +302,9 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
                 .AddStateStorageBasedLogConsistencyProvider()
                 .AddLogStorageBasedLogConsistencyProvider()
                 .Services.AddSingleton(new ConcurrentQueue<object>())
-                .AddSingleton<OtherStorage>()
+                .AddSingleton<NonRaftStorage>()
                 .AddKeyedSingleton<IGrainStorage>("other", static (services, _) =>
-                    services.GetRequiredService<OtherStorage>()
+                    services.GetRequiredService<NonRaftStorage>()
                 )
         );
 

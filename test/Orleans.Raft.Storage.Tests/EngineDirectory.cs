@@ -24,7 +24,7 @@ internal static class EngineDirectory
         await using var log = await engine.OpenAsync(Settings(directory), default);
         await using var state = await engine.OpenAsync(Settings(directory), log, default);
         var run = new Faults.ScriptRun(log);
-        foreach (var step in Faults.Script.Make(seed: 11, steps: 160).Where(static step => !step.IsMark))
+        foreach (var step in Faults.Script.Make(seed: 11, steps: 160).Where(static step => !step.IsMarker))
         {
             await run.DoAsync(step);
         }

@@ -173,7 +173,7 @@ public sealed class DeliveryTests(StreamSilo silo) : IClassFixture<StreamSilo>
         // The grain stays in the call in which it subscribes, until the agent has gone on without its answer.
         var release = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         silo.Inboxes["events/busy/slow"].OnSubscribed = () => release.Task;
-        using var watch = new SubscriptionWatch(Events, silo.Address, happened =>
+        using var watch = new SubscriptionMonitor(Events, silo.Address, happened =>
             _ = happened is StreamingEvents.SubscriptionAttached && release.TrySetResult()
         );
         var slow = await silo.SubscribeAsync("events/busy/slow", first.Events.ElementAt(1).Token);

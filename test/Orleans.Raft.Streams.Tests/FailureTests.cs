@@ -263,8 +263,8 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
     [InlineData("Orleans.Runtime.OutgoingCallInvoker`1", "lacks the field request")]
     public void A_silo_does_not_start_on_an_Orleans_whose_internals_differ(string changed, string named)
     {
-        Assert.Single(Silo.Services.GetServices<IConfigurationValidator>().OfType<OrleansCheck>());
-        Assert.Contains(Silo.Services.GetServices<OrleansReliance>(), static one =>
+        Assert.Single(Silo.Services.GetServices<IConfigurationValidator>().OfType<OrleansInternalsCheck>());
+        Assert.Contains(Silo.Services.GetServices<OrleansInternalsDependency>(), static one =>
             one is { Feature: "AddRaftStreams", Loss: null }
         );
         var found = OrleansStreaming.Compare(name => name == changed ? typeof(object) : OrleansStreaming.Find(name));

@@ -64,12 +64,12 @@ public sealed class FormatTests
         };
         byte[][] all =
         [
-            [.. keys.Failures, .. keys.LetterTotals, .. keys.Held("abc"u8), .. keys.Skips(3)],
+            [.. keys.Failures, .. keys.DeadLetterTotals, .. keys.Held("abc"u8), .. keys.Skips(3)],
             keys.Letter(id),
             keys.LetterEntry(id),
-            new HeldStream(Stream, 1, 2).Encode(),
+            new LaggingStreamRow(Stream, 1, 2).Encode(),
             new SkippedEvents(null).With(id, 3),
-            new LetterTotals(1, 2).Encode(),
+            new DeadLetterTotals(1, 2).Encode(),
             FailureList.Encode([failure]),
             new QueueHead
             {

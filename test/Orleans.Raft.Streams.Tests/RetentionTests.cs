@@ -168,7 +168,7 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
         Assert.Equal(next + 1, cache.TakeCheckpoint([], joinedAfter: 0).ToWhole().Undelivered);
 
         // The agent finds subscribers, but an unsubscribe has made it forget the stream, so it adds none of them.
-        using (cache.GetCacheCursor(stream, new StreamNotice(stream, next).SequenceToken))
+        using (cache.GetCacheCursor(stream, new StreamWakeUpEvent(stream, next).SequenceToken))
         {
             cache.OnLookedUp(stream);
         }

@@ -168,7 +168,7 @@ public sealed class StallTests(StreamSilo silo) : IClassFixture<StreamSilo>
     {
         await silo.UntilQueueAsync(provider, static _ => true);
         var queues = silo.Queues(provider);
-        var watch = new QueueWatch(queues, static _ => null, NullLogger.Instance);
+        var watch = new QueueMonitor(queues, static _ => null, NullLogger.Instance);
         return rounds =>
             Enumerable.Repeat(queues.Found[0], rounds).Select(watch.Observe).OfType<StalledQueue>().FirstOrDefault();
     }

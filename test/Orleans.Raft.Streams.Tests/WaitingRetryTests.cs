@@ -28,12 +28,12 @@ public sealed class WaitingRetryTests : IAsyncLifetime
         );
         using var stopping = new CancellationTokenSource();
         var all = Enumerable
-            .Range(0, RetryTurns.Count + 4)
+            .Range(0, RetryLimiter.Count + 4)
             .Select(_ => new DeliveryFailure(new(number, 0, Guid.NewGuid()), stream, GrainId.Create("a", "b"), 0))
             .ToArray();
         Array.ForEach(all, failures.Confirm);
         var retries = Array.ConvertAll(all[1..], one => TakeTurnAsync(one, number));
-        Assert.Equal(RetryTurns.Count, retries.Count(static one => one.IsCompleted));
+        Assert.Equal(RetryLimiter.Count, retries.Count(static one => one.IsCompleted));
 
         // With SkipFailedEvents, the agent moves on while the failure is still noted.
         Assert.Null(await TakeTurnAsync(all[0], number + 1));
@@ -49,7 +49,7 @@ public sealed class WaitingRetryTests : IAsyncLifetime
         await stopping.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => retries[^3]);
 
-        Task<RetryTurns?> TakeTurnAsync(DeliveryFailure failure, long from) =>
+        Task<RetryLimiter?> TakeTurnAsync(DeliveryFailure failure, long from) =>
             failures.TakeTurnAsync(stream, failure.Id.Subscription, from, stopping.Token).AsTask().WaitAsync(Limit);
     }
 

@@ -29,18 +29,18 @@ internal static class GoldenVouchers
         var backups = Path.Combine(directory, "backups");
         hosts = await StartAsync(directory, orleans => Vouchers.Add(Schedule(orleans, backups)));
         services = hosts[0].Services;
-        await NextMarkAsync(backups);
+        await NextRestorePointAsync(backups);
         await IssueAsync(services, first: 6);
         var cleared = await Application.DoAsync(services, "read", "cleared", null, null);
         await UntilAsync(async () =>
             (await Application.DoAsync(services, "clear", "cleared", cleared.ETag, null)).Outcome == "done"
         );
-        await NextMarkAsync(backups);
+        await NextRestorePointAsync(backups);
         await SplitAsync(services, "raft");
         await IssueAsync(services, first: 11);
         await UntilAsync(services, "indexes", "", "30/30/0");
         var token = await Vouchers.AskAsync(services, "token", "a", null);
-        await NextMarkAsync(backups);
+        await NextRestorePointAsync(backups);
         await EndAsync(directory, [$"token\ta\t{token}"]);
     }
 
@@ -66,7 +66,7 @@ internal static class GoldenVouchers
         }
     }
 
-    private static Task NextMarkAsync(string directory)
+    private static Task NextRestorePointAsync(string directory)
     {
         var (sink, now) = (new RaftBackupDirectory(directory), TimeProvider.System.GetUtcNow());
         return UntilAsync(async () =>

@@ -54,7 +54,7 @@ internal class WorkGrain(IGrainContext context, WorkStore store) : Grain, IWorkG
         await _state.WriteStateAsync();
         if (_state.State.Times == 1)
         {
-            store.NoteWritten(this.GetPrimaryKeyString());
+            store.RecordWritten(this.GetPrimaryKeyString());
         }
     }
 

@@ -22,7 +22,7 @@ internal sealed class WorkStore(
 
     public IPersistentState<WorkState> Open(IGrainContext grain) => states.Create<WorkState>(grain, _state);
 
-    public void NoteWritten(string key) => _written.AddOrUpdate(key.Split('/')[0], 1, static (_, count) => count + 1);
+    public void RecordWritten(string key) => _written.AddOrUpdate(key.Split('/')[0], 1, static (_, count) => count + 1);
 
     /// <summary>How many grains of a batch have made their first write in this process.</summary>
     public int CountWritten(string batch) => _written.GetValueOrDefault(batch);

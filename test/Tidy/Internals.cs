@@ -4,7 +4,7 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Orleans.Raft.Tidy;
 
-/// <summary>Finds uses of what the compiler does not check, in classes that the silo's OrleansCheck does not ask.</summary>
+/// <summary>Finds uses of what the compiler does not check, in classes that the silo's OrleansInternalsCheck does not ask.</summary>
 internal static partial class Internals
 {
     private const string Method = "FindDifferences";

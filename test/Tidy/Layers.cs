@@ -17,7 +17,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
 {
     private const string Hosts = "Microsoft.Extensions Microsoft.AspNetCore Orleans";
     private const string OnHosting = $"Core Abstractions Wire Replication Cluster Hosting Google.Protobuf {Hosts}";
-    private const string OnRows = $"{OnHosting} Client Notes Records Backup Rows";
+    private const string OnRows = $"{OnHosting} Client Metadata Records Backup Rows";
     private const string Storage = "Orleans.Raft.Storage";
 
     /// <summary>Each layer comes after those that it may use.</summary>
@@ -57,23 +57,23 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Core Abstractions Wire Google.Protobuf RocksDbSharp Microsoft.Win32.SafeHandles"
         ),
         new("EngineHosting", $"{Storage}/Engine/Hosting", "Orleans.Hosting", $"Abstractions Hosting Engine {Hosts}"),
-        new("Notes", $"{Storage}/Rows/Notes", $"{Storage}.Notes", OnHosting),
+        new("Metadata", $"{Storage}/Rows/Metadata", $"{Storage}.Metadata", OnHosting),
         new("Records", $"{Storage}/Provider/Records", $"{Storage}.Records", $"Abstractions {Hosts}"),
-        new("Backup", $"{Storage}/Features/Backup", $"{Storage}.Backup", $"{OnHosting} Notes Records Engine"),
-        new("Rows", $"{Storage}/Rows", $"{Storage}.Rows", $"{OnHosting} Notes Records Backup EngineHosting"),
+        new("Backup", $"{Storage}/Features/Backup", $"{Storage}.Backup", $"{OnHosting} Metadata Records Engine"),
+        new("Rows", $"{Storage}/Rows", $"{Storage}.Rows", $"{OnHosting} Metadata Records Backup EngineHosting"),
         new(
             "Reminders",
             $"{Storage}/Features/Reminders",
             $"{Storage}.Reminders",
-            $"Abstractions Cluster Hosting.Api Notes Records Backup Rows {Hosts}"
+            $"Abstractions Cluster Hosting.Api Metadata Records Backup Rows {Hosts}"
         ),
         new(
             "Streams",
             $"{Storage}/Features/Streams",
             $"{Storage}.Streams",
-            $"Abstractions Wire Replication Cluster Hosting Client Notes Records Backup Rows {Hosts}"
+            $"Abstractions Wire Replication Cluster Hosting Client Metadata Records Backup Rows {Hosts}"
         ),
-        new("States", $"{Storage}/Provider/States", $"{Storage}.States", $"{OnHosting} Client Notes Records Rows"),
+        new("States", $"{Storage}/Provider/States", $"{Storage}.States", $"{OnHosting} Client Metadata Records Rows"),
         new("Indexes", $"{Storage}/Features/Indexes", $"{Storage}.Indexes", $"{OnRows} States"),
         new("Outbox", $"{Storage}/Features/Outbox", $"{Storage}.Outbox", $"{OnRows} States Streams"),
         new("Expiry", $"{Storage}/Features/Expiry", $"{Storage}.Expiry", $"{OnRows} States Indexes Outbox"),
@@ -113,14 +113,14 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Admin",
             "Orleans.Raft.Admin",
             "Orleans.Raft.Admin",
-            $"Abstractions Wire Replication Cluster Hosting Client Notes Records Backup Rows Reminders Streams States Indexes Expiry "
+            $"Abstractions Wire Replication Cluster Hosting Client Metadata Records Backup Rows Reminders Streams States Indexes Expiry "
                 + $"Moves Provider Clustering Engine.Api SingleActivation.Api {Hosts}"
         ),
         new(
             "Testing",
             "Orleans.Raft.Testing",
             "Orleans.Raft.Testing",
-            $"Abstractions Wire Hosting Client Notes Records Backup Rows Reminders Streams States Indexes Outbox Provider "
+            $"Abstractions Wire Hosting Client Metadata Records Backup Rows Reminders Streams States Indexes Outbox Provider "
                 + $"SingleActivation {Hosts}"
         ),
         new("Aspire", "Orleans.Raft.Aspire", "Aspire.Hosting Aspire.Hosting.ApplicationModel", "Microsoft.Extensions"),

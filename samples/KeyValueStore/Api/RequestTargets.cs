@@ -12,7 +12,7 @@ internal sealed class RequestTargets
     private const int MaxLine = 256;
 
     private readonly StringBuilder _line = new();
-    private State _state = State.RequestLine;
+    private State _state = State.RequestQueue;
     private long _bodyLeft;
     private bool _isChunked;
     private char _beforeLast;
@@ -20,7 +20,7 @@ internal sealed class RequestTargets
 
     private enum State
     {
-        RequestLine,
+        RequestQueue,
         Headers,
         Body,
         ChunkSize,
@@ -41,7 +41,7 @@ internal sealed class RequestTargets
                 i += skipped - 1;
                 if (_bodyLeft == 0)
                 {
-                    Begin(_state is State.Body ? State.RequestLine : State.ChunkSize);
+                    Begin(_state is State.Body ? State.RequestQueue : State.ChunkSize);
                 }
             }
             else if (bytes[i] == '\n')
@@ -62,7 +62,7 @@ internal sealed class RequestTargets
             _line.Append(value);
         }
 
-        var isThird = _state is State.RequestLine && _beforeLast == '%' && _last == '0';
+        var isThird = _state is State.RequestQueue && _beforeLast == '%' && _last == '0';
         _beforeLast = _last;
         _last = value;
 
@@ -83,13 +83,13 @@ internal sealed class RequestTargets
     {
         switch (_state)
         {
-            case State.RequestLine:
+            case State.RequestQueue:
                 // An empty line before a request is allowed; anything but HTTP/1 is not ours to follow.
                 _bodyLeft = 0;
                 _isChunked = false;
                 Begin(
                     line.StartsWith("PRI ", StringComparison.Ordinal) ? State.Unsure
-                    : line.Length == 0 ? State.RequestLine
+                    : line.Length == 0 ? State.RequestQueue
                     : State.Headers
                 );
                 break;
@@ -100,7 +100,7 @@ internal sealed class RequestTargets
                 Begin(
                     _isChunked ? State.ChunkSize
                     : _bodyLeft > 0 ? State.Body
-                    : State.RequestLine
+                    : State.RequestQueue
                 );
                 break;
             case State.ChunkSize:
@@ -122,7 +122,7 @@ internal sealed class RequestTargets
                 );
                 break;
             case State.Trailers:
-                Begin(line.Length == 0 ? State.RequestLine : State.Trailers);
+                Begin(line.Length == 0 ? State.RequestQueue : State.Trailers);
                 break;
         }
     }

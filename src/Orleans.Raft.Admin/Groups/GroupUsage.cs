@@ -4,12 +4,12 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Admin;
 
 /// <summary>The states of one grain type under one state name.</summary>
-internal sealed record KindUsage(string Provider, string Type, string Name, long States, long Bytes);
+internal sealed record StateKindUsage(string Provider, string Type, string Name, long States, long Bytes);
 
 /// <summary>One state that stands out. Its id is a <see cref="StateId"/>.</summary>
 internal sealed record StateUsage(string Id, long Bytes = 0, double Writes = 0, double Reads = 0);
 
-/// <summary>What the rows of a group are used for. <see cref="GroupCensus"/> adds each row.</summary>
+/// <summary>What the rows of a group are used for. <see cref="GroupContentCounter"/> adds each row.</summary>
 /// <param name="family">The group's family.</param>
 /// <param name="hasStates">Whether the family stores grain states.</param>
 internal sealed class GroupUsage(string family, bool hasStates)
@@ -18,7 +18,7 @@ internal sealed class GroupUsage(string family, bool hasStates)
     public const int Listed = 10;
 
     private readonly PriorityQueue<byte[], long> _largest = new();
-    private readonly List<KindUsage> _kinds = [];
+    private readonly List<StateKindUsage> _kinds = [];
     private readonly Dictionary<string, (long Rows, long Bytes)> _parts = [];
 
     // The start of the keys of the kind that is being counted. Rows come in the order of their keys.
@@ -28,7 +28,7 @@ internal sealed class GroupUsage(string family, bool hasStates)
     /// <summary>Rows by purpose: states, cleared, indexes, outbox, or rows for any other.</summary>
     public IReadOnlyDictionary<string, (long Rows, long Bytes)> Parts => _parts;
 
-    public IEnumerable<KindUsage> Kinds =>
+    public IEnumerable<StateKindUsage> Kinds =>
         _kinds.Count == 0 ? [] : [.. _kinds[..^1], _kinds[^1] with { States = _open.States, Bytes = _open.Bytes }];
 
     public IEnumerable<StateUsage> Largest =>
@@ -74,7 +74,7 @@ internal sealed class GroupUsage(string family, bool hasStates)
             return true;
         }
 
-        if (!RecordKey.TryParse(key, out var grain, out var name) || FamilyNotes.IsNote(grain))
+        if (!RecordKey.TryParse(key, out var grain, out var name) || FamilyMetadata.IsMetadata(grain))
         {
             return false;
         }

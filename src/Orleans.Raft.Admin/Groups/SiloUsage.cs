@@ -4,7 +4,7 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Admin;
 
 /// <summary>The bytes of a family's rows that serve one purpose.</summary>
-internal sealed record PartUsage(string Family, string Part, long Bytes, long Rows = 0);
+internal sealed record FamilyPartUsage(string Family, string Part, long Bytes, long Rows = 0);
 
 /// <summary>What one silo knows about busy and large states, and about its disk.</summary>
 /// <param name="Busiest">By its own callers' rates in the last interval of the charts.</param>
@@ -16,12 +16,12 @@ internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> 
 
     public StateUsage[] Largest { get; init; } = [];
 
-    public KindUsage[] Kinds { get; init; } = [];
+    public StateKindUsage[] Kinds { get; init; } = [];
 
-    public PartUsage[] Parts { get; init; } = [];
+    public FamilyPartUsage[] Parts { get; init; } = [];
 
     /// <summary>Ends an interval of the counts.</summary>
-    public static StateUsage[] TakeBusiest(BusyStates busy, TimeSpan interval) =>
+    public static StateUsage[] TakeBusiest(HotStateTracker busy, TimeSpan interval) =>
         [
             .. busy.Take()
                 .OrderByDescending(one => one.Value.Writes + one.Value.Reads)
@@ -45,7 +45,7 @@ internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> 
     public static StateUsage[] SumLargest(IEnumerable<StateUsage> all) =>
         [.. all.OrderByDescending(one => one.Bytes).DistinctBy(one => one.Id).Take(GroupUsage.Listed)];
 
-    public static KindUsage[] Sum(IEnumerable<KindUsage> all) =>
+    public static StateKindUsage[] Sum(IEnumerable<StateKindUsage> all) =>
         [
             .. all.GroupBy(one => one with { States = 0, Bytes = 0 })
                 .Select(same =>
@@ -58,7 +58,7 @@ internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> 
                 .OrderByDescending(one => one.Bytes),
         ];
 
-    public static PartUsage[] Sum(IEnumerable<PartUsage> all) =>
+    public static FamilyPartUsage[] Sum(IEnumerable<FamilyPartUsage> all) =>
         [
             .. all.GroupBy(one => one with { Bytes = 0, Rows = 0 })
                 .Select(same => same.Key with { Bytes = same.Sum(one => one.Bytes), Rows = same.Sum(one => one.Rows) })
@@ -74,7 +74,7 @@ internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> 
             Kinds = Sum(groups.Values.SelectMany(one => one.Kinds)),
             Parts = Sum(
                 groups.SelectMany(one =>
-                    one.Value.Parts.Select(part => new PartUsage(
+                    one.Value.Parts.Select(part => new FamilyPartUsage(
                         one.Key.Name,
                         part.Key,
                         part.Value.Bytes,
@@ -84,7 +84,7 @@ internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> 
             ),
         };
 
-    private static StateId? IdOf(ProvidedState state)
+    private static StateId? IdOf(ProviderStateId state)
     {
         try
         {

@@ -71,7 +71,7 @@ internal sealed class AdminCall(HttpContext context, Caller caller, AdminSilo si
         : throw new AdminException(400, $"The argument '{name}' must be a whole number from {least} to {most}.");
 
     /// <summary>Starts a job on behalf of the caller.</summary>
-    /// <inheritdoc cref="JobBoard.Start" path="/param"/>
+    /// <inheritdoc cref="JobRunner.Start" path="/param"/>
     public Job StartJob(string kind, string title, Func<Job, Task> work) =>
         silo.Jobs.Start(kind, title, caller.Name, work);
 }

@@ -97,7 +97,7 @@ internal sealed class TransferRelay(AdminSilo silo, JobView job)
                 ? await own.HandleAsync(message)
                 : await silo.AskAsync<TransferReply>(
                     job.Silo,
-                    SiloTopic.Transfer,
+                    AdminRequestKind.Transfer,
                     JsonSerializer.Serialize(message, AdminJson.Options)
                 )
         )

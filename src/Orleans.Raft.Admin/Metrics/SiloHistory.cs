@@ -5,7 +5,7 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Admin;
 
 /// <summary>Figures of a silo that are read at a moment, unlike those that are counted over an interval.</summary>
-internal sealed record SiloLevels(int UnderReplicated, int Unavailable, long DataBytes)
+internal sealed record SiloGaugeValues(int UnderReplicated, int Unavailable, long DataBytes)
 {
     /// <summary>The process's share of its processors during the interval; null from silos of release 0.2.0.</summary>
     public double? ProcessorPercent { get; init; }
@@ -27,7 +27,7 @@ internal sealed record SiloSample(
     Dictionary<int, long> Writes,
     Dictionary<int, long> Reads,
     long Failures,
-    SiloLevels Levels
+    SiloGaugeValues Levels
 );
 
 /// <summary>
@@ -43,7 +43,7 @@ internal sealed partial class SiloHistory
     private readonly Queue<SiloSample> _samples = new();
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
-    private readonly Func<SiloLevels> _readLevels;
+    private readonly Func<SiloGaugeValues> _readLevels;
     private long _failures;
     private long _began;
 
@@ -51,7 +51,7 @@ internal sealed partial class SiloHistory
         IMeterFactory meters,
         TimeProvider time,
         ILogger logger,
-        Func<SiloLevels> readLevels,
+        Func<SiloGaugeValues> readLevels,
         CancellationToken stopping
     )
     {
@@ -95,7 +95,7 @@ internal sealed partial class SiloHistory
     /// <summary>Ends the current interval.</summary>
     public void Sample()
     {
-        SiloLevels levels;
+        SiloGaugeValues levels;
         try
         {
             levels = _readLevels();

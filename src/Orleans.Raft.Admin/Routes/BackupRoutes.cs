@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 
 namespace Orleans.Raft.Admin;
 
@@ -47,7 +47,7 @@ internal sealed class BackupRoutes : IAdminRoutes
 
         var families = call.Silo.Status.Known.Select(id => id.Name).Where(name => name[0] != '$').Distinct().ToArray();
         var places = await service.Peers.ListAsync();
-        var notes = silo.Ledger.Known;
+        var metadata = silo.MetadataStore.Known;
         return new
         {
             IsEnabled = true,
@@ -56,20 +56,20 @@ internal sealed class BackupRoutes : IAdminRoutes
             Place = service.Sink?.ToString(),
             IntervalSeconds = silo.Options.Interval?.TotalSeconds,
             silo.Options.Keep,
-            Increments = DescribeIncrements(service, notes.ChainOrNone),
+            Increments = DescribeIncrements(service, metadata.ChainOrNone),
             EncryptWith = silo.Keys.Encrypts ? silo.Options.EncryptWith : null,
-            Spans = MarkSpan.Of(places.SelectMany(place => place.Backups), notes),
+            Spans = RestorePointSpan.Of(places.SelectMany(place => place.Backups), metadata),
             Included = silo.Families.Select(family => family.Name),
             LeftOut = families.Except(silo.Families.Select(family => family.Name)).Order(StringComparer.Ordinal),
-            notes.LastGood,
-            IsLastGoodListed = places.Any(place => place.Backups.Any(backup => backup.Id == notes.LastGood?.Id)),
+            metadata.LastGood,
+            IsLastGoodListed = places.Any(place => place.Backups.Any(backup => backup.Id == metadata.LastGood?.Id)),
             AgeSeconds = service.Condition?.Age?.TotalSeconds,
             service.Condition?.IsOverdue,
             service.Condition?.Description,
-            Checked = notes.Check?.Claim is { Failure: null } check ? check.Period : (DateTimeOffset?)null,
-            Damage = notes.Faults.Select(fault => fault.Problem),
-            notes.Check?.Rivals,
-            Restore = notes.Restore is { } restore
+            Checked = metadata.Check?.Lease is { Failure: null } check ? check.Period : (DateTimeOffset?)null,
+            Damage = metadata.Faults.Select(fault => fault.Problem),
+            metadata.Check?.Rivals,
+            Restore = metadata.Restore is { } restore
                 ? new
                 {
                     restore.Name,
@@ -77,7 +77,7 @@ internal sealed class BackupRoutes : IAdminRoutes
                     restore.Stage,
                 }
                 : null,
-            silo.Ledger.WhyClosed,
+            silo.MetadataStore.WhyClosed,
             Places = places.Select(place => new
             {
                 place.Silo,
@@ -92,29 +92,29 @@ internal sealed class BackupRoutes : IAdminRoutes
                     Describe(
                         same.MaxBy(found => found.Backup.Chain?.Increments ?? 0).Backup,
                         same.Select(found => found.Silo),
-                        notes
+                        metadata
                     )
                 ),
         };
     }
 
     // Null without increments. Until the first one, only the cluster's condition knows whether it is late.
-    private static object? DescribeIncrements(BackupService service, ChainNotes chain) =>
+    private static object? DescribeIncrements(BackupService service, ChainState chain) =>
         service.Silo is { Options: { IncrementInterval: { } interval } options } silo
             ? new
             {
                 IntervalSeconds = interval.TotalSeconds,
                 KeepSeconds = options.KeepIncrements?.TotalSeconds,
                 Last = chain.Reached,
-                chain.Claim?.Failure,
+                chain.Lease?.Failure,
                 IsOverdue = service.Condition is { LacksOnlyIncrements: true }
                     || IncrementSchedule.WhyOverdue(chain, silo.Time.GetUtcNow(), TimeSpan.Zero, interval) is not null,
             }
             : null;
 
-    private static JsonNode Describe(RaftBackup backup, IEnumerable<string> silos, BackupNotes notes)
+    private static JsonNode Describe(RaftBackup backup, IEnumerable<string> silos, BackupMetadata metadata)
     {
-        var node = ListedBackups.Describe(backup, notes, AdminJson.Options);
+        var node = ListedBackups.Describe(backup, metadata, AdminJson.Options);
         node["storedOn"] = JsonSerializer.SerializeToNode(silos.Order(StringComparer.Ordinal), AdminJson.Options);
         return node;
     }
@@ -141,7 +141,7 @@ internal sealed class BackupRoutes : IAdminRoutes
         return Start(call, "backup-verify", $"Verify the backup {name}", null, "Nothing was changed.", async job =>
         {
             var backup = await service.VerifyAsync(name, id, job, job.Token);
-            return (backup, $"{MarkTexts.Subject(name)} is intact. It has {Holdings(backup)}.");
+            return (backup, $"{RestorePointTexts.Subject(name)} is intact. It has {Holdings(backup)}.");
         });
     }
 
@@ -155,7 +155,7 @@ internal sealed class BackupRoutes : IAdminRoutes
         return await Start(call, "backup-download", $"Download the backup {name}", transfer, "", async job =>
         {
             var backup = await source.CopyAsync(name, transfer, job, job.Token, withLater: resumes);
-            return (backup, $"{MarkTexts.Subject(name)} is copied and intact. It has {Holdings(backup)}.");
+            return (backup, $"{RestorePointTexts.Subject(name)} is copied and intact. It has {Holdings(backup)}.");
         });
     }
 
@@ -180,11 +180,14 @@ internal sealed class BackupRoutes : IAdminRoutes
             {
                 var source = transfer ?? await service.Peers.FindAsync(name, id, job.Token);
                 var backup = await service.RestoreAsync(name, source, skip, job, job.Token);
-                return (backup, $"{MarkTexts.Subject(name)} is restored: {Contents(backup)}.{Omissions(backup)}");
+                return (
+                    backup,
+                    $"{RestorePointTexts.Subject(name)} is restored: {Contents(backup)}.{Omissions(backup)}"
+                );
             }
             catch (Exception exception)
                 when (!job.Token.IsCancellationRequested
-                    && service.Silo.Ledger.Known.Restore is { Stage: not RestoreStage.Complete }
+                    && service.Silo.MetadataStore.Known.Restore is { Stage: not RestoreStage.Complete }
                 )
             {
                 throw new AdminException(409, $"{exception.Message} Grains are rejected until a restore completes.");
@@ -199,22 +202,22 @@ internal sealed class BackupRoutes : IAdminRoutes
         var name = NameOf(call);
         var id = IdOf(call);
         var transfer = TransferOf(call, isUpload: true);
-        var choice = StateChoice.Of(call, "stateId", "stateName");
+        var choice = StateIdArguments.Of(call, "stateId", "stateName");
         var search = new BackedUpStates(call.Silo.Services, choice);
         return Start(call, "backup-state", $"Read a state from the backup {name}", transfer, "", async job =>
         {
             var source = transfer ?? await service.Peers.FindAsync(name, id, job.Token);
             var backup = await source.GetCompleteAsync(name, job.Token);
             job.KeepState(await search.FindAsync(source, backup, job, job.Token));
-            return (backup, $"{MarkTexts.Subject(name)} has been searched.");
+            return (backup, $"{RestorePointTexts.Subject(name)} has been searched.");
         });
     }
 
     private static Task<object?> ReadHistory(AdminCall call)
     {
         var now = ServiceOf(call).Silo.Time.GetUtcNow();
-        var since = call.Optional("since") is { } text ? MarkTime.Parse(text, now) : DateTimeOffset.MinValue;
-        var history = new StateHistory(call.Silo.Services, StateChoice.Of(call));
+        var since = call.Optional("since") is { } text ? RestorePointTime.Parse(text, now) : DateTimeOffset.MinValue;
+        var history = new StateHistory(call.Silo.Services, StateIdArguments.Of(call));
         call.Silo.Jobs.RequireRoom();
         return Task.FromResult<object?>(
             call.StartJob("backup-history", "Read the history of a state from the backups", async job =>
@@ -228,7 +231,7 @@ internal sealed class BackupRoutes : IAdminRoutes
     private static async Task<object?> TakeStateAsync(AdminCall call)
     {
         var job = await JobRoutes.FindAsync(call);
-        return await call.Silo.AskAsync<JsonObject>(job.Silo, SiloTopic.TakeJobState, job.Id) switch
+        return await call.Silo.AskAsync<JsonObject>(job.Silo, AdminRequestKind.TakeJobState, job.Id) switch
         {
             null => throw new AdminException(409, "The job has not read a state, or has already handed it out."),
             var found when found["problem"] is { } problem => throw new AdminException(
@@ -297,14 +300,14 @@ internal sealed class BackupRoutes : IAdminRoutes
             " and ",
             backup
                 .Parts.GroupBy(part => part.Kind)
-                .Select(kind => Words.Count(kind.Sum(part => part.Records), kind.Key.TrimEnd('s')))
+                .Select(kind => MessageText.Count(kind.Sum(part => part.Records), kind.Key.TrimEnd('s')))
                 .DefaultIfEmpty("nothing")
-        ) + $" as of {MarkTime.Show(backup.Time)}";
+        ) + $" as of {RestorePointTime.Show(backup.Time)}";
 
-    private static string Holdings(RaftBackup backup) => MarkTexts.Holdings(backup, Contents(backup));
+    private static string Holdings(RaftBackup backup) => RestorePointTexts.Holdings(backup, Contents(backup));
 
     private static string Omissions(RaftBackup backup) =>
-        (MarkTexts.Elsewhere(backup.Parts) is { } lacking ? $" It lacks {lacking}." : "")
+        (RestorePointTexts.Elsewhere(backup.Parts) is { } lacking ? $" It lacks {lacking}." : "")
         + (
             backup.LeftOut.Count == 0
                 ? ""

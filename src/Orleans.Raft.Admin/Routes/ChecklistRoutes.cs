@@ -17,10 +17,11 @@ internal sealed class ChecklistRoutes : IAdminRoutes
             throw new AdminException(503, $"Nothing was checked. {status.Summary}");
         }
 
-        var (setups, silent) = await call.Silo.PollAsync<SiloSetup>(SiloTopic.Setup);
-        var notes = call.Silo.Services.GetService<BackupService>()?.Silo.Ledger.Known ?? BackupNotes.None;
-        var hasVerifiedBackup = notes.CheckOrNone.Kept.Any(kept =>
-            kept is { Verified: not null, Refusal: null, Retired: not Retirement.All } && !notes.IsUnusable(kept.Name)
+        var (setups, silent) = await call.Silo.PollAsync<SiloSetup>(AdminRequestKind.Setup);
+        var metadata = call.Silo.Services.GetService<BackupService>()?.Silo.MetadataStore.Known ?? BackupMetadata.None;
+        var hasVerifiedBackup = metadata.CheckOrNone.Kept.Any(kept =>
+            kept is { Verified: not null, Refusal: null, Retired: not Retirement.All }
+            && !metadata.IsUnusable(kept.Name)
         );
         return new
         {

@@ -11,12 +11,12 @@ internal sealed class DiagnosticRoutes : IAdminRoutes
     {
         // A silo that has not opened its store knows no other silo, and still describes itself.
         var (answers, silent) = call.Silo.Local.IsOpen
-            ? await call.Silo.PollAsync<JsonObject>(SiloTopic.Diagnostics)
+            ? await call.Silo.PollAsync<JsonObject>(AdminRequestKind.Diagnostics)
             : ([], []);
         var own = call.Silo.Local.Silo;
         if (!answers.ContainsKey(own))
         {
-            answers[own] = (await call.Silo.AskAsync<JsonObject>(own, SiloTopic.Diagnostics, ""))!;
+            answers[own] = (await call.Silo.AskAsync<JsonObject>(own, AdminRequestKind.Diagnostics, ""))!;
         }
 
         return new { Silos = answers, Silent = silent.Where(silo => silo != own) };

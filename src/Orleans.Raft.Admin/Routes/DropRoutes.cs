@@ -1,7 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 
 namespace Orleans.Raft.Admin;
 
@@ -37,8 +37,8 @@ internal sealed class DropRoutes : IAdminRoutes
             plan.Silos,
             LastBackup = last is null ? null : new { last.Name, last.Time },
             plan.Confirmation,
-            Description = $"This deletes all data of {name} for good: {Words.Count(plan.Family.Count, "group")} on "
-                + $"{Words.List(plan.Silos)}. "
+            Description = $"This deletes all data of {name} for good: {MessageText.Count(plan.Family.Count, "group")} on "
+                + $"{MessageText.List(plan.Silos)}. "
                 + (
                     last is null
                         ? "None of the backups that the silos can list has it."
@@ -51,8 +51,8 @@ internal sealed class DropRoutes : IAdminRoutes
     private static async Task RequireNoMoveAsync(AdminCall call, string name)
     {
         if (
-            ClusterLedger.Of(call.Silo.Services) is { } ledger
-            && (await ledger.ReadAsync(call.Aborted)).MoveOf(name)
+            ClusterMetadataStore.Of(call.Silo.Services) is { } metadataStore
+            && (await metadataStore.ReadAsync(call.Aborted)).MoveOf(name)
                 is { Phase: RaftMovePhase.Moving or RaftMovePhase.Returning }
         )
         {
@@ -74,9 +74,9 @@ internal sealed class DropRoutes : IAdminRoutes
             await job.WaitAsync(async () =>
             {
                 var left = await drops.FindUnerasedAsync(plan);
-                return (left.Length, $"Waiting until the data is deleted on {Words.List(left)}.");
+                return (left.Length, $"Waiting until the data is deleted on {MessageText.List(left)}.");
             });
-            job.Conclude($"{name} is dropped, and its data is deleted on {Words.List(plan.Silos)}.");
+            job.Conclude($"{name} is dropped, and its data is deleted on {MessageText.List(plan.Silos)}.");
         });
     }
 }

@@ -40,13 +40,13 @@ internal sealed class GroupRoutes : IAdminRoutes
             call.Silo.Status.FindFamily(family);
         }
 
-        var asking = GroupFigures.ReadAsync(call.Silo, call.Aborted);
+        var asking = GroupStatistics.ReadAsync(call.Silo, call.Aborted);
         var groups = await call.Silo.Status.ReadGroupsAsync(call.Aborted);
         var figures = await asking;
         return new
         {
             Groups = groups
-                .Select(group => GroupFigures.Complete(group, figures))
+                .Select(group => GroupStatistics.Complete(group, figures))
                 .Where(group =>
                     (family is null || group.Family == family)
                     && (silo is null || group.On(silo) is not null)
@@ -58,8 +58,8 @@ internal sealed class GroupRoutes : IAdminRoutes
     private static async Task<object?> ShowAsync(AdminCall call)
     {
         var id = GroupOf(call);
-        var asking = GroupFigures.ReadAsync(call.Silo, call.Aborted);
-        return GroupFigures.Complete(await call.Silo.Status.ReadGroupAsync(id), await asking);
+        var asking = GroupStatistics.ReadAsync(call.Silo, call.Aborted);
+        return GroupStatistics.Complete(await call.Silo.Status.ReadGroupAsync(id), await asking);
     }
 
     private static async Task<object?> TransferAsync(AdminCall call)
@@ -158,6 +158,6 @@ internal sealed class GroupRoutes : IAdminRoutes
                 ? [await admin.Status.ReadGroupAsync(only)]
                 : await admin.Status.ReadGroupsAsync(job.Token);
             var left = groups.Where(group => group.Family == ids[0].Name && !isDone(group)).ToArray();
-            return (left.Length, $"Waiting for {Words.List(left.Select(group => group.Id))}.");
+            return (left.Length, $"Waiting for {MessageText.List(left.Select(group => group.Id))}.");
         });
 }

@@ -12,7 +12,7 @@ internal sealed class IndexRoutes : IAdminRoutes
     public IEnumerable<AdminRoute> Routes =>
         [
             AdminRoute.Get("indexes", ListAsync),
-            AdminRoute.Get("indexes/one", async call => ViewOf(call, await IndexChoice.FindAsync(call))),
+            AdminRoute.Get("indexes/one", async call => ViewOf(call, await IndexQueryArguments.FindAsync(call))),
             new("GET", "indexes/entries", AdminRights.States, QueryAsync),
             new("GET", "indexes/count", AdminRights.States, CountAsync),
             AdminRoute.Post("indexes/verify", VerifyAsync),
@@ -21,9 +21,9 @@ internal sealed class IndexRoutes : IAdminRoutes
         ];
 
     private static async Task<object?> ListAsync(AdminCall call) =>
-        new { Indexes = (await IndexChoice.ListAsync(call)).ConvertAll(index => ViewOf(call, index)) };
+        new { Indexes = (await IndexQueryArguments.ListAsync(call)).ConvertAll(index => ViewOf(call, index)) };
 
-    private static IndexView ViewOf(AdminCall call, IndexChoice index) =>
+    private static IndexView ViewOf(AdminCall call, IndexQueryArguments index) =>
         new(
             index.Provider,
             index.Status,
@@ -33,7 +33,7 @@ internal sealed class IndexRoutes : IAdminRoutes
     private static async Task<object?> QueryAsync(AdminCall call)
     {
         var limit = (int)call.Number("limit", 1, StateRoutes.MaxLimit, StateRoutes.DefaultLimit);
-        var index = await IndexChoice.FindAsync(call);
+        var index = await IndexQueryArguments.FindAsync(call);
         var keys = new GrainKeys(call.Silo.Services);
         var page = await ReaderOf(call, index)
             .ReadAsync(index.QueryOf(call), limit, call.Optional("after"), call.Aborted);
@@ -45,8 +45,8 @@ internal sealed class IndexRoutes : IAdminRoutes
                 {
                     var id = new StateId(index.Provider, RecordKey.Create(hit.Record.GrainId, hit.Record.StateName));
                     var view = StateView.Of(id, keys) with { Etag = hit.Record.ETag };
-                    var shown = ShownState.Of(view, hit.Record, keys, isBrief: true);
-                    var values = columns.Zip(Term.Decode(columns, hit.Term.Span), ColumnText.Format).ToArray();
+                    var shown = StateValueView.Of(view, hit.Record, keys, isBrief: true);
+                    var values = columns.Zip(IndexKey.Decode(columns, hit.IndexKey.Span), ColumnText.Format).ToArray();
                     return new
                     {
                         Values = values,
@@ -62,7 +62,7 @@ internal sealed class IndexRoutes : IAdminRoutes
 
     private static async Task<object?> CountAsync(AdminCall call)
     {
-        var index = await IndexChoice.FindAsync(call);
+        var index = await IndexQueryArguments.FindAsync(call);
         return new { Count = await ReaderOf(call, index).CountAsync(index.QueryOf(call), call.Aborted) };
     }
 
@@ -87,13 +87,13 @@ internal sealed class IndexRoutes : IAdminRoutes
             }
 
             job.SetResult(new { result.States, result.WrongStates });
-            job.Conclude($"The index is right for {Words.Count(result.States, "state")}.");
+            job.Conclude($"The index is right for {MessageText.Count(result.States, "state")}.");
             if (result.WrongStates > 0)
             {
                 job.KeepState(new { Examples = IndexView.Describe(result.Examples, keys).ToArray() });
                 throw new AdminException(
                     409,
-                    $"The index is wrong for {result.WrongStates} of {Words.Count(result.States, "state")}. If a selector "
+                    $"The index is wrong for {result.WrongStates} of {MessageText.Count(result.States, "state")}. If a selector "
                         + "was changed, raise the index's version, or rebuild it once all silos have the new selector."
                 );
             }
@@ -128,7 +128,7 @@ internal sealed class IndexRoutes : IAdminRoutes
                     ? throw new AdminException(409, "A selector fails on some states. See 'orleans-raft index list'.")
                     : (
                         Math.Max(now.Groups - now.BuiltGroups, now.IsReady ? 0 : 1),
-                        $"The build has visited {Words.Count(now.BuiltStates, "state")}."
+                        $"The build has visited {MessageText.Count(now.BuiltStates, "state")}."
                     );
             });
             job.Conclude($"The index {index} is ready.");
@@ -137,7 +137,7 @@ internal sealed class IndexRoutes : IAdminRoutes
 
     private static async Task<object?> DropAsync(AdminCall call)
     {
-        var index = await IndexChoice.FindAsync(call, isDrop: true);
+        var index = await IndexQueryArguments.FindAsync(call, isDrop: true);
         if (index.Status.IsDeclared)
         {
             throw new AdminException(
@@ -156,8 +156,8 @@ internal sealed class IndexRoutes : IAdminRoutes
         });
     }
 
-    private static async Task<IndexChoice> FindDeclaredAsync(AdminCall call) =>
-        await IndexChoice.FindAsync(call) is var index && index.Status.IsDeclared
+    private static async Task<IndexQueryArguments> FindDeclaredAsync(AdminCall call) =>
+        await IndexQueryArguments.FindAsync(call) is var index && index.Status.IsDeclared
             ? index
             : throw new AdminException(
                 409,
@@ -165,6 +165,6 @@ internal sealed class IndexRoutes : IAdminRoutes
                     + "silo that declares it."
             );
 
-    private static IIndexReader ReaderOf(AdminCall call, IndexChoice index) =>
+    private static IIndexReader ReaderOf(AdminCall call, IndexQueryArguments index) =>
         call.Silo.Services.GetRequiredKeyedService<IIndexReader>(index.Provider);
 }

@@ -8,25 +8,25 @@ internal sealed class JobRoutes : IAdminRoutes
     public IEnumerable<AdminRoute> Routes =>
         [
             AdminRoute.Get("jobs", ListAsync),
-            AdminRoute.Get("jobs/{id}", async call => await AskAsync(call, SiloTopic.Job, job => job.View)),
+            AdminRoute.Get("jobs/{id}", async call => await AskAsync(call, AdminRequestKind.Job, job => job.View)),
             AdminRoute.Post("jobs/{id}/cancel", async call =>
-                await AskAsync(call, SiloTopic.CancelJob, job => job.Cancel())
+                await AskAsync(call, AdminRequestKind.CancelJob, job => job.Cancel())
             ),
         ];
 
     /// <summary>The job that a request names. A transfer must not fail because its silo is slow to answer once.</summary>
     public static Task<JobView> FindAsync(AdminCall call) =>
-        AskAsync(call, SiloTopic.Job, job => job.View, MaxAttempts);
+        AskAsync(call, AdminRequestKind.Job, job => job.View, MaxAttempts);
 
     private static async Task<object?> ListAsync(AdminCall call)
     {
-        var silos = await call.Silo.AskAllAsync<JobView[]>(SiloTopic.Jobs);
+        var silos = await call.Silo.AskAllAsync<JobView[]>(AdminRequestKind.Jobs);
         return new { Jobs = silos.Values.SelectMany(jobs => jobs).OrderByDescending(job => job.Started) };
     }
 
     private static async Task<JobView> AskAsync(
         AdminCall call,
-        SiloTopic topic,
+        AdminRequestKind topic,
         Func<Job, JobView> locally,
         int attempts = 1
     )

@@ -56,7 +56,7 @@ internal sealed class MoveRoutes : IAdminRoutes
     private static async Task<object?> DescribeAsync(AdminCall call, MoveHost host)
     {
         var status = await host.Management.GetStatusAsync(call.Aborted);
-        var copies = host.Move.Ledger.HasLevel(FeatureLevels.WatchedMoves)
+        var copies = host.Move.MetadataStore.HasLevel(FeatureLevels.WatchedMoves)
             ? "Raft will keep its copies until you discard them."
             : "Raft's copies will be deleted, because the cluster's upgrade is not finished.";
         var maySee = call.Caller.Rights.HasFlag(AdminRights.States);
@@ -127,9 +127,9 @@ internal sealed class MoveRoutes : IAdminRoutes
     private static string FinishEffect(RaftMoveStatus status, string copies) =>
         status.IsOutward
             ? $"Calls will wait until '{status.OtherProvider}' has all changes. It will then serve. {copies}"
-            : $"Raft has {Words.Count(status.Copied, "listed state")}; {status.Absent} more were cleared or do not exist. "
+            : $"Raft has {MessageText.Count(status.Copied, "listed state")}; {status.Absent} more were cleared or do not exist. "
                 + "States that grains have created since that listing are in Raft too. "
-                + $"Grains have read {Words.Count(status.Unlisted, "state")} that no listing had. Warning: states that were "
+                + $"Grains have read {MessageText.Count(status.Unlisted, "state")} that no listing had. Warning: states that were "
                 + $"neither listed nor used stay behind in '{status.OtherProvider}', and their grains will start empty. "
                 + "There is no way back afterwards, other than a new move."
                 + (status.Copied == 0 ? EmptyListing : "");
@@ -143,7 +143,7 @@ internal sealed class MoveRoutes : IAdminRoutes
             static (move, report) =>
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{Words.Count(report.States, "state")} can be moved, with {report.Bytes} bytes; the largest has "
+                    $"{MessageText.Count(report.States, "state")} can be moved, with {report.Bytes} bytes; the largest has "
                         + $"{report.LargestBytes}. {report.Absent} are cleared or do not exist, and {report.Skipped} belong to "
                         + $"other providers. The copy should take {Math.Ceiling(report.ExpectedTime.TotalSeconds)} s on a "
                         + $"busy cluster, and much less on an idle one."
@@ -157,9 +157,9 @@ internal sealed class MoveRoutes : IAdminRoutes
             "Compare the storages of",
             static move => move.CompareAsync,
             static (move, report) =>
-                move.Note.Phase is RaftMovePhase.InRaft
-                    ? $"{Words.Count(report.Failed, "listed state")} may have stayed behind."
-                    : $"Both storages agree on {Words.Count(report.States, "state")}, and on {report.Absent} that are cleared. "
+                move.State.Phase is RaftMovePhase.InRaft
+                    ? $"{MessageText.Count(report.Failed, "listed state")} may have stayed behind."
+                    : $"Both storages agree on {MessageText.Count(report.States, "state")}, and on {report.Absent} that are cleared. "
                         + $"{report.Pending} were not compared, because they have yet to be copied or mirrored."
         );
 
@@ -172,7 +172,7 @@ internal sealed class MoveRoutes : IAdminRoutes
             "Repair the move of",
             move => (progress, token) => move.RepairAsync(progress, force, token),
             static (move, report) =>
-                $"'{move.Other.Name}' gets Raft's version of {Words.Count(report.States, "state")}."
+                $"'{move.Other.Name}' gets Raft's version of {MessageText.Count(report.States, "state")}."
         );
     }
 
@@ -188,7 +188,8 @@ internal sealed class MoveRoutes : IAdminRoutes
             "fetch",
             "Fetch states of",
             move => (progress, token) => move.FetchAsync(state, progress, force, token),
-            static (move, report) => $"Raft has fetched {Words.Count(report.States, "state")} from '{move.Other.Name}'."
+            static (move, report) =>
+                $"Raft has fetched {MessageText.Count(report.States, "state")} from '{move.Other.Name}'."
         );
     }
 
@@ -212,7 +213,7 @@ internal sealed class MoveRoutes : IAdminRoutes
                 job.KeepState(new { report.Problems });
                 throw new AdminException(
                     409,
-                    $"{Words.Count(report.Failed, "state")} failed the check. {describe(host.Move, report)}"
+                    $"{MessageText.Count(report.Failed, "state")} failed the check. {describe(host.Move, report)}"
                 );
             }
 
@@ -302,9 +303,9 @@ internal sealed class MoveRoutes : IAdminRoutes
 
             // Not from the groups, whose failure would make a completed switch look as if it had failed.
             var move = host.Move;
-            var note = host.Move.Note;
-            return SummaryOf(note.Phase, note.IsSettled, move.Declared.IsOutward, move.Other.Name)
-                + (note.HasCopies ? KeepsCopies : "")
+            var moveState = host.Move.State;
+            return SummaryOf(moveState.Phase, moveState.IsSettled, move.Declared.IsOutward, move.Other.Name)
+                + (moveState.HasCopies ? KeepsCopies : "")
                 + string.Concat(remarks ?? []);
         });
     }

@@ -38,7 +38,7 @@ internal sealed class RepairRoutes : IAdminRoutes
             {
                 throw new AdminException(
                     409,
-                    $"{Words.Count(bad.Length, "group")} did not pass. {bad[0].Group}: {bad[0].Problem}"
+                    $"{MessageText.Count(bad.Length, "group")} did not pass. {bad[0].Group}: {bad[0].Problem}"
                 );
             }
         });

@@ -56,9 +56,9 @@ internal sealed class SiloRoutes : IAdminRoutes
                     + held.Count(group =>
                         !group.On(silo.Name)!.IsWorking || group.Replicas.Any(replica => replica.IsLeaving)
                     );
-                return (left, $"Copying {Words.Count(left, "replica")} to {silo.Name}.");
+                return (left, $"Copying {MessageText.Count(left, "replica")} to {silo.Name}.");
             });
-            job.Conclude($"{silo.Name} is a holder, and has {Words.Count(held.Length, "replica")}.");
+            job.Conclude($"{silo.Name} is a holder, and has {MessageText.Count(held.Length, "replica")}.");
         });
     }
 
@@ -90,7 +90,7 @@ internal sealed class SiloRoutes : IAdminRoutes
         {
             throw new AdminException(
                 409,
-                $"The replicas of {silo.Name} cannot move while there is no majority in {Words.List(lost)}. Nothing was "
+                $"The replicas of {silo.Name} cannot move while there is no majority in {MessageText.List(lost)}. Nothing was "
                     + $"changed. {call.Silo.Local.Judge(raft.Survey.Judge()).Findings.Select(one => one.Remedy).FirstOrDefault()}"
             );
         }
@@ -169,6 +169,6 @@ internal sealed class SiloRoutes : IAdminRoutes
             // A silo that is no longer listed has been forgotten, which happens only to empty ones.
             var silo = (await admin.Management.GetSilosAsync()).FirstOrDefault(one => one.Silo == name);
             var left = silo is null ? 0 : silo.Replicas ?? 1;
-            return (left, $"Moving {Words.Count(left, "replica")} away from {name}.");
+            return (left, $"Moving {MessageText.Count(left, "replica")} away from {name}.");
         });
 }

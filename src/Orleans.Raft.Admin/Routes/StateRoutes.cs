@@ -22,7 +22,7 @@ internal sealed class StateRoutes : IAdminRoutes
         ];
 
     /// <summary>The warning that the other reading of a key has a state too; null if it has none.</summary>
-    public static async Task<string?> FindAmbiguityAsync(AdminCall call, StateChoice choice, StateId chosen)
+    public static async Task<string?> FindAmbiguityAsync(AdminCall call, StateIdArguments choice, StateId chosen)
     {
         var store = StateStore.Select(call.Silo.Services, chosen.Provider).Single();
         var kind = new StateKind(store, choice.Type, StateView.Of(chosen, choice.Forms).Name);
@@ -67,7 +67,7 @@ internal sealed class StateRoutes : IAdminRoutes
     {
         var limit = call.Number("limit", 1, MaxLimit, DefaultLimit);
         var keys = new GrainKeys(call.Silo.Services);
-        var states = new List<ShownState>();
+        var states = new List<StateValueView>();
         var bytes = 0L;
         await foreach (var (store, view, (key, stored)) in ScanAsync(call, keys))
         {
@@ -81,7 +81,7 @@ internal sealed class StateRoutes : IAdminRoutes
                 stored.Open(out var plain) is null && !plain.Serializer.IsNone
                     ? store.ToRecord(key.ToArray(), plain.Serializer, plain.Bytes)
                     : await store.ReadAsync(key.ToArray(), call.Aborted);
-            states.AddRange(record is null ? [] : [ShownState.Of(view, record, keys, isBrief: true)]);
+            states.AddRange(record is null ? [] : [StateValueView.Of(view, record, keys, isBrief: true)]);
             bytes += record?.Payload.Length ?? 0;
         }
 
@@ -131,14 +131,14 @@ internal sealed class StateRoutes : IAdminRoutes
 
     private static async Task<object?> GetAsync(AdminCall call)
     {
-        var choice = StateChoice.Of(call);
+        var choice = StateIdArguments.Of(call);
         var (store, id, record) = await FindAsync(call, choice);
         var view = StateView.Of(id, choice.Forms) with
         {
             Group = $"{await store.GroupOfAsync(record, call.Aborted)}",
             Etag = record.ETag,
         };
-        return ShownState.Of(view, record, choice.Forms) with
+        return StateValueView.Of(view, record, choice.Forms) with
         {
             Ambiguity = await FindAmbiguityAsync(call, choice, id),
         };
@@ -147,7 +147,7 @@ internal sealed class StateRoutes : IAdminRoutes
     private static async Task<object?> ClearAsync(AdminCall call)
     {
         var etag = call.Required("etag");
-        var choice = StateChoice.Of(call);
+        var choice = StateIdArguments.Of(call);
         var (store, id, record) = await FindAsync(call, choice);
         if (record.ETag != etag)
         {
@@ -166,7 +166,7 @@ internal sealed class StateRoutes : IAdminRoutes
 
     private static async Task<(StateStore Store, StateId Id, RaftStateRecord Record)> FindAsync(
         AdminCall call,
-        StateChoice choice
+        StateIdArguments choice
     )
     {
         StateId[] candidates = choice.Id is { } exact

@@ -30,7 +30,7 @@ internal sealed class StateWriteRoutes : IAdminRoutes
 
     private static async Task<object?> PutAsync(AdminCall call)
     {
-        var choice = StateChoice.Of(call);
+        var choice = StateIdArguments.Of(call);
         var etag = call.Required("etag");
         var given = JsonInput.Parse(await ReadBodyAsync(call));
         var (target, type) = await FindDeclaredAsync(call, choice, etag);
@@ -41,25 +41,27 @@ internal sealed class StateWriteRoutes : IAdminRoutes
             ? await target.Store.ReadAsync(target.Id.Key, call.Aborted)
             : null;
         var serializers = target.Store.Serializers;
-        var writer = current is null ? await serializers.ChooseAsync(call.Aborted) : serializers.Of(current.Mark);
+        var writer = current is null
+            ? await serializers.ChooseAsync(call.Aborted)
+            : serializers.Of(current.SerializerId);
         var state = StateFromJson.For(type, writer, call.Silo.Services).Convert(given, current?.Payload);
         return await WriteAsync(call, choice, target, state, "written");
     }
 
     private static async Task<object?> RestoreAsync(AdminCall call)
     {
-        var choice = StateChoice.Of(call);
-        var mark = new SerializerMark((uint)call.Number("serializerId", 1, (1 << SerializerMark.Bits) - 1));
+        var choice = StateIdArguments.Of(call);
+        var serializerId = new SerializerId((uint)call.Number("serializerId", 1, (1 << SerializerId.Bits) - 1));
         var payload = await ReadBodyAsync(call);
         var target = await ReadTargetAsync(call, StateId.Parse(call.Required("id")));
         RequireETag(target, IsDryRun(call) ? call.Optional("etag") ?? target.ETag : call.Required("etag"));
-        var writer = target.Store.Serializers.Of(mark);
-        RequireReadable(choice, target, target.Store.ToRecord(target.Id.Key, writer.Mark, payload));
-        return await WriteAsync(call, choice, target, new(writer.Mark, new BinaryData(payload)), "restored");
+        var writer = target.Store.Serializers.Of(serializerId);
+        RequireReadable(choice, target, target.Store.ToRecord(target.Id.Key, writer.SerializerId, payload));
+        return await WriteAsync(call, choice, target, new(writer.SerializerId, new BinaryData(payload)), "restored");
     }
 
     // The state's type may have changed since the backup. Its grain would then fail at every activation.
-    private static void RequireReadable(StateChoice choice, Target target, RaftStateRecord record)
+    private static void RequireReadable(StateIdArguments choice, Target target, RaftStateRecord record)
     {
         var declared = StateJson
             .FindDeclared(choice.Forms.ClassOf(StateView.Of(target.Id, choice.Forms).Type))
@@ -86,7 +88,7 @@ internal sealed class StateWriteRoutes : IAdminRoutes
 
     private static async Task<object> WriteAsync(
         AdminCall call,
-        StateChoice choice,
+        StateIdArguments choice,
         Target target,
         SerializedState state,
         string done
@@ -123,7 +125,7 @@ internal sealed class StateWriteRoutes : IAdminRoutes
     // The state that a grain class declares, since it need not exist yet.
     private static async Task<(Target Target, Type Type)> FindDeclaredAsync(
         AdminCall call,
-        StateChoice choice,
+        StateIdArguments choice,
         string etag
     )
     {

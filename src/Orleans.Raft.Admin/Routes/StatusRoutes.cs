@@ -44,7 +44,7 @@ internal sealed class StatusRoutes : IAdminRoutes
 
     private static async Task<object?> ReadHistoryAsync(AdminCall call)
     {
-        var silos = await call.Silo.AskAllAsync<SiloSample[]>(SiloTopic.History);
+        var silos = await call.Silo.AskAllAsync<SiloSample[]>(AdminRequestKind.History);
         return new
         {
             Time = call.Silo.Time.GetUtcNow(),

@@ -10,8 +10,8 @@ internal sealed class UsageRoutes : IAdminRoutes
     private static async Task<object?> ReadAsync(AdminCall call)
     {
         // Starts the counts that are due, and waits for those of small groups.
-        await GroupFigures.ReadAsync(call.Silo, call.Aborted);
-        var (answers, silent) = await call.Silo.PollAsync<SiloUsage>(SiloTopic.Usage);
+        await GroupStatistics.ReadAsync(call.Silo, call.Aborted);
+        var (answers, silent) = await call.Silo.PollAsync<SiloUsage>(AdminRequestKind.Usage);
         var silos = answers.Values;
         var keys = new GrainKeys(call.Silo.Services);
         var countable = call

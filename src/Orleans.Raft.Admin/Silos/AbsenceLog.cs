@@ -22,7 +22,7 @@ internal sealed class AbsenceLog
     private ClusterMembershipSnapshot? _membership;
 
     /// <summary>Takes the present membership and the last survey, which names the silos to watch.</summary>
-    public SiloComings Observe(ClusterMembershipSnapshot membership, Observations seen, DateTimeOffset now)
+    public SiloPresenceHistory Observe(ClusterMembershipSnapshot membership, Observations seen, DateTimeOffset now)
     {
         lock (_gate)
         {

@@ -56,8 +56,8 @@ internal static class ReplacementForecast
     {
         var span =
             left.TotalSeconds < 120
-                ? Words.Count((int)Math.Ceiling(left.TotalSeconds), "second")
-                : Words.Count((int)Math.Ceiling(left.TotalMinutes), "minute");
+                ? MessageText.Count((int)Math.Ceiling(left.TotalSeconds), "second")
+                : MessageText.Count((int)Math.Ceiling(left.TotalMinutes), "minute");
         return ($"Unless it returns, its replicas are replaced in about {span}.", now + left);
     }
 }

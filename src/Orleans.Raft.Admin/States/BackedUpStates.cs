@@ -8,13 +8,13 @@ namespace Orleans.Raft.Admin;
 /// Finds one state in a backup. The files have no index, so it reads those of the providers in question to their ends,
 /// and reports a state only if they match their checksums.
 /// </summary>
-internal sealed class BackedUpStates(IServiceProvider services, StateChoice choice)
+internal sealed class BackedUpStates(IServiceProvider services, StateIdArguments choice)
 {
     private readonly Dictionary<string, StateStore> _stores = StateStore
         .Select(services, choice.Provider)
         .ToDictionary(store => store.Provider);
 
-    /// <summary>A <see cref="ShownState"/>, or an object with the <c>Problem</c> that there is none, or several.</summary>
+    /// <summary>A <see cref="StateValueView"/>, or an object with the <c>Problem</c> that there is none, or several.</summary>
     public async Task<object> FindAsync(
         IRaftBackupSink source,
         RaftBackup backup,
@@ -24,13 +24,13 @@ internal sealed class BackedUpStates(IServiceProvider services, StateChoice choi
     {
         var found = new List<(StateId, (StateId, RaftStateRecord))>();
         var hasOther = false;
-        var silo = services.GetRequiredService<BackupSilo>();
+        var silo = services.GetRequiredService<BackupContext>();
         source = new ReadAheadSink(source);
         var chain = await BackupChain.ReadAsync(source, backup.Name, silo.Keys, progress, cancellationToken);
         RaftBackupPart[] parts = [.. chain.Whole.Parts.Where(part => _stores.ContainsKey(part.Name))];
         var place =
             $" in the backup '{backup.Name}'"
-            + (MarkTexts.Elsewhere(parts) is { } lacking ? $" (it lacks {lacking})" : "");
+            + (RestorePointTexts.Elsewhere(parts) is { } lacking ? $" (it lacks {lacking})" : "");
         var reader = new PartReader(source, "Searching", parts.Sum(static part => part.Bytes), progress);
         foreach (var part in parts)
         {
@@ -40,7 +40,7 @@ internal sealed class BackedUpStates(IServiceProvider services, StateChoice choi
         try
         {
             var (id, record) = choice.Single(found, place);
-            return ShownState.Of(StateView.Of(id, choice.Forms), record, choice.Forms) with
+            return StateValueView.Of(StateView.Of(id, choice.Forms), record, choice.Forms) with
             {
                 Ambiguity = hasOther ? choice.DescribeAmbiguity(place) : null,
                 Backup = new { backup.Name, backup.Time },
@@ -60,7 +60,7 @@ internal sealed class BackedUpStates(IServiceProvider services, StateChoice choi
                 {
                     var id = RecordKey.Create(record.GrainId, record.StateName);
                     var own = new StateId(part.Name, id);
-                    found.Add((own, (own, _stores[part.Name].ToRecord(id, record.Mark, record.Payload))));
+                    found.Add((own, (own, _stores[part.Name].ToRecord(id, record.SerializerId, record.Payload))));
                 }
             }
         }

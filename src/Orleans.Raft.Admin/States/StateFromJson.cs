@@ -44,10 +44,10 @@ internal abstract class StateFromJson
         {
             // The JSON of such a serializer is shown as it is stored, and so it is read by that serializer.
             var isStoredAsJson =
-                writer.Mark != SerializerMark.Binary
+                writer.SerializerId != SerializerId.Binary
                 && StateJson.TryParse(current ?? Try(() => _serializer.Serialize(0))?.ToMemory() ?? default)
                     is not null;
-            if (!isStoredAsJson && (JsonFitness.WhyUnfit(typeof(T)) ?? WhyUnfit(current)) is { } reason)
+            if (!isStoredAsJson && (JsonRoundTripCheck.WhyUnfit(typeof(T)) ?? WhyUnfit(current)) is { } reason)
             {
                 throw new AdminException(
                     409,
@@ -80,7 +80,7 @@ internal abstract class StateFromJson
                     $"The JSON does not survive the round trip through {typeof(T)}: {loss}. Nothing was written. Correct "
                         + "that member, or remove it if the type computes it or does not store it."
                 )
-                : new SerializedState(writer.Mark, payload);
+                : new SerializedState(writer.SerializerId, payload);
         }
 
         private static TResult? Try<TResult>(Func<TResult> read)

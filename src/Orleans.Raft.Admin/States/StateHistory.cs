@@ -10,7 +10,7 @@ namespace Orleans.Raft.Admin;
 /// Lists the versions that one state has in the kept backups of this cluster, and of those that it was restored from.
 /// The files have no index, so it reads each full backup and increment of the providers in question once.
 /// </summary>
-internal sealed class StateHistory(IServiceProvider services, StateChoice choice)
+internal sealed class StateHistory(IServiceProvider services, StateIdArguments choice)
 {
     private const int MaxVersions = 1000;
 
@@ -38,8 +38,8 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
     )
     {
         var places = await _service.Peers.ListAsync();
-        var notes = _service.Silo.Ledger.Known;
-        var listed = OfOwnLineage([.. places.SelectMany(place => place.Backups)], notes).ToArray();
+        var metadata = _service.Silo.MetadataStore.Known;
+        var listed = OfOwnLineage([.. places.SelectMany(place => place.Backups)], metadata).ToArray();
         var own = listed
             .Where(one => one.Problem is null)
             .OrderByDescending(one => one.Chain?.Increments)
@@ -51,7 +51,7 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
             .. places
                 .Where(place => place.Failure is not null)
                 .Select(place => $"{place.Silo} could not list its backups: {place.Failure}"),
-            .. FindUnusable(listed, notes, since),
+            .. FindUnusable(listed, metadata, since),
         ];
         foreach (var (place, backup) in own.Index())
         {
@@ -75,7 +75,7 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
                 .DistinctBy(id => $"{id}");
             var id = choice.Single(
                 [.. ids.Select(one => (one, one))],
-                $" in the {Words.Count(own.Length, "backup")} of this cluster"
+                $" in the {MessageText.Count(own.Length, "backup")} of this cluster"
             );
             var versions = VersionsOf(id);
             return new
@@ -94,24 +94,28 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
     }
 
     // A backup that is being written, or was interrupted, never had a version.
-    private static IEnumerable<string> FindUnusable(RaftBackup[] listed, BackupNotes notes, DateTimeOffset since) =>
+    private static IEnumerable<string> FindUnusable(
+        RaftBackup[] listed,
+        BackupMetadata metadata,
+        DateTimeOffset since
+    ) =>
         listed
             .Where(one => one.Id == Guid.Empty || ChainListing.IsRefused(one))
             .Where(one => one.Cluster == Guid.Empty || (one.Chain?.Until ?? one.Time) >= since)
             .Where(one => !Array.Exists(listed, copy => copy.Name == one.Name && copy.Problem is null))
             .Select(one => one.Problem)
-            .Union(notes.Faults.Where(fault => fault.GoneSince >= since).Select(fault => fault.Problem))
+            .Union(metadata.Faults.Where(fault => fault.GoneSince >= since).Select(fault => fault.Problem))
             .OfType<string>();
 
     // A backup whose manifest cannot be read may be of any cluster.
-    private IEnumerable<RaftBackup> OfOwnLineage(RaftBackup[] all, BackupNotes notes)
+    private IEnumerable<RaftBackup> OfOwnLineage(RaftBackup[] all, BackupMetadata metadata)
     {
         var clusters = new HashSet<Guid>();
         var own = _service.Silo.Cluster;
-        var lineages = Lineage.AllOf(all.Select(BackupTrace.Of), DateTimeOffset.MaxValue);
+        var lineages = Lineage.AllOf(all.Select(RestorePointSearchResult.Of), DateTimeOffset.MaxValue);
         for (Guid? next = own; next is { } cluster && clusters.Add(cluster); )
         {
-            next = (notes.OriginOf(cluster) ?? Array.Find(lineages, one => one.Cluster == cluster)?.Origin)?.Cluster;
+            next = (metadata.OriginOf(cluster) ?? Array.Find(lineages, one => one.Cluster == cluster)?.Origin)?.Cluster;
         }
 
         return all.Where(one => one.Cluster == Guid.Empty || clusters.Contains(one.Cluster));
@@ -126,7 +130,7 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
         var kept = await new ChainInspector(sink, keys).InspectAsync(
             backup.Name,
             listing.Increments[backup.Name],
-            KeptBackup.Of(backup),
+            RetainedBackup.Of(backup),
             failed: null,
             cancellationToken
         );
@@ -172,16 +176,16 @@ internal sealed class StateHistory(IServiceProvider services, StateChoice choice
     // Each version with the first mark that has it.
     private List<Version> VersionsOf(StateId id)
     {
-        var marks = _found
+        var restorePoints = _found
             .Where(one => one.Id.Provider == id.Provider && one.Id.Key.AsSpan().SequenceEqual(id.Key))
             .Select(one => one.Version)
             .UnionBy(_fulls.Where(one => one.Provider == id.Provider).Select(one => one.Version), one =>
                 (one.Mark, one.Time)
             );
         var versions = new List<Version>();
-        foreach (var mark in marks.OrderBy(one => one.Time))
+        foreach (var restorePoint in restorePoints.OrderBy(one => one.Time))
         {
-            versions.AddRange(mark.Checksum == versions.LastOrDefault()?.Checksum ? [] : [mark]);
+            versions.AddRange(restorePoint.Checksum == versions.LastOrDefault()?.Checksum ? [] : [restorePoint]);
         }
 
         versions.Reverse();

@@ -43,7 +43,7 @@ internal static class StateJson
     public static (JsonElement? Value, Type? Type, string? Note) Read(RaftStateRecord record, Type? grain)
     {
         var type = FindDeclared(grain).FirstOrDefault(state => state.Name == record.StateName)?.Type;
-        if (record.Mark != SerializerMark.Binary && TryParse(record.Payload) is { } stored)
+        if (record.SerializerId != SerializerId.Binary && TryParse(record.Payload) is { } stored)
         {
             return (stored, type, null);
         }

@@ -119,10 +119,10 @@ internal sealed class StateStore(IServiceProvider services, string provider)
     }
 
     /// <summary>A record that this provider's serializers read.</summary>
-    public RaftStateRecord ToRecord(byte[] key, SerializerMark mark, ReadOnlyMemory<byte> payload)
+    public RaftStateRecord ToRecord(byte[] key, SerializerId serializerId, ReadOnlyMemory<byte> payload)
     {
         RecordKey.TryParse(key, out var grain, out var name);
-        return new RaftStateRecord(grain, name, mark, payload, etag: "", Serializers);
+        return new RaftStateRecord(grain, name, serializerId, payload, etag: "", Serializers);
     }
 
     /// <summary>Writes a state's bytes, if the stored record is still the one that was read.</summary>
@@ -201,7 +201,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         )
         {
             var kind = new StateKind(this, $"{grain.Type}", name);
-            if (!FamilyNotes.IsNote(grain))
+            if (!FamilyMetadata.IsMetadata(grain))
             {
                 kinds.Add(kind);
             }

@@ -149,7 +149,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             : silo.Local.Opened.Groups.All.Select(group => group.Descriptor.Id);
 
     /// <summary>Updates a survey with the groups' own reports, so that the verdict agrees with the table beside it.</summary>
-    public static CopyFindings WithGroups(CopyFindings copies, GroupView[] groups)
+    public static ReplicaFindings WithGroups(ReplicaFindings copies, GroupView[] groups)
     {
         return copies with
         {
@@ -172,7 +172,7 @@ internal sealed class ClusterReader(AdminSilo silo)
     }
 
     // A group's replicas don't know what their silos' disks are like, so the survey adds that.
-    private Func<RaftGroupStatus, GroupView> ViewsBy(CopyFindings findings)
+    private Func<RaftGroupStatus, GroupView> ViewsBy(ReplicaFindings findings)
     {
         var stopped = findings.WithoutMajority.ToHashSet();
         var unwritable = findings.Unwritable.ToHashSet();
@@ -184,7 +184,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             var members = silo.Local.TryFind(id, out var runtime) ? runtime.Descriptor.Members : [];
             long[] leaving = [.. members.Where(member => member.IsLeaving).Select(member => member.Replica.Value)];
             var view = GroupView.Of(group, leaving, stopped.Contains(id) || unwritable.Contains(id), name =>
-                CopyFindings.WhyNotWriting(seen[name].Report?.Facts) is null
+                ReplicaFindings.WhyNotWriting(seen[name].Report?.Facts) is null
             );
             return view with
             {
@@ -214,9 +214,9 @@ internal sealed class ClusterReader(AdminSilo silo)
             return Diagnosis.OfRejections(health.RejectingVoters, isShutOut: true);
         }
 
-        if (Outages.OfControl(CopyFindings.None, voters) is { } remedy)
+        if (Outages.OfControl(ReplicaFindings.None, voters) is { } remedy)
         {
-            (string Text, Func<SurveyedCandidate, bool> Has)[] conditions =
+            (string Text, Func<SurveyedSilo, bool> Has)[] conditions =
             [
                 ("Not running", one => one is { IsRunning: false, MayRun: false }),
                 ("Not answering", one => one.MayRun),
@@ -253,7 +253,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             );
     }
 
-    private async Task<(GroupView[] Groups, CopyFindings Findings)> SurveyAsync(CancellationToken cancellationToken)
+    private async Task<(GroupView[] Groups, ReplicaFindings Findings)> SurveyAsync(CancellationToken cancellationToken)
     {
         var surveying = silo.Local.Opened.Survey.JudgeAfterRoundAsync(cancellationToken);
         var groups = await silo.Management.GetGroupsAsync();
@@ -265,7 +265,7 @@ internal sealed class ClusterReader(AdminSilo silo)
     {
         var askGroups = SurveyAsync(cancellationToken);
         var askSilos = silo.Management.GetSilosAsync();
-        var askFigures = silo.AskAllAsync<SiloFigures>(SiloTopic.Figures);
+        var askFigures = silo.AskAllAsync<SiloStatistics>(AdminRequestKind.Figures);
         var askVoters = TryReadVotersAsync();
         var askComings = silo.ReadComingsAsync();
         await Task.WhenAll(askGroups, askSilos, askFigures, askVoters, askComings);
@@ -298,7 +298,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             serviceId,
             silo.Local.Silo,
             silo.Time.GetUtcNow(),
-            health.Findings is [] && ReferenceEquals(copies, CopyFindings.None)
+            health.Findings is [] && ReferenceEquals(copies, ReplicaFindings.None)
                 ? [Diagnosis.OfStart(silo.Local.Silo)]
                 : [.. health.Findings],
             GroupCounts.Of(groups) with
@@ -313,7 +313,7 @@ internal sealed class ClusterReader(AdminSilo silo)
     private int CountFewCopies() =>
         ClusterPlanner.FindLacking(silo.Local.Opened.Catalog.Current!, silo.Local.Opened.Requests.FactorOf).Count;
 
-    private SiloView[] Forecast(SiloView[] silos, GroupView[] groups, SiloComings comings)
+    private SiloView[] Forecast(SiloView[] silos, GroupView[] groups, SiloPresenceHistory comings)
     {
         var now = silo.Time.GetUtcNow();
         var settings = silo.Local.Opened.Survey.Seen.Settings;

@@ -69,12 +69,12 @@ internal sealed record ClusterStatus(
     /// <summary>Null unless an upgrade is under way, or held.</summary>
     public UpgradeState? Upgrade { get; init; }
 
-    public Verdict Verdict => Problems.Select(problem => problem.Severity).DefaultIfEmpty().Max();
+    public HealthLevel Verdict => Problems.Select(problem => problem.Severity).DefaultIfEmpty().Max();
 
     public string Summary =>
         Problems is [var worst, ..] ? worst.Message
         : Groups.Moving > 0
-            ? $"Every group has all its copies. Replicas are moving in {Words.Count(Groups.Moving, "group")}."
+            ? $"Every group has all its copies. Replicas are moving in {MessageText.Count(Groups.Moving, "group")}."
         : "Every group has a leader and all its copies.";
 
     /// <summary>The sum over the silos that have reported their disks; null if none has.</summary>

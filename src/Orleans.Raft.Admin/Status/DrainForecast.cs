@@ -18,14 +18,14 @@ internal static class DrainForecast
         [
             silo.IsHolder
                 ? $"{silo.Name} stops being a holder."
-                : $"{silo.Name} has {Words.Count(held.Length + leaving, "replica")}.",
-            leaving == 0 ? null : $"It is already giving up {Words.Count(leaving, "replica")}.",
-            moved == 0 ? null : $"{Words.Count(moved, "replica")} will move to other holders.",
+                : $"{silo.Name} has {MessageText.Count(held.Length + leaving, "replica")}.",
+            leaving == 0 ? null : $"It is already giving up {MessageText.Count(leaving, "replica")}.",
+            moved == 0 ? null : $"{MessageText.Count(moved, "replica")} will move to other holders.",
             homeless.Length == 0 ? null
             : hasSpare
-                ? $"Warning: no running holder can take {Words.Count(homeless.Length, "replica")}. Each will move to "
+                ? $"Warning: no running holder can take {MessageText.Count(homeless.Length, "replica")}. Each will move to "
                     + "a silo that is not a holder, or be deleted if there is none."
-            : $"Warning: no running silo can take {Words.Count(homeless.Length, "replica")}. Each will be deleted, and "
+            : $"Warning: no running silo can take {MessageText.Count(homeless.Length, "replica")}. Each will be deleted, and "
                 + "its group will have one copy fewer. To keep all copies, add a silo first.",
         ];
         return string.Join(' ', parts.OfType<string>());

@@ -45,7 +45,7 @@ internal sealed record SiloView(string Name, SiloState State, string? Address, i
     public string DrainEffect { get; init; } = "";
 
     /// <summary>What the verdict needs to know of it.</summary>
-    internal JudgedSilo Judged =>
+    internal SiloHealthInput Judged =>
         new(Name, State)
         {
             Waits = Waits,
@@ -54,7 +54,7 @@ internal sealed record SiloView(string Name, SiloState State, string? Address, i
             IsVoter = IsVoter,
         };
 
-    public static SiloView Of(RaftSiloStatus silo, bool isVoter, SiloFigures? figures)
+    public static SiloView Of(RaftSiloStatus silo, bool isVoter, SiloStatistics? figures)
     {
         var state = silo switch
         {

@@ -106,7 +106,7 @@ public sealed class RaftStateChange : IOnDeserialized
     private IGrainStorageSerializer FindSerializer() =>
         _serializer == Binary && _services is not null
             ? new OrleansGrainStorageSerializer(_services.GetRequiredService<Serializer>())
-            : _services?.GetKeyedService<IMarkedSerializers>(StorageName)?.SerializerOf(_serializer)
+            : _services?.GetKeyedService<ISerializersById>(StorageName)?.SerializerOf(_serializer)
                 ?? throw new InvalidOperationException(
                     $"The state '{StateName}' of grain {GrainId} is not in Orleans' binary format, and this process has no "
                         + $"Raft grain storage '{StorageName}' that could read it. Pass its serializer to {nameof(GetState)}."
@@ -114,8 +114,8 @@ public sealed class RaftStateChange : IOnDeserialized
 }
 
 /// <summary>The serializers of a grain storage provider. A service whose key is the provider's name.</summary>
-internal interface IMarkedSerializers
+internal interface ISerializersById
 {
     /// <summary>The serializer with a mark.</summary>
-    IGrainStorageSerializer SerializerOf(uint mark);
+    IGrainStorageSerializer SerializerOf(uint serializerId);
 }

@@ -18,7 +18,7 @@ internal readonly record struct EventPayload(int Count, ReadOnlyMemory<byte> Con
     /// <summary>Serializes events, of which there must be at least one.</summary>
     public static byte[] Encode(Serializer serializer, object?[] events, Dictionary<string, object>? requestContext)
     {
-        requestContext = DeliveryMark.Without(requestContext);
+        requestContext = DeliveryContext.Without(requestContext);
         var context = requestContext is { Count: > 0 } ? serializer.SerializeToArray(requestContext) : [];
         return new EventPayload(events.Length, context, serializer.SerializeToArray(events)).Encode();
     }

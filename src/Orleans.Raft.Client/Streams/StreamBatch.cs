@@ -140,7 +140,7 @@ internal sealed class StreamBatch : IBatchContainer, IOnDeserialized
                 RequestContextExtensions.Import(EventReader.ReadContext(_serializer, _context));
             }
 
-            DeliveryMark.Set();
+            DeliveryContext.Set();
             return true;
         }
         catch (InvalidDataException exception)

@@ -31,7 +31,7 @@ internal sealed class Dialer(TimeProvider time)
 
         // The system's resolver can't be canceled once it has begun.
         var limit = TransportLimits.ResolveTime;
-        var found = await new StepLimit(
+        var found = await new ConnectionStepTimeout(
             limit,
             $"The name was not resolved within {limit.TotalSeconds} s.",
             time,
@@ -101,7 +101,7 @@ internal sealed class Dialer(TimeProvider time)
         try
         {
             var limit = TransportLimits.ConnectTime;
-            await new StepLimit(limit, $"It took longer than {limit.TotalSeconds} s.", time, ending)
+            await new ConnectionStepTimeout(limit, $"It took longer than {limit.TotalSeconds} s.", time, ending)
                 .RunAsync(token => Connect(socket, target, token).AsTask())
                 .ConfigureAwait(false);
             return (socket, address);

@@ -59,7 +59,7 @@ internal sealed class FrameConnection(FrameStream stream, TimeProvider time)
     private async Task SendAsync(CancellationToken ending)
     {
         var late = $"The other end has not taken a frame for {TransportLimits.WriteTime.TotalSeconds} s.";
-        var limit = new StepLimit(TransportLimits.WriteTime, late, time, ending);
+        var limit = new ConnectionStepTimeout(TransportLimits.WriteTime, late, time, ending);
         await foreach (var bytes in _queue.Reader.ReadAllAsync(ending).ConfigureAwait(false))
         {
             await limit.RunAsync(token => stream.WriteAsync(bytes, token)).ConfigureAwait(false);
@@ -71,7 +71,7 @@ internal sealed class FrameConnection(FrameStream stream, TimeProvider time)
     private async Task ReceiveAsync(Action<Frame, CancellationToken> onFrame, string silent, CancellationToken ending)
     {
         var late = $"{silent} for {TransportLimits.SilenceTime.TotalSeconds} s.";
-        var limit = new StepLimit(TransportLimits.SilenceTime, late, time, ending);
+        var limit = new ConnectionStepTimeout(TransportLimits.SilenceTime, late, time, ending);
         while (await limit.RunAsync(ReadAsync).ConfigureAwait(false) is { } bytes)
         {
             onFrame(Frame.Decode(bytes), ending);

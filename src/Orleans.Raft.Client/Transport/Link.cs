@@ -290,7 +290,7 @@ internal sealed partial class Link(
         {
             var hint = tls.ClientCertificateContext?.TargetCertificate is { } own
                 ? $"The voter has probably rejected this process's certificate '{own.Subject}', which is issued by "
-                    + $"'{own.Issuer}' and valid until {Authorities.Show(own.NotAfter)}. "
+                    + $"'{own.Issuer}' and valid until {CertificateAuthorities.Show(own.NotAfter)}. "
                 : "";
             throw new TransportException(hint + failure.Message, TransportFailure.Distrust, failure);
         }
@@ -342,7 +342,7 @@ internal sealed partial class Link(
         return options;
     }
 
-    private StepLimit Within(TimeSpan limit, string hint = "") =>
+    private ConnectionStepTimeout Within(TimeSpan limit, string hint = "") =>
         new(limit, $"It took longer than {limit.TotalSeconds} s.{hint}", time, _stopping.Token);
 
     [LoggerMessage(Level = LogLevel.Information, Message = "Clustering voter {Peer} is connected at {Address}.")]

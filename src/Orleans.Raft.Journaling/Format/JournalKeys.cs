@@ -99,7 +99,7 @@ internal static class JournalKeys
     }
 
     /// <summary>The parts of the run that a mark is about.</summary>
-    public static KeyRange PartsOfLoose(ReadOnlySpan<byte> mark) => KeyRange.OfPrefix([Parts, .. mark[1..]]);
+    public static KeyRange PartsOfLoose(ReadOnlySpan<byte> looseRow) => KeyRange.OfPrefix([Parts, .. looseRow[1..]]);
 
     private static byte[] Create(byte table, ReadOnlySpan<byte> head, int more)
     {

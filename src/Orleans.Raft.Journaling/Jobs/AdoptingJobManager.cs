@@ -12,7 +12,7 @@ namespace Orleans.Raft.Journaling;
 /// The job manager that applications get. Orleans can cancel a job only on the silo that owns its shard, and answers
 /// "false" while the shard has no owner, just as for a job that has run. After a restart, shards are adopted one after the
 /// other. So a cancellation that finds its shard without an owner asks this silo to adopt shards now, and waits for that.
-/// One that is not due soon is opened by <see cref="FarShards"/>.
+/// One that is not due soon is opened by <see cref="FutureJobShards"/>.
 /// </summary>
 internal sealed class AdoptingJobManager : ILocalDurableJobManager
 {
@@ -49,7 +49,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         _storage = services.GetKeyedService<RaftJournalStorage>(storage);
         _membership = services.GetRequiredService<IClusterMembershipService>();
         _time = SiloTime.Of(services);
-        Far = new FarShards(services, _inner);
+        Far = new FutureJobShards(services, _inner);
         Continued = new ContinuedShards(services, _inner, Far);
         _observer = services.GetService<IJobObserver>();
     }
@@ -66,9 +66,11 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
             one.ServiceType == typeof(ILocalDurableJobManager) && !one.IsKeyedService
         );
         var create = inner.ImplementationFactory
-            ?? throw OrleansCheck.Unsupported((Feature, "the job manager is not registered with a factory"));
+            ?? throw OrleansInternalsCheck.Unsupported((Feature, "the job manager is not registered with a factory"));
         services.RelyOnOrleans(Feature, static one =>
-            FindDifferences(one).Concat(JobManagerAddress.FindDifferences(one)).Concat(FarShards.FindDifferences(one))
+            FindDifferences(one)
+                .Concat(JobManagerAddress.FindDifferences(one))
+                .Concat(FutureJobShards.FindDifferences(one))
         );
         services.RelyOnOrleans(Feature, ContinuedShards.FindDifferences, ContinuedShards.Loss);
         services.Remove(inner);
@@ -79,7 +81,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         );
     }
 
-    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
         services.GetRequiredService<AdoptingJobManager>()._check is null
             ? [$"the job manager lacks the field {CheckField}"]
@@ -88,7 +90,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
     /// <summary>Orleans' own manager.</summary>
     public ILocalDurableJobManager Inner => _inner;
 
-    public FarShards Far { get; }
+    public FutureJobShards Far { get; }
 
     public ContinuedShards Continued { get; }
 

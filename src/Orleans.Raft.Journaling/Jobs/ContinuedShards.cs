@@ -18,7 +18,11 @@ namespace Orleans.Raft.Journaling;
 /// write to. What is stored is the same as for any adopted shard. All jobs of the day wait for this, so the manager has
 /// none of its own yet. After a time limit they go on, and get a new shard.
 /// </remarks>
-internal sealed partial class ContinuedShards(IServiceProvider services, ILocalDurableJobManager manager, FarShards far)
+internal sealed partial class ContinuedShards(
+    IServiceProvider services,
+    ILocalDurableJobManager manager,
+    FutureJobShards far
+)
 {
     /// <summary>What a silo loses if <see cref="FindDifferences"/> finds some.</summary>
     public const string Loss = "Each start of a silo begins new journals of jobs.";
@@ -35,7 +39,7 @@ internal sealed partial class ContinuedShards(IServiceProvider services, ILocalD
     private readonly Action<DateTimeOffset, IJobShard, int>? _makeWritable = FindMakeWritable(manager);
     private readonly ConcurrentDictionary<DateTimeOffset, Lazy<Task>> _days = [];
 
-    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
         services.GetRequiredService<AdoptingJobManager>().Continued._makeWritable is null
             ? ["the job manager cannot be given a journal to write to"]

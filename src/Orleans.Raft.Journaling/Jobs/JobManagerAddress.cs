@@ -11,7 +11,7 @@ internal sealed class JobManagerAddress(IServiceProvider services) : ILifecycleP
     private const string Directory = "Orleans.Runtime.ActivationDirectory";
     private const string Record = "RecordNewTarget";
 
-    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
         FindRegistration(services) is null ? [$"the job manager is no target for {Directory}.{Record}"] : [];
 

@@ -42,7 +42,7 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
     // The shards that this silo is creating, each with the time at which that began.
     private readonly ConcurrentDictionary<string, long> _unopened = new(StringComparer.Ordinal);
 
-    /// <summary>If set, the listings of this flow of calls show only this journal (<see cref="FarShards"/>).</summary>
+    /// <summary>If set, the listings of this flow of calls show only this journal (<see cref="FutureJobShards"/>).</summary>
     public static AsyncLocal<string?> OnlyListed { get; } = new();
 
     /// <summary>If set, a shard that this flow of calls claims does not look closed (<see cref="ContinuedShards"/>).</summary>

@@ -31,9 +31,9 @@ internal sealed class FirstStartCheck(
             return;
         }
 
-        mistyped.Note(
+        mistyped.Record(
             $"{(options.DataDirectory is null ? nameof(RaftOptions) : nameof(RaftClusteringOptions))}.DataDirectory",
-            TypedValues.FindInDirectory(options.DataDirectory ?? data)
+            AmbiguousSettingValues.FindInDirectory(options.DataDirectory ?? data)
         );
         if (
             mistyped.Refusal is not { } refusal

@@ -152,7 +152,7 @@ public static class RaftClusteringHostingExtensions
             "A few calls may fail when a silo stops."
         );
         services.AddSingleton<DirectoryCaches>();
-        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SiloWatch>();
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SiloMonitor>();
     }
 
     // One object of settings serves the process and its voter.

@@ -32,7 +32,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     private readonly SummarizingLogger _logger;
     private readonly RaftSilo _silo;
     private readonly RaftSiloSettings _siloSettings;
-    private readonly WriterTurns _turns;
+    private readonly TableWriterQueue _turns;
     private readonly SerialScheduler _channels;
     private readonly Listener _listener;
     private readonly CancellationTokenSource _stopping = new();
@@ -59,7 +59,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         _address = settings.Process.Voters.GetValueOrDefault(Name, "");
         _logger = new(loggers.CreateLogger<Voter>(), _time, RepeatingEvents.Subjects, RepeatingEvents.Contains);
         _listener = new Listener(node.Handshake, this, settings.ServerTls, _time, loggers.CreateLogger<Listener>());
-        _turns = new WriterTurns(WriterTurn, _time);
+        _turns = new TableWriterQueue(WriterTurn, _time);
         _channels = new SerialScheduler(failure => LogFailed(failure, Name));
         _siloSettings = NewSettings(settings, node, _logger) with { ControlMachine = NewMachine };
         var groups = new GroupRegistry(_time, _siloSettings.Errors);
@@ -76,7 +76,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             new GroupFinder(_siloSettings, groups, progress),
             progress
         );
-        Pilot = new VoterPilot(settings, _siloSettings, _silo, node);
+        Pilot = new VoterAutopilot(settings, _siloSettings, _silo, node);
     }
 
     /// <inheritdoc/>
@@ -94,7 +94,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         );
 
     /// <summary>Its part in deciding which silos vote.</summary>
-    public VoterPilot Pilot { get; }
+    public VoterAutopilot Pilot { get; }
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Addresses => HasLeader && Table is { } table ? _voters.EncodeAddresses(table) : default;
@@ -142,7 +142,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     /// <inheritdoc/>
     public string? Damage => _silo.Progress.Damage;
 
-    /// <inheritdoc cref="DirectoryWatch.Renewable"/>
+    /// <inheritdoc cref="DataDirectoryMonitor.Renewable"/>
     public Task<string> Renewable => _silo.Audit.Directory.Renewable;
 
     /// <inheritdoc/>
@@ -174,7 +174,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             };
         }
 
-        return new VoterRenewal(
+        return new VoterDirectoryRenewal(
             settings,
             (own, node, token) => OpenAsync(own, stores, stateStores, node, loggers, token),
             loggers
@@ -501,7 +501,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         _voters.OnHeard(request.Name);
         if (await _silo.Peers.AskBootstrapAsync(newcomer).ConfigureAwait(false) is not { } answer)
         {
-            return Answer.Busy(ReplacementWait.DescribeSilence(request.Name, _voters.LinkTo(newcomer)?.Failure));
+            return Answer.Busy(VoterReplacementWait.DescribeSilence(request.Name, _voters.LinkTo(newcomer)?.Failure));
         }
 
         var store = answer.Store.ToIdentity();

@@ -30,7 +30,7 @@ public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory, IDataD
         cancellationToken.ThrowIfCancellationRequested();
 
         RefuseNewTildeFolder(settings.Directory);
-        OwnFiles.RefuseTakenNames(new WalPaths(settings.Directory));
+        EngineOwnedFiles.RefuseTakenNames(new WalPaths(settings.Directory));
 
         // Recovery reads files and may take a second, so it must not block the caller's thread.
         return new(Task.Run(Open, cancellationToken));

@@ -61,7 +61,7 @@ internal sealed partial class CommandProposer(
         cancellationToken.ThrowIfCancellationRequested();
         var (id, location, state, attachment) = call;
         var followsInDoubt = attachment is { FollowsInDoubt: true };
-        if (command.Expectation.AcceptsAbsence)
+        if (command.Precondition.AcceptsAbsence)
         {
             // After a purge, a missing record no longer shows that an attachment in doubt was not stored.
             command = command with { Fence = followsInDoubt ? inDoubt.FenceOf(state) : router.Fences.Of(location) };
@@ -97,13 +97,13 @@ internal sealed partial class CommandProposer(
             throw;
         }
 
-        if (answer.Verdict is GrainVerdict.NotOwned or GrainVerdict.Moved)
+        if (answer.Result is GrainResult.NotOwned or GrainResult.Moved)
         {
-            (var owner, wait) = await router.FollowAsync(location, answer.Verdict, wait, cancellationToken);
+            (var owner, wait) = await router.FollowAsync(location, answer.Result, wait, cancellationToken);
             return await SendAsync(call with { Location = owner }, command, wait, cancellationToken);
         }
 
-        if (answer.Verdict is GrainVerdict.Fenced && !followsInDoubt)
+        if (answer.Result is GrainResult.Fenced && !followsInDoubt)
         {
             router.Fences.Learn(location, answer.Fence);
             return await SendAsync(call, command, wait, cancellationToken);
@@ -111,13 +111,13 @@ internal sealed partial class CommandProposer(
 
         // These two refusals leave an earlier write in doubt. The encoder sends another form after the second.
         attachment?.ThrowIfRefused(answer, location.Group.Id);
-        if (answer.Verdict is GrainVerdict.NoBase)
+        if (answer.Result is GrainResult.NoBase)
         {
             return answer;
         }
 
         inDoubt.Remove(state);
-        return answer.Verdict is GrainVerdict.Conflict or GrainVerdict.Fenced
+        return answer.Result is GrainResult.Conflict or GrainResult.Fenced
             ? throw Conflict(command, answer, $"{id} in group {location.Group.Id}", state.ETag)
             : answer;
     }
@@ -129,12 +129,12 @@ internal sealed partial class CommandProposer(
         string? etag
     ) =>
         new(
-            answer.Verdict is GrainVerdict.Fenced
+            answer.Result is GrainResult.Fenced
                 ? $"{command.Kind} of state {state}: an earlier write with events has an unknown outcome, and its record "
                     + "may have been cleared and purged since. Read the state again."
-                : $"{command.Kind} of state {state}: expected {command.Expectation.ToETag() ?? "no record"}, found "
+                : $"{command.Kind} of state {state}: expected {command.Precondition.ToETag() ?? "no record"}, found "
                     + $"{answer.Record?.ToString() ?? "no record"}. Somebody else changed the state; read it again.",
-            Expectation.Of(answer.Record).ToETag(),
+            WritePrecondition.Of(answer.Record).ToETag(),
             etag
         );
 

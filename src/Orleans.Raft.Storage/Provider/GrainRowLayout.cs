@@ -14,9 +14,9 @@ internal sealed class GrainRowLayout(string serviceId, GroupOrigin origin) : IRo
     /// <inheritdoc/>
     public int SlotOf(ReadOnlySpan<byte> key) =>
         key is [StoredTags.StateRows.MoveGate] or [StoredTags.StateRows.PurgeFence, ..] ? IRowLayout.Shared
-        : !MoveRows.IsOfStates(key[0]) && !IsPiece(key) ? IndexKeys.SlotOf(key) ?? OutboxKeys.SlotOf(key)
+        : !MoveRows.IsOfStates(key[0]) && !IsPiece(key) ? IndexRowKeys.SlotOf(key) ?? OutboxKeys.SlotOf(key)
         : !RecordKey.TryParse(key[1..], out var grain, out var state) ? IRowLayout.Stays
-        : key[1..].SequenceEqual(FamilyNotes.UnmarkedKey) ? IRowLayout.Shared
+        : key[1..].SequenceEqual(FamilyMetadata.UnmarkedKey) ? IRowLayout.Shared
         : GrainSlot.Of(origin.SlotRule, serviceId, origin.Id.Name, grain, state);
 
     /// <inheritdoc/>

@@ -5,7 +5,7 @@ using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
-using Tags = Orleans.Raft.StoredTags.StateMessages;
+using Tags = Orleans.Raft.StoredTags.StateMessageTags;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -20,18 +20,18 @@ namespace Orleans.Raft.Storage.Provider;
 internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "", OutboxSignal? signal = null)
     : ISlotMachine
 {
-    private readonly StoredFacts _facts = new(origin);
+    private readonly StoredGroupConstants _facts = new(origin);
     private readonly IndexRows _indexes = new();
     private readonly Tombstones _tombstones = new(new GrainRowLayout(serviceId, origin));
     private readonly MoveRows _moves = new(new GrainRowLayout(serviceId, origin));
 
     /// <inheritdoc/>
-    public StoredFacts Facts => _facts;
+    public StoredGroupConstants Facts => _facts;
 
     /// <inheritdoc/>
     public IRowLayout Layout { get; } = new GrainRowLayout(serviceId, origin);
 
-    private GrainAnswer Malformed => new(GrainVerdict.Malformed, _facts.First.Groups, null);
+    private GrainAnswer Malformed => new(GrainResult.Malformed, _facts.First.Groups, null);
 
     private OutboxRows Outbox => field ??= new(_facts, lane => signal?.OnAdded?.Invoke(origin.Id, lane));
 
@@ -111,7 +111,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
 
     /// <inheritdoc/>
     /// <remarks>The terms say which entries of indexes the command must delete.</remarks>
-    public byte[] ExcerptOf(byte[] row) => RecordRow.Decode(row).Terms.ToArray();
+    public byte[] ExcerptOf(byte[] row) => RecordRow.Decode(row).IndexKeys.ToArray();
 
     /// <inheritdoc/>
     public int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) =>
@@ -122,16 +122,16 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         key is [StoredTags.GroupRows.Own] or [StoredTags.StateRows.IndexDefinition, ..];
 
     /// <inheritdoc/>
-    public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
-        GrainQuery.TryDecode(query, out var decoded) && decoded.Kind is GrainQueryKind.Get ? QueryReach.Row
+    public QueryScope ReachOf(ReadOnlyMemory<byte> query) =>
+        GrainQuery.TryDecode(query, out var decoded) && decoded.Kind is GrainQueryKind.Get ? QueryScope.Row
         : IndexRead.TryDecode(query, out var read) ? IndexReads.ReachOf(read)
-        : TagOf(query) is Tags.Move && MoveMessage.Decode(query).Kind is MoveMessageKind.Read ? QueryReach.Ranges
-        : QueryReach.Page;
+        : TagOf(query) is Tags.Move && MoveMessage.Decode(query).Kind is MoveMessageKind.Read ? QueryScope.Ranges
+        : QueryScope.Page;
 
     /// <inheritdoc/>
     public byte[] RowOfQuery(ReadOnlyMemory<byte> query) =>
         GrainQuery.TryDecode(query, out var decoded) ? RecordRow.KeyOf(decoded.Key.Span)
-        : IndexRead.TryDecode(query, out var read) ? IndexKeys.DefinitionOf(read.Index)
+        : IndexRead.TryDecode(query, out var read) ? IndexRowKeys.DefinitionOf(read.Index)
         : [];
 
     /// <inheritdoc/>
@@ -162,13 +162,13 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         var facts = _facts.Of(rows);
         if (!facts.Owns(query.Slot))
         {
-            return new GrainAnswer(GrainVerdict.NotOwned, facts.Groups, null);
+            return new GrainAnswer(GrainResult.NotOwned, facts.Groups, null);
         }
 
         var (gate, record) = _moves.Find(rows, query.Key);
         return gate.Refuses(record)
-            ? new GrainAnswer(GrainVerdict.Moved, facts.Groups, null)
-            : new GrainAnswer(GrainVerdict.Read, facts.Groups, record);
+            ? new GrainAnswer(GrainResult.Moved, facts.Groups, null)
+            : new GrainAnswer(GrainResult.Read, facts.Groups, record);
     }
 
     private byte[] ApplyBatch(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
@@ -191,9 +191,9 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             return Decide(rows, position, command, events, message.Kind is OutboxMessageKind.CountingWrite);
         }
 
-        var verdict = message.Kind switch
+        var result = message.Kind switch
         {
-            OutboxMessageKind.Write or OutboxMessageKind.CountingWrite => GrainVerdict.Malformed,
+            OutboxMessageKind.Write or OutboxMessageKind.CountingWrite => GrainResult.Malformed,
             OutboxMessageKind.Remove => Outbox.Remove(rows, message),
             OutboxMessageKind.Restore => Outbox.Restore(rows, message),
             OutboxMessageKind.AcceptExcess => Outbox.AcceptExcess(rows, message),
@@ -201,7 +201,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
                 $"The command at {position} is for the outbox, and only a later release knows it. Upgrade this silo."
             ),
         };
-        return new GrainAnswer(verdict, _facts.First.Groups, null);
+        return new GrainAnswer(result, _facts.First.Groups, null);
     }
 
     private GrainAnswer Decide(
@@ -217,7 +217,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         // Format 1 carries the number of groups. Its verdicts must never change, because old logs are replayed.
         if (!facts.Owns(command.Slot) || (command.Groups != 0 && command.Groups != facts.Groups))
         {
-            return new GrainAnswer(GrainVerdict.NotOwned, facts.Groups, null);
+            return new GrainAnswer(GrainResult.NotOwned, facts.Groups, null);
         }
 
         var key = RecordRow.KeyOf(command.Key.Span);
@@ -231,50 +231,50 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         GrainRecord? stored = row is null ? null : RecordRow.Decode(row);
         if (gate.Refuses(stored))
         {
-            return new GrainAnswer(GrainVerdict.Moved, facts.Groups, null);
+            return new GrainAnswer(GrainResult.Moved, facts.Groups, null);
         }
 
-        if (hint.IsNone && !command.Expectation.Holds(stored))
+        if (hint.IsNone && !command.Precondition.Holds(stored))
         {
-            return new GrainAnswer(GrainVerdict.Conflict, facts.Groups, stored);
+            return new GrainAnswer(GrainResult.Conflict, facts.Groups, stored);
         }
 
         if (hint.IsNone && command.Base?.Fits(stored) is false)
         {
-            return new GrainAnswer(GrainVerdict.NoBase, facts.Groups, null);
+            return new GrainAnswer(GrainResult.NoBase, facts.Groups, null);
         }
 
         var fence = row is null && !hint.HasRow ? _tombstones.FenceOf(rows, command.Key.Span) : command.Fence;
         if (fence != command.Fence)
         {
-            return new GrainAnswer(GrainVerdict.Fenced, facts.Groups, null) { Fence = fence };
+            return new GrainAnswer(GrainResult.Fenced, facts.Groups, null) { Fence = fence };
         }
 
         if (events is not null && !Outbox.TryAdd(rows, position, command, stored, events, storesCounts))
         {
-            return new GrainAnswer(GrainVerdict.OutboxFull, facts.Groups, null);
+            return new GrainAnswer(GrainResult.OutboxFull, facts.Groups, null);
         }
 
         BaseRow.Apply(rows, command, stored);
-        var terms = _indexes.Apply(rows, facts, command, stored?.Terms ?? hint.Excerpt);
+        var indexKeys = _indexes.Apply(rows, facts, command, stored?.IndexKeys ?? hint.Excerpt);
         if (isMoving)
         {
             // A clear leaves its record, or the state would be copied again.
-            MoveRows.NoteChange(rows, gate, command.Key.Span, stored);
+            MoveRows.RecordChange(rows, gate, command.Key.Span, stored);
         }
         else if (command.Kind is GrainCommandKind.Delete)
         {
             rows.Delete(key, row?.Length ?? hint.RowBytes);
-            return new GrainAnswer(GrainVerdict.Cleared, facts.Groups, null);
+            return new GrainAnswer(GrainResult.Cleared, facts.Groups, null);
         }
 
-        return Store(rows, position, facts, key, command with { Terms = terms });
+        return Store(rows, position, facts, key, command with { IndexKeys = indexKeys });
     }
 
     private static GrainAnswer Store(
         IScannedRows rows,
         CommandPosition position,
-        GroupFacts facts,
+        GroupConstants facts,
         byte[] key,
         in GrainCommand command
     )
@@ -287,7 +287,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             command.Payload[(command.Base?.SentBytes ?? 0)..]
         )
         {
-            Terms = command.Terms,
+            IndexKeys = command.IndexKeys,
             BaseId = command.Base?.Id ?? 0,
             BaseBytes = command.Base?.Bytes ?? 0,
         };
@@ -297,7 +297,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             Tombstones.OnCleared(rows, command.Key.Span, position.Index);
         }
 
-        return new GrainAnswer(written.Exists ? GrainVerdict.Written : GrainVerdict.Cleared, facts.Groups, written);
+        return new GrainAnswer(written.Exists ? GrainResult.Written : GrainResult.Cleared, facts.Groups, written);
     }
 
     private byte[] Export(GenerationRows rows, in GrainQuery query)

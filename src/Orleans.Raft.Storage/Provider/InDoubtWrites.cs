@@ -46,7 +46,7 @@ internal sealed class InDoubtWrites(GroupRouter router)
 
         // The record of a clear may be purged. If it has had staged data, only that record allows a further write.
         var deletes = command.Kind is not GrainCommandKind.Write && attachment is not { HasStagedData: true };
-        state.ETag = command.Expectation.OrWrittenBy(command.Operation, deletes).ToETag();
+        state.ETag = command.Precondition.OrWrittenBy(command.Operation, deletes).ToETag();
     }
 
     /// <summary>Notes that a state object's last command is in doubt.</summary>
@@ -59,7 +59,7 @@ internal sealed class InDoubtWrites(GroupRouter router)
     public ulong FenceOf(object state) => _fences.TryGetValue(state, out var fence) ? fence.Value : 0;
 
     /// <summary>Whether a read with this ETag must call <see cref="ResolveAsync"/>.</summary>
-    public bool MustResolve(object state, in Expectation etag, IStagedAttachments? staged) =>
+    public bool MustResolve(object state, in WritePrecondition etag, IStagedAttachments? staged) =>
         staged is { FollowsInDoubt: true }
         || (_states.TryGetValue(state, out var doubt) && (etag.Operations.IsEmpty || doubt == Resolving));
 
@@ -87,13 +87,13 @@ internal sealed class InDoubtWrites(GroupRouter router)
                 throw;
             }
 
-            if (answer is { Verdict: GrainVerdict.Written or GrainVerdict.Cleared, Record: { } resolved })
+            if (answer is { Result: GrainResult.Written or GrainResult.Cleared, Record: { } resolved })
             {
                 Accept(command.Operation);
                 return resolved with { Checksum = command.Checksum, Payload = command.Payload };
             }
 
-            answer.Require(answer.Verdict is GrainVerdict.Conflict, id, location);
+            answer.Require(answer.Result is GrainResult.Conflict, id, location);
             found = await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken);
         }
 
@@ -105,7 +105,7 @@ internal sealed class InDoubtWrites(GroupRouter router)
                 return;
             }
 
-            if (Expectation.Parse(state.ETag) is var known && known.Holds(found))
+            if (WritePrecondition.Parse(state.ETag) is var known && known.Holds(found))
             {
                 state.ETag = known.OrWrittenBy(copy, deletes: false).ToETag();
                 _states.AddOrUpdate(state, Resolving);

@@ -1,5 +1,5 @@
 using Orleans.Configuration;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
@@ -24,7 +24,7 @@ internal sealed class RaftGrainStorage(
     CommandProposer proposer,
     InDoubtWrites inDoubt,
     ProviderSeams seams,
-    ClusterLedger? restores
+    ClusterMetadataStore? restores
 ) : IGrainStorage, IStateOperations, IHasSeams
 {
     /// <inheritdoc/>
@@ -45,7 +45,7 @@ internal sealed class RaftGrainStorage(
         attachment ??= seams.Attachments.Begin(id);
         var annotation = seams.Annotator.Annotate(id, state);
         var (serializer, payload) = await codec.SerializeAsync(id, state, cancellationToken);
-        var expectation = Expectation.Parse(state.ETag);
+        var expectation = WritePrecondition.Parse(state.ETag);
 
         var location = await LocateAsync(id, cancellationToken);
         var command = GrainCommand.Write(location, OperationIds.Next(serializer), expectation, payload);
@@ -57,7 +57,7 @@ internal sealed class RaftGrainStorage(
             command,
             cancellationToken
         );
-        answer.Require(answer is { Verdict: GrainVerdict.Written, Record: not null }, id, location);
+        answer.Require(answer is { Result: GrainResult.Written, Record: not null }, id, location);
         state.ETag = answer.Record?.Version.ToString();
         state.RecordExists = true;
     }
@@ -71,7 +71,7 @@ internal sealed class RaftGrainStorage(
     )
     {
         var location = await LocateAsync(id, cancellationToken);
-        var expectation = Expectation.Parse(state.ETag);
+        var expectation = WritePrecondition.Parse(state.ETag);
         var found = await router.ReadAsync(location, options.ReadMode, cancellationToken);
         router.OnRead(id.GrainId);
         if (inDoubt.MustResolve(state, expectation, staged))
@@ -112,7 +112,7 @@ internal sealed class RaftGrainStorage(
         // Created first, so that a failing constructor throws before the stored state is cleared.
         var cleared = codec.Create<T>();
         attachment ??= seams.Attachments.Begin(id);
-        var expectation = Expectation.Parse(state.ETag);
+        var expectation = WritePrecondition.Parse(state.ETag);
         var location = await LocateAsync(id, cancellationToken);
 
         // After an unknown outcome, only a tombstone can tell whether the attachment was stored. It stays if a first write
@@ -129,7 +129,7 @@ internal sealed class RaftGrainStorage(
             command,
             cancellationToken
         );
-        answer.Require(answer.Verdict is GrainVerdict.Cleared, id, location);
+        answer.Require(answer.Result is GrainResult.Cleared, id, location);
 
         // If the clear left no record, a first write in doubt may still land; the next write must accept that record too.
         state.ETag = expectation.AfterReading(answer.Record).ToETag();
@@ -198,10 +198,10 @@ internal sealed class RaftGrainStorage(
     {
         try
         {
-            var expectation = Expectation.Parse(call.State.ETag);
+            var expectation = WritePrecondition.Parse(call.State.ETag);
             var command = new GrainCommand(GrainCommandKind.Delete, call.Location, OperationIds.Next(), expectation);
             var answer = await proposer.ProposeAsync(call, command, cancellationToken);
-            call.State.ETag = answer.Verdict is GrainVerdict.Cleared ? null : call.State.ETag;
+            call.State.ETag = answer.Result is GrainResult.Cleared ? null : call.State.ETag;
         }
         catch (Exception exception) when (exception is OrleansException or OperationCanceledException)
         {

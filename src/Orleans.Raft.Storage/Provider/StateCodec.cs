@@ -43,7 +43,7 @@ internal sealed partial class StateCodec(
 
     /// <summary>Serializes a state before the first await, and returns the bytes with the serializer that wrote them.</summary>
     /// <exception cref="RaftException">It is too large.</exception>
-    public async ValueTask<(SerializerMark Serializer, ReadOnlyMemory<byte> Payload)> SerializeAsync<T>(
+    public async ValueTask<(SerializerId Serializer, ReadOnlyMemory<byte> Payload)> SerializeAsync<T>(
         RaftStateId id,
         IGrainState<T> state,
         CancellationToken cancellationToken
@@ -54,7 +54,8 @@ internal sealed partial class StateCodec(
         try
         {
             (writer, data) =
-                state is GrainState<SerializedState> { State: { } bytes } ? (serializers.Of(bytes.Mark), bytes.Payload)
+                state is GrainState<SerializedState> { State: { } bytes }
+                    ? (serializers.Of(bytes.SerializerId), bytes.Payload)
                 : serializers.Writer is { } known ? (known, known.Serialize(state.State))
                 : await serializers.ChooseAndSerializeAsync(state.State, cancellationToken);
         }
@@ -70,7 +71,7 @@ internal sealed partial class StateCodec(
             throw;
         }
 
-        return (writer.Mark, Limited(data, id));
+        return (writer.SerializerId, Limited(data, id));
     }
 
     /// <summary>The state in a record; a new one if there is no record, or the state was cleared.</summary>
@@ -137,12 +138,12 @@ internal sealed partial class StateCodec(
         }
 
         encoder.OnRead(id, record, plain);
-        var mark = plain.Serializer;
-        var serializer = mark.IsNone
+        var serializerId = plain.Serializer;
+        var serializer = serializerId.IsNone
             ? await serializers.OfUnmarkedAsync(location, plain.Bytes, options.ReadMode, cancellationToken)
-            : serializers.Of(mark);
+            : serializers.Of(serializerId);
         var state = serializer.Serializer.Deserialize<T>(new BinaryData(plain.Bytes)) ?? Create<T>();
-        if (mark.IsNone)
+        if (serializerId.IsNone)
         {
             serializers.Confirm(serializer, location);
         }

@@ -25,7 +25,7 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
         var value = reader.Rest();
         if (reader.IsBroken)
         {
-            return RowAnswer.Of(RowVerdict.Malformed);
+            return RowAnswer.Of(RowResult.Malformed);
         }
 
         if (rows.Get(command.Key.Span) is { } found && !value.Span.SequenceEqual(found))
@@ -34,12 +34,12 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
             BinaryPrimitives.WriteUInt64LittleEndian(checksum, XxHash64.HashToUInt64(found) | 1);
             if (BinaryPrimitives.ReadUInt64LittleEndian(checksum) != approved)
             {
-                return RowAnswer.Of(RowVerdict.NoMatch, checksum);
+                return RowAnswer.Of(RowResult.NoMatch, checksum);
             }
         }
 
         rows.Put(command.Key.Span, value.ToArray());
-        return RowAnswer.Of(RowVerdict.Done);
+        return RowAnswer.Of(RowResult.Done);
     }
 
     /// <inheritdoc/>
@@ -49,14 +49,17 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
             .AnyAsync(static page => page.Records.Count > 0, cancellationToken);
 
     /// <inheritdoc/>
-    protected override IAsyncEnumerable<MarkedPage> ReadAsync(MarkedGroup group, CancellationToken cancellationToken) =>
+    protected override IAsyncEnumerable<BarrierViewPage> ReadAsync(
+        BarrierView group,
+        CancellationToken cancellationToken
+    ) =>
         RangeReading
             .ReadPagesAsync(group, cancellationToken)
-            .Select(static page => new MarkedPage([.. page.Rows.Select(RecordOf)], page.Index, page.IsLast));
+            .Select(static page => new BarrierViewPage([.. page.Rows.Select(RecordOf)], page.Index, page.IsLast));
 
     /// <inheritdoc/>
-    protected override IAsyncEnumerable<MarkedPage> ReadChangesAsync(
-        MarkedGroup group,
+    protected override IAsyncEnumerable<BarrierViewPage> ReadChangesAsync(
+        BarrierView group,
         uint since,
         CancellationToken cancellationToken
     ) => ChangePages.ReadAsync(group, since, RecordOf, cancellationToken);
@@ -81,7 +84,7 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
             try
             {
                 var answer = await family.ProposeAsync(command, cancellationToken);
-                if (answer.Verdict is RowVerdict.Done)
+                if (answer.Result is RowResult.Done)
                 {
                     return ImportOutcome.Written;
                 }
@@ -100,5 +103,5 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
     }
 
     private static RaftStateRecord RecordOf(Row row) =>
-        new(GrainId.Create(RowType, new IdSpan(row.Key.ToArray())), "", default(SerializerMark), row.Value);
+        new(GrainId.Create(RowType, new IdSpan(row.Key.ToArray())), "", default(SerializerId), row.Value);
 }

@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 
 namespace Orleans.Raft.Storage.Rows;
 
@@ -17,8 +17,8 @@ namespace Orleans.Raft.Storage.Rows;
 /// </remarks>
 /// <param name="name">The family's name.</param>
 /// <param name="factory">Has its groups.</param>
-/// <param name="ledger">Tells whether a restore is under way; null where there is no catalog.</param>
-internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterLedger? ledger)
+/// <param name="metadataStore">Tells whether a restore is under way; null where there is no catalog.</param>
+internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterMetadataStore? metadataStore)
 {
     // A listing holds a page of every group.
     private const int ListingBytes = 8 << 20;
@@ -29,7 +29,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterL
     public string Name => name;
 
     /// <summary>False while a restore is incomplete. Valid once the groups have been found.</summary>
-    public bool IsOpen => ledger?.WhyClosed is null;
+    public bool IsOpen => metadataStore?.WhyClosed is null;
 
     /// <summary>The groups that own its slots.</summary>
     public async ValueTask<SlotOwners> OwnersAsync(CancellationToken cancellationToken) =>
@@ -39,10 +39,10 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterL
     /// <exception cref="RaftUnavailableException">A restore is incomplete.</exception>
     public async ValueTask RequireOpenAsync(CancellationToken cancellationToken)
     {
-        if (ledger is not null)
+        if (metadataStore is not null)
         {
             await RingAsync(cancellationToken);
-            ledger.RequireOpen();
+            metadataStore.RequireOpen();
         }
     }
 
@@ -78,17 +78,17 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterL
                 );
             }
 
-            switch (answer.Verdict)
+            switch (answer.Result)
             {
-                case RowVerdict.Done or RowVerdict.NoMatch:
+                case RowResult.Done or RowResult.NoMatch:
                     return answer;
-                case RowVerdict.NotOwned:
+                case RowResult.NotOwned:
                     wait ??= ring.Owners.BeginWait();
                     await ring.Owners.FollowAsync(group.Id, (int)(hash >> RowKey.SlotShift), wait, cancellationToken);
                     break;
                 default:
                     throw new RaftException(
-                        $"Group {group.Id} answered {answer.Verdict} to a command; nothing was changed. Do all silos run "
+                        $"Group {group.Id} answered {answer.Result} to a command; nothing was changed. Do all silos run "
                             + "the same release?"
                     );
             }
@@ -101,7 +101,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterL
     /// <param name="cancellationToken">Ends the wait.</param>
     public Task<List<Row>> ReadAsync(uint hash, KeyRange[] ranges, CancellationToken cancellationToken) =>
         FollowAsync(
-            (ring, token) => RangeReading.ReadAsync(SeriesReads.Of(ring.GroupOf(hash)), ranges, token),
+            (ring, token) => RangeReading.ReadAsync(SingleReplicaReads.Of(ring.GroupOf(hash)), ranges, token),
             cancellationToken
         );
 
@@ -156,11 +156,11 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterL
             yield return page;
         }
 
-        IAsyncEnumerable<MarkedPage> PagesOf(IReplicaReads group) =>
+        IAsyncEnumerable<BarrierViewPage> PagesOf(IReplicaReads group) =>
             RangeReading
                 .ReadPagesAsync(group, [KeyRange.All], isExport: true, cancellationToken)
                 .OneAheadAsync()
-                .Select(page => new MarkedPage([.. page.Rows.Select(recordOf)], page.Index, page.IsLast));
+                .Select(page => new BarrierViewPage([.. page.Rows.Select(recordOf)], page.Index, page.IsLast));
     }
 
     /// <summary>Runs a read on the ring. If a group refuses a slot, waits for the slot's new owner and retries.</summary>

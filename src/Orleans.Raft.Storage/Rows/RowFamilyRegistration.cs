@@ -7,7 +7,7 @@ using Orleans.Hosting;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 
 namespace Orleans.Raft.Storage.Rows;
 
@@ -51,7 +51,7 @@ internal static partial class RowFamilyRegistration
             ServiceDescriptor.Transient<IConfigurationValidator>(provider => new Validator(provider, optionsOf))
         );
         services.AddKeyedSingleton(name, (provider, _) =>
-            new RowFamily(name, provider.GetRequiredService<IRaftGroupFactory>(), ClusterLedger.Of(provider))
+            new RowFamily(name, provider.GetRequiredService<IRaftGroupFactory>(), ClusterMetadataStore.Of(provider))
         );
         services.AddBackupFamily(
             backupOf

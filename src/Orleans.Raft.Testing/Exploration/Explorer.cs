@@ -142,8 +142,8 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
     private async Task<StoryRun> RunAsync(FaultPlan plan, CancellationToken cancellationToken)
     {
         await test.ResetAsync(cancellationToken);
-        using var recovery = plan.Faults.Count > 0 ? new ShortRecovery(silos) : null;
-        var work = new RunWork();
+        using var recovery = plan.Faults.Count > 0 ? new ShortTransactionTimeouts(silos) : null;
+        var work = new RunOperations();
         test.Faults.Work = work;
         try
         {
@@ -157,7 +157,11 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
         }
     }
 
-    private async Task<StoryRun> TellAndCheckAsync(FaultPlan plan, RunWork work, CancellationToken cancellationToken)
+    private async Task<StoryRun> TellAndCheckAsync(
+        FaultPlan plan,
+        RunOperations work,
+        CancellationToken cancellationToken
+    )
     {
         var run = new StoryRun(plan, silos.IsOfApplication, work, waits);
         var stage = "The story has failed";
@@ -187,7 +191,7 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
             stage = "The check has failed";
             await CheckAsync(work, cancellationToken);
 
-            NoteUnwatched(plan, work);
+            RecordUnwatched(plan, work);
 
             // A grain may hold in memory what it has never stored, or would store only on deactivation.
             var involved = run
@@ -227,7 +231,7 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
         }
     }
 
-    private void NoteUnwatched(FaultPlan plan, RunWork work) =>
+    private void RecordUnwatched(FaultPlan plan, RunOperations work) =>
         Unexplored.UnionWith(
             from grain in work.Unwatched
             where plan.Faults is [] && silos.IsOfApplication(grain)
@@ -235,9 +239,9 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
         );
 
     // Work in the background may publish events, and their handlers may begin more of it.
-    private async Task SettleAsync(RunWork work, CancellationToken cancellationToken)
+    private async Task SettleAsync(RunOperations work, CancellationToken cancellationToken)
     {
-        var deadline = Deadline.After(RunWork.LongestWait, Waits.Time);
+        var deadline = Deadline.After(RunOperations.LongestWait, Waits.Time);
         int begun;
         do
         {
@@ -249,7 +253,7 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
 
     // A failure does not count if the check was too early: a write was still to come, or the check's transaction was
     // aborted with one that a fault had left in doubt.
-    private async Task CheckAsync(RunWork work, CancellationToken cancellationToken)
+    private async Task CheckAsync(RunOperations work, CancellationToken cancellationToken)
     {
         for (var attempt = 1; ; attempt++)
         {

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Testing;
 /// <param name="Grain">The grain's id; or its type and <see cref="AnyKey"/>, for grains whose keys differ between runs.</param>
 /// <param name="Kind">A write or an answer of that grain, or a delivery to it.</param>
 /// <param name="Number">Counts those, from 1.</param>
-internal sealed record StoryPoint(string Grain, OperationKind Kind, int Number)
+internal sealed record StoryOperationId(string Grain, OperationKind Kind, int Number)
 {
     public const string AnyKey = "/*";
 
@@ -20,13 +20,13 @@ internal sealed record StoryPoint(string Grain, OperationKind Kind, int Number)
 /// <param name="Point">The operation.</param>
 /// <param name="Kind">Its fault.</param>
 /// <param name="Deactivates">As in <see cref="Injection"/>.</param>
-internal sealed record PlannedFault(StoryPoint Point, FaultKind Kind, bool Deactivates)
+internal sealed record PlannedFault(StoryOperationId Point, FaultKind Kind, bool Deactivates)
 {
     /// <summary>
     /// All that can happen at a point. An activation remembers what it has tried to write, which hides many mistakes. So
     /// the unknown outcomes are also tried with its end. For a definite failure, <see cref="FaultKind.Conflict"/> does that.
     /// </summary>
-    public static IEnumerable<PlannedFault> AllAt(StoryPoint point) =>
+    public static IEnumerable<PlannedFault> AllAt(StoryOperationId point) =>
         from deactivates in (bool[])[false, true]
         from kind in Enum.GetValues<FaultKind>()
         where
@@ -68,7 +68,7 @@ internal sealed partial record FaultPlan(IReadOnlyList<PlannedFault> Faults)
     private static PlannedFault? FaultOf(Match step)
     {
         var number = int.Parse(step.Groups[3].Value, CultureInfo.InvariantCulture);
-        var point = new StoryPoint(
+        var point = new StoryOperationId(
             step.Groups[1].Value,
             Enum.Parse<OperationKind>(step.Groups[2].Value, ignoreCase: true),
             number

@@ -1,14 +1,14 @@
 namespace Orleans.Raft.Testing;
 
 /// <summary>An operation that a run has seen, counted for its grain and for the grain's type.</summary>
-internal sealed record SeenOperation(GrainId Grain, StoryPoint ByKey, StoryPoint ByType, bool IsFaulted);
+internal sealed record SeenOperation(GrainId Grain, StoryOperationId ByKey, StoryOperationId ByType, bool IsFaulted);
 
 /// <summary>One run of a story: counts its operations, and gives those that the plan names their faults.</summary>
 /// <remarks>
 /// A late write arrives just before the next write of its state, which is after the grain has had every chance to read
 /// the old one, or else when everything has drained. A held delivery waits until the grains have been idle for a second.
 /// </remarks>
-internal sealed class StoryRun(FaultPlan plan, Func<GrainId, bool> isOfApplication, RunWork work, Waits waits)
+internal sealed class StoryRun(FaultPlan plan, Func<GrainId, bool> isOfApplication, RunOperations work, Waits waits)
 {
     private static readonly TimeSpan HoldAtRest = TimeSpan.FromSeconds(1);
 
@@ -66,7 +66,7 @@ internal sealed class StoryRun(FaultPlan plan, Func<GrainId, bool> isOfApplicati
         lock (_gate)
         {
             var byKey = Count($"{operation.Grain}", operation.Kind);
-            var byType = Count($"{operation.Grain.Type}{StoryPoint.AnyKey}", operation.Kind);
+            var byType = Count($"{operation.Grain.Type}{StoryOperationId.AnyKey}", operation.Kind);
             var planned = plan.Faults.FirstOrDefault(one => one.Point == byKey || one.Point == byType);
             _seen.Add(new(operation.Grain, byKey, byType, IsFaulted: planned is not null));
             if (planned is null)
@@ -106,6 +106,6 @@ internal sealed class StoryRun(FaultPlan plan, Func<GrainId, bool> isOfApplicati
         }
     }
 
-    private StoryPoint Count(string grain, OperationKind kind) =>
+    private StoryOperationId Count(string grain, OperationKind kind) =>
         new(grain, kind, _counts[(grain, kind)] = _counts.GetValueOrDefault((grain, kind)) + 1);
 }

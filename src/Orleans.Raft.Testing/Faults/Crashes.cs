@@ -6,7 +6,7 @@ namespace Orleans.Raft.Testing;
 /// <summary>Ends single activations as the loss of their silo would.</summary>
 /// <remarks>
 /// Running code can't be stopped, and an exception would run the grain's catch blocks, which a crash does not. So the
-/// writes and calls of a crashed activation never return. The <see cref="CallWatch"/> fails its callers meanwhile, which
+/// writes and calls of a crashed activation never return. The <see cref="CallMonitor"/> fails its callers meanwhile, which
 /// lets Orleans deactivate it. Its instance is replaced before that, so that Orleans finds no OnDeactivateAsync to call.
 /// </remarks>
 internal static class Crashes

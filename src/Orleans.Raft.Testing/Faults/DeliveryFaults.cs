@@ -12,7 +12,7 @@ internal sealed class DeliveryFaults(RaftFaults faults, TestSilos silos) : IOutg
 {
     /// <inheritdoc/>
     public Task Invoke(IOutgoingGrainCallContext context) =>
-        context.Request is LongRequest && context.Request.GetArgument(2) is StreamBatch batch
+        context.Request is LongTimeoutRequest && context.Request.GetArgument(2) is StreamBatch batch
             ? DeliverAsync(context, batch)
             : context.Invoke();
 

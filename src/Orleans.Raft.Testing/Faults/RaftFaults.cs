@@ -19,7 +19,7 @@ public sealed class RaftFaults
     internal StoryRun? Run { get; set; }
 
     /// <summary>What the grains do in that run, from its arrangement to its last check; null if there is none.</summary>
-    internal RunWork? Work { get; set; }
+    internal RunOperations? Work { get; set; }
 
     /// <summary>While true, deliveries succeed without reaching their subscribers.</summary>
     internal bool DiscardsEvents { get; set; }

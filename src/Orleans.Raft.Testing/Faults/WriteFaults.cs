@@ -52,7 +52,7 @@ internal sealed class WriteFaults(RaftFaults faults, TestSilos silos, IGrainCont
 
     private async ValueTask<ReadOnlyMemory<byte>> ProposeWithFaultAsync(
         InterceptedWrite write,
-        RunWork? work,
+        RunOperations? work,
         CancellationToken cancellationToken
     )
     {
@@ -120,6 +120,6 @@ internal sealed class WriteFaults(RaftFaults faults, TestSilos silos, IGrainCont
         var router = silos.RouterOf(write.Group.Id.Name);
         var location = await router.LocateAsync(write.Grain, write.StateName, CancellationToken.None);
         var answer = await router.ProposeAsync(location, write.Command, CancellationToken.None);
-        return answer.Verdict is GrainVerdict.Written or GrainVerdict.Cleared;
+        return answer.Result is GrainResult.Written or GrainResult.Cleared;
     }
 }

@@ -14,7 +14,7 @@ internal sealed class BackupChoice
             isOptional: true
         );
 
-    public MarkOptions Time { get; init; } = new();
+    public RestorePointOptions Time { get; init; } = new();
 
     public Option<string> From { get; } =
         Text("--from", $"Where the backups' folders are: {BackupPlace.Forms}. Default: look on the silos.");
@@ -68,10 +68,10 @@ internal sealed record ChosenBackup(string Name, string? Id, IRaftBackupSink? Si
             : $"backups/{Uri.EscapeDataString(Name)}";
 
     /// <summary>The newest mark up to a time, in a place or on the silos.</summary>
-    public static async Task<ChosenBackup> AtAsync(Session session, MarkOptions time, string? place)
+    public static async Task<ChosenBackup> AtAsync(Session session, RestorePointOptions time, string? place)
     {
         var sink = place is null ? null : BackupPlace.Open(place);
-        var mark = await Mark.ChooseAsync(session, time, sink);
-        return new(mark.Name, $"{mark.Id}", sink);
+        var restorePoint = await RestorePointResolver.ChooseAsync(session, time, sink);
+        return new(restorePoint.Name, $"{restorePoint.Id}", sink);
     }
 }

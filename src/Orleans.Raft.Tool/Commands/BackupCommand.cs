@@ -82,7 +82,7 @@ internal sealed class BackupCommand : IRemoteCommand
     /// <summary>The backups of a place, or only the one with a name, as the HTTP API would list them.</summary>
     public static async Task<JsonNode> ListAsync(IRaftBackupSink sink, string? name, Session session)
     {
-        var backups = await LocalWork.RunAsync(async () =>
+        var backups = await LocalBackupWork.RunAsync(async () =>
             sink is RaftBackupDirectory && !Directory.Exists($"{sink}")
                 ? throw new IOException($"There is no directory {sink}.")
             : name is null || IncrementName.MayBeBase(name) ? await sink.ListBackupsAsync(session.Interrupted)
@@ -90,21 +90,23 @@ internal sealed class BackupCommand : IRemoteCommand
             : []
         );
         var notes = name is null
-            ? await LocalWork.RunAsync(session, progress => InspectAsync(sink, backups, progress, session.Interrupted))
-            : BackupNotes.None;
+            ? await LocalBackupWork.RunAsync(session, progress =>
+                InspectAsync(sink, backups, progress, session.Interrupted)
+            )
+            : BackupMetadata.None;
         var listing = new
         {
             Backups = backups
                 .Where(backup => name is null || backup.Name == name)
                 .Select(backup => ListedBackups.Describe(backup, notes, JsonSerializerOptions.Web)),
-            Spans = MarkSpan.Of(backups, notes),
+            Spans = RestorePointSpan.Of(backups, notes),
         };
         return JsonNode.Parse(JsonSerializer.Serialize(listing, JsonSerializerOptions.Web))!;
     }
 
     /// <summary>Whether a place has a complete backup with a name.</summary>
     public static Task<bool> HasAsync(IRaftBackupSink sink, string name, Session session) =>
-        LocalWork.RunAsync(() => sink.HasAsync(name, BackupManifest.Complete, session.Interrupted));
+        LocalBackupWork.RunAsync(() => sink.HasAsync(name, BackupManifest.Complete, session.Interrupted));
 
     /// <exception cref="CommandException">The command would return while its job needs it.</exception>
     public static void RequireWait(Session session, RemoteCommands commands)
@@ -129,7 +131,7 @@ internal sealed class BackupCommand : IRemoteCommand
         );
 
     // Does for a place what the silos' checks do for theirs, except that it has no keys.
-    private static async Task<BackupNotes> InspectAsync(
+    private static async Task<BackupMetadata> InspectAsync(
         IRaftBackupSink sink,
         IReadOnlyList<RaftBackup> backups,
         IProgress<RaftBackupProgress> progress,
@@ -137,7 +139,7 @@ internal sealed class BackupCommand : IRemoteCommand
     )
     {
         var listing = await ChainListing.ReadAsync(sink, stopping);
-        var found = new List<KeptBackup>();
+        var found = new List<RetainedBackup>();
         foreach (var backup in backups.Where(static one => one.Problem is null))
         {
             progress.Report(new(found.Count, backups.Count, $"Checking the files of {backup.Name}."));
@@ -146,7 +148,7 @@ internal sealed class BackupCommand : IRemoteCommand
                 var kept = await new ChainInspector(sink, keys: null).InspectAsync(
                     backup.Name,
                     listing.Increments[backup.Name],
-                    KeptBackup.Of(backup),
+                    RetainedBackup.Of(backup),
                     failed: null,
                     stopping
                 );
@@ -154,7 +156,7 @@ internal sealed class BackupCommand : IRemoteCommand
             }
             catch (Exception exception) when (ChainFiles.IsRefusal(exception))
             {
-                found.Add(KeptBackup.Of(backup) with { Refusal = exception.Message });
+                found.Add(RetainedBackup.Of(backup) with { Refusal = exception.Message });
             }
         }
 
@@ -215,8 +217,8 @@ internal sealed class BackupCommand : IRemoteCommand
             : backup.Is("isDamaged") ? "damaged"
             : backup.Is("isScheduled") ? "scheduled"
             : "manual");
-        yield return ("states", backup => CountAtLastMark(backup, "states"));
-        yield return ("reminders", backup => CountAtLastMark(backup, "reminders"));
+        yield return ("states", backup => CountAtLastRestorePoint(backup, "states"));
+        yield return ("reminders", backup => CountAtLastRestorePoint(backup, "reminders"));
         yield return ("size", backup => Figure.Bytes(Sum(backup, "bytes") + (backup["chain"].Number("bytes") ?? 0)));
         yield return ("service", backup => backup.Text("serviceId"));
         yield return ("cluster", backup => ClusterOf(backup, all));
@@ -241,7 +243,7 @@ internal sealed class BackupCommand : IRemoteCommand
     }
 
     // Increments of earlier releases have no counts, nor have those that were written while the keys were being read.
-    private static object CountAtLastMark(JsonNode backup, string kind) =>
+    private static object CountAtLastRestorePoint(JsonNode backup, string kind) =>
         backup["chain"].Number(kind) is { } count ? Figure.Of(count)
         : backup["chain"] is null ? Figure.Of(Sum(backup, "records", kind))
         : $"{Figure.Of(Sum(backup, "records", kind))} at first";
@@ -249,7 +251,7 @@ internal sealed class BackupCommand : IRemoteCommand
     private static string ClusterOf(JsonNode one, JsonNode all) =>
         one.Text("cluster") == all.Text("cluster") ? "this" : one.Text("cluster")[..8];
 
-    private static string ExactTime(JsonNode node, string name) => MarkTime.Show((DateTimeOffset)node[name]!);
+    private static string ExactTime(JsonNode node, string name) => RestorePointTime.Show((DateTimeOffset)node[name]!);
 
     // A silo of 0.3.0 names only the increment.
     private static string DamageOf(JsonNode backup) =>
@@ -271,8 +273,8 @@ internal sealed class BackupCommand : IRemoteCommand
                     )
                 ),
             .. all.Items("backups").Select(DamageOf),
-            .. from backup in all.Items("backups").Select(Mark.Of)
-            group backup.Name by MarkTexts.Elsewhere(backup.Parts) into same
+            .. from backup in all.Items("backups").Select(RestorePointResolver.Of)
+            group backup.Name by RestorePointTexts.Elsewhere(backup.Parts) into same
             where same.Key is not null
             select $"Not in {string.Join(", ", same)}: {same.Key}.",
             .. all.Items("damage")
@@ -284,8 +286,10 @@ internal sealed class BackupCommand : IRemoteCommand
                 : $"The silos last checked the files and keys of their backups at {all.Time("checked")}.",
             .. all.Items("backups")
                 .Where(backup => backup["origin"] is not null)
-                .Select(Mark.Of)
-                .Select(backup => $"The cluster {Lineage.Show(backup.Cluster)} {MarkTexts.Descent(backup.Origin!)}.")
+                .Select(RestorePointResolver.Of)
+                .Select(backup =>
+                    $"The cluster {Lineage.Show(backup.Cluster)} {RestorePointTexts.Descent(backup.Origin!)}."
+                )
                 .Distinct(),
             .. all.Items("backups").Select(backup => backup.Text("problem")),
             .. all.Items("places")
@@ -346,17 +350,17 @@ internal sealed class BackupCommand : IRemoteCommand
         var name = RequireName(session.Get(_stored))!;
         var route = $"backups/{session.Segment(_stored)}/delete";
         var id = session.Get(_backup.Id);
-        var all = await LocalWork.RunAsync(() =>
+        var all = await LocalBackupWork.RunAsync(() =>
         {
             RaftBackupSinkExtensions.RequireNoIncrement(name);
             return session.Client.GetAsync("backups");
         });
         var found = all.Items("backups")
             .FirstOrDefault(one => one.Text("name") == name && (id is null || one.Text("id") == id));
-        var backup = found is null ? null : Mark.Of(found);
+        var backup = found is null ? null : RestorePointResolver.Of(found);
         await session.ConfirmAsync(
             $"The backup {name} is deleted on all silos"
-                + (backup?.Chain is { } chain ? $", with its {MarkTexts.Increments(chain)}. " : ". ")
+                + (backup?.Chain is { } chain ? $", with its {RestorePointTexts.Increments(chain)}. " : ". ")
                 + (
                     backup is { Parts.Count: > 0 } && found!.Text("cluster") != all.Text("cluster")
                         ? $"It is of another cluster, {Lineage.Show(backup.Cluster)} of the service '{backup.ServiceId}'. "

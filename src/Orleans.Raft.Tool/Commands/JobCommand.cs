@@ -15,7 +15,7 @@ internal sealed class JobCommand : IRemoteCommand
         {
             commands.Make("list", "Lists the jobs of all silos, newest first.", [], ListAsync),
             commands.Make("watch", "Follows a job to its end.", [_id], async session =>
-                await new JobWatch(session, await session.Client.GetAsync($"jobs/{session.Segment(_id)}")).RunAsync(
+                await new JobMonitor(session, await session.Client.GetAsync($"jobs/{session.Segment(_id)}")).RunAsync(
                     null
                 )
             ),

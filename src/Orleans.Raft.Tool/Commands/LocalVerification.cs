@@ -13,7 +13,7 @@ internal static class LocalVerification
     public static async Task<int> RunAsync(Session session, string name, IRaftBackupSink sink, string[] keyFiles)
     {
         var keys = KeyFiles.Read(keyFiles, Environment.GetEnvironmentVariable(KeyFiles.Variable));
-        var backup = await LocalWork.RunAsync(session, async progress =>
+        var backup = await LocalBackupWork.RunAsync(session, async progress =>
         {
             if (keys.Count == 0)
             {
@@ -36,8 +36,8 @@ internal static class LocalVerification
         });
 
         var manifest = JsonSerializer.SerializeToNode(backup, JsonSerializerOptions.Web)!;
-        var subject = MarkTexts.Subject(name);
-        var holdings = MarkTexts.Holdings(backup, BackupCommand.Describe(manifest));
+        var subject = RestorePointTexts.Subject(name);
+        var holdings = RestorePointTexts.Holdings(backup, BackupCommand.Describe(manifest));
         var message = (backup.Encryption, keys.Count) switch
         {
             ({ } encryption, 0) =>

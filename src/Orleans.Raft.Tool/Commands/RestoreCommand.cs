@@ -42,8 +42,8 @@ internal sealed class RestoreCommand : IRemoteCommand
         );
         var increment =
             full == name ? null
-            : sink is null ? await Mark.AskAsync(session, ("name", name))
-            : await LocalWork.RunAsync(() => sink.GetCompleteAsync(name, session.Interrupted));
+            : sink is null ? await RestorePointResolver.AskAsync(session, ("name", name))
+            : await LocalBackupWork.RunAsync(() => sink.GetCompleteAsync(name, session.Interrupted));
         var skip = session.Get(_skip) ?? [];
         await session.ConfirmAsync([.. EffectsOf(backup, increment, cluster.Text("serviceId"), skip)]);
         var starting = session.Client.PostAsync(
@@ -72,14 +72,17 @@ internal sealed class RestoreCommand : IRemoteCommand
             ),
 
             // The mark may be before an increment that cannot be read. Otherwise the restore fails before it writes.
-            [var backup, ..] when backup["problem"] is { } problem && !ChainListing.IsRefused(Mark.Of(backup)) =>
+            [var backup, ..]
+                when backup["problem"] is { } problem && !ChainListing.IsRefused(RestorePointResolver.Of(backup)) =>
                 throw new CommandException(ExitCode.Failed, $"{problem} Nothing was restored."),
             [_, var second, ..] same when second["problem"] is null => throw new CommandException(
                 ExitCode.Failed,
                 $"Several backups have the name '{name}': "
                     + string.Join(
                         "; ",
-                        same.Select(one => $"{one.Text("id")} as of {MarkTime.Show(Mark.Of(one).Time)}")
+                        same.Select(one =>
+                            $"{one.Text("id")} as of {RestorePointTime.Show(RestorePointResolver.Of(one).Time)}"
+                        )
                     )
                     + ". Choose one with --id."
             ),
@@ -93,15 +96,15 @@ internal sealed class RestoreCommand : IRemoteCommand
         string[] skip
     )
     {
-        var full = Mark.Of(backup);
+        var full = RestorePointResolver.Of(backup);
         var changes = increment is null
             ? ""
-            : $", and increment {increment.Increment?.Number} brings them to {MarkTime.Show(increment.Time)}";
+            : $", and increment {increment.Increment?.Number} brings them to {RestorePointTime.Show(increment.Time)}";
         yield return $"The backup {full.Name} has {BackupCommand.Describe(backup)}{changes}. They are written into "
             + $"the cluster '{serviceId}', which must be empty.";
         if (full.Chain is { } chain && chain.Until > (increment ?? full).Time)
         {
-            yield return $"Its chain has later marks, until {MarkTime.Show(chain.Until)}. Their changes are not restored. "
+            yield return $"Its chain has later marks, until {RestorePointTime.Show(chain.Until)}. Their changes are not restored. "
                 + "For the newest mark, use --at now.";
         }
 
@@ -115,7 +118,7 @@ internal sealed class RestoreCommand : IRemoteCommand
             yield return $"The backup was taken from another service, '{backup.Text("serviceId")}'.";
         }
 
-        if (MarkTexts.Elsewhere((increment ?? full).Parts) is { } lacking)
+        if (RestorePointTexts.Elsewhere((increment ?? full).Parts) is { } lacking)
         {
             yield return $"It lacks {lacking}.";
         }

@@ -32,10 +32,10 @@ internal sealed class StateCommand : IRemoteCommand
         "A backup or increment: its name on the silos, or the path or URL of its folder, such as ./backups/NAME or "
             + "s3://BUCKET/NAME. With --at: where the backups' folders are, unless they are on the silos."
     );
-    private readonly MarkOptions _time = new();
+    private readonly RestorePointOptions _time = new();
     private readonly Option<string> _since = Text(
         "--since",
-        $"Skip the backups whose last mark is before {MarkTime.Forms}."
+        $"Skip the backups whose last mark is before {RestorePointTime.Forms}."
     );
     private readonly Option<string> _backupId = Text("--backup-id", "The backup's id, if several have the same name.");
     private readonly Option<string> _file = Text("--file", "The file with the JSON. Default: standard input.");
@@ -234,7 +234,7 @@ internal sealed class StateCommand : IRemoteCommand
         await (
             backup.Sink is { } sink
                 ? FileTransfer.Upload(session, sink, backup.Name, isStep: true).RunAsync(job)
-                : new JobWatch(session, job) { IsStep = true }.RunAsync(showResult: null)
+                : new JobMonitor(session, job) { IsStep = true }.RunAsync(showResult: null)
         );
         return Warn(session, await session.Client.PostAsync($"jobs/{job.Text("id")}/state"));
     }
@@ -252,14 +252,14 @@ internal sealed class StateCommand : IRemoteCommand
     private async Task<int> HistoryAsync(Session session)
     {
         var job = await session.Client.PostAsync("state/history", [.. Choice(session), ("since", session.Get(_since))]);
-        await new JobWatch(session, job) { IsStep = true }.RunAsync(showResult: null);
+        await new JobMonitor(session, job) { IsStep = true }.RunAsync(showResult: null);
         return session.Show(await session.Client.PostAsync($"jobs/{job.Text("id")}/state"), found =>
         {
             session.Note($"State {NameOf(found["state"]!)}, with the first mark that has each version:");
             session.Rows(
                 found.Items("versions"),
                 "No backup has it.",
-                ("as of", version => MarkTime.Show((DateTimeOffset)version["time"]!)),
+                ("as of", version => RestorePointTime.Show((DateTimeOffset)version["time"]!)),
                 ("bytes", version => version.Number("bytes") is { } bytes ? Figure.Of(bytes) : "deleted"),
                 ("checksum", version => version.Text("checksum", "-")),
                 ("cluster", version => Lineage.Show((Guid)version["cluster"]!)),
@@ -281,7 +281,7 @@ internal sealed class StateCommand : IRemoteCommand
             session,
             "state/restore",
             Convert.FromBase64String(found.Text("payload")),
-            $"the {found["state"]!["bytes"]} bytes that the backup {backup["name"]} has as of {MarkTime.Show((DateTimeOffset)backup["time"]!)}",
+            $"the {found["state"]!["bytes"]} bytes that the backup {backup["name"]} has as of {RestorePointTime.Show((DateTimeOffset)backup["time"]!)}",
             [("id", found["state"]!.Text("id")), (SerializerId, found.Text(SerializerId))]
         );
     }

@@ -34,7 +34,7 @@ internal sealed class FileTransfer
         _offers = offers;
     }
 
-    /// <inheritdoc cref="JobWatch.IsStep"/>
+    /// <inheritdoc cref="JobMonitor.IsStep"/>
     private bool IsStep { get; init; }
 
     /// <summary>For a job that reads a backup, or an increment and what it builds on.</summary>
@@ -56,7 +56,7 @@ internal sealed class FileTransfer
     /// </summary>
     public static async Task<FileTransfer> DownloadAsync(Session session, IRaftBackupSink sink, string name)
     {
-        var present = await LocalWork.RunAsync(session, progress =>
+        var present = await LocalBackupWork.RunAsync(session, progress =>
             VerifyPresentAsync(sink, IncrementName.BaseOf(name), progress, session.Interrupted)
         );
         if (present.Count > 0)
@@ -75,7 +75,7 @@ internal sealed class FileTransfer
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_session.Interrupted);
         var serving = ServeAsync($"jobs/{job.Text("id")}/transfer", stop.Token);
-        var watching = new JobWatch(_session, job) { EndsWithCommand = true, IsStep = IsStep }.RunAsync(
+        var watching = new JobMonitor(_session, job) { EndsWithCommand = true, IsStep = IsStep }.RunAsync(
             showResult: null
         );
         try

@@ -115,7 +115,7 @@ internal sealed class Session(
         var job = await starting;
         return Get(commands.NoWait)
             ? Show(job, _ => Line(job.Text("id")))
-            : await new JobWatch(this, job).RunAsync(showResult);
+            : await new JobMonitor(this, job).RunAsync(showResult);
     }
 
     /// <summary>Reads the pages of a listing, and prints them as one.</summary>

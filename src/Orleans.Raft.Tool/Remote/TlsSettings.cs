@@ -71,8 +71,8 @@ internal sealed record TlsSettings(
         {
             if (AuthorityFile is not null)
             {
-                var trusted = new Authorities(AuthorityFile, Read(AuthorityFile).ReadCertificates(Password));
-                options.CertificateChainPolicy = trusted.Trust(Authorities.ServerUsage);
+                var trusted = new CertificateAuthorities(AuthorityFile, Read(AuthorityFile).ReadCertificates(Password));
+                options.CertificateChainPolicy = trusted.Trust(CertificateAuthorities.ServerUsage);
             }
 
             if (CertificateFile is not null)
@@ -106,7 +106,7 @@ internal sealed record TlsSettings(
             : peer.MatchesHostname(ServerName);
         var fault =
             errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors)
-            && Authorities.FindFault(chain) is { } untrusted
+            && CertificateAuthorities.FindFault(chain) is { } untrusted
                 ? $"{untrusted}. --ca-file names the authorities to trust"
             : isNamed ? null
             : $"is not valid for the name '{ServerName ?? ((SslStream)sender).TargetHostName}'. Give one of its names with "

@@ -43,7 +43,7 @@ internal interface IDataDirectory
 }
 
 /// <summary>A state store that remembers damage that a read, a write or a compaction has met.</summary>
-internal interface IDamageWitness
+internal interface IDamageReporter
 {
     /// <summary>The first damage; null if there was none.</summary>
     string? Damage { get; }

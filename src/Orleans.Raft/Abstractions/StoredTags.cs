@@ -29,7 +29,7 @@ internal static class StoredTags
     }
 
     /// <summary>The first byte of a command, query or answer of any group that has slots.</summary>
-    public abstract class GroupMessages
+    public abstract class GroupMessageTags
     {
         public const byte Changes = 0xFD;
         public const byte LabeledPage = 0xFE;
@@ -37,7 +37,7 @@ internal static class StoredTags
     }
 
     /// <summary>The same in a group of grain states.</summary>
-    public abstract class StateMessages : GroupMessages
+    public abstract class StateMessageTags : GroupMessageTags
     {
         public const byte State = 1;
         public const byte StateWithParts = 2;
@@ -51,12 +51,12 @@ internal static class StoredTags
     }
 
     /// <summary>The same in a group of reminders, streams or journals.</summary>
-    public abstract class RowMessages : GroupMessages
+    public abstract class RowMessageTags : GroupMessageTags
     {
         public const byte Row = 1;
     }
 
-    /// <summary>The byte after <see cref="RowMessages.Row"/> in a command.</summary>
+    /// <summary>The byte after <see cref="RowMessageTags.Row"/> in a command.</summary>
     public abstract class RowCommands
     {
         public const byte Restore = 255;
@@ -101,7 +101,7 @@ internal static class StoredTags
     public abstract class GroupRows
     {
         public const byte Own = 0;
-        public const byte SplitNote = 255;
+        public const byte SplitChangeRecord = 255;
     }
 
     /// <summary>The byte after <see cref="GroupRows.Own"/>. The key without one holds the group's facts.</summary>
@@ -110,7 +110,7 @@ internal static class StoredTags
         public const byte SplitProgress = 1;
         public const byte ChangeRounds = 2;
         public const byte ChangesSwept = 3;
-        public const byte ChangeNote = 4;
+        public const byte ChangeRecord = 4;
     }
 
     /// <summary>The rows of a group of grain states.</summary>
@@ -127,7 +127,7 @@ internal static class StoredTags
         public const byte MoveMirrored = 102;
         public const byte MoveUnlisted = 103;
         public const byte PurgePass = 110;
-        public const byte PurgeNote = 111;
+        public const byte PurgeState = 111;
         public const byte PurgeFence = 112;
     }
 
@@ -162,7 +162,7 @@ internal static class StoredTags
         public const byte Head = 1;
         public const byte Checkpoint = 2;
         public const byte Failures = 16;
-        public const byte LetterTotals = 17;
+        public const byte DeadLetterTotals = 17;
         public const byte CheckpointHead = 18;
     }
 

@@ -14,7 +14,7 @@ internal sealed partial class RaftSilo
     // How long CloseAsync waits for background work and for replicas to end, and for its last notes to be written.
     private static readonly TimeSpan BackgroundLimit = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReplicaLimit = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan NotesLimit = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MetadataLimit = TimeSpan.FromSeconds(1);
 
     private readonly RaftSiloSettings _settings;
     private readonly ILogStore _store;
@@ -24,12 +24,12 @@ internal sealed partial class RaftSilo
     private readonly CancellationTokenSource _stopping = new();
     private readonly UnstartedScheduler _unstarted = new();
     private readonly ReplicaRequests _requests;
-    private readonly SiloGauge _gauge;
+    private readonly SiloReporter _gauge;
     private readonly FailingCalls _calls;
-    private readonly StallWatch _stalls;
+    private readonly StallMonitor _stalls;
     private readonly ReplicaKeeper _keeper;
     private readonly RestoredDirectory _restored;
-    private readonly MarkKeeper _marks;
+    private readonly HighWaterMarkKeeper _highWaterMarks;
     private readonly CatalogFollower _follower;
     private readonly PlacementController _placement;
     private readonly LeaderBalancer? _balancer;
@@ -64,8 +64,8 @@ internal sealed partial class RaftSilo
         Peers = new PeerClient(settings, members, peers, AnswerItselfAsync);
         Catalog = new CatalogView(settings, members, Peers, progress);
         Successors = new Successors(settings, members, Channels);
-        Links = new LinkWatch(settings, members, Channels, Peers, groups, Successors);
-        Load = new LoadWatch(settings, states, groups, Channels, Successors) { IsBridge = () => Peers.IsBridge };
+        Links = new LinkMonitor(settings, members, Channels, Peers, groups, Successors);
+        Load = new LoadMonitor(settings, states, groups, Channels, Successors) { IsBridge = () => Peers.IsBridge };
         Admission = new Admission(Load.DebtOf) { FindCaller = FindCaller, SilenceOf = Load.SilenceOf };
         Pacer = new Pacer(settings.Time, () => Load.Restraint);
         Findings = new SiloFindings(settings, groups, _calls, Links, _stalls, Admission.Overload);
@@ -83,11 +83,11 @@ internal sealed partial class RaftSilo
         Control = new ControlGroup(groups, finder, progress, settings.Errors);
         Record = new SiloRecord(settings.Silo, store);
         Roster = new SiloRoster(settings, Record, Catalog, members, Peers);
-        Survey = new CopySurvey(settings, Catalog, groups, Roster, members, Peers);
+        Survey = new ReplicaSurvey(settings, Catalog, groups, Roster, members, Peers);
         Autopilot = new Autopilot(settings, Control, Survey, progress);
         Requests = new ClusterRequests(settings, finder, Control, Roster, members, Peers);
         Join = new ClusterJoin(settings, store, Record, members, Peers, progress);
-        Introduction = new StoreIntroduction(
+        Introduction = new StoreRegistration(
             settings,
             store,
             Record,
@@ -99,12 +99,12 @@ internal sealed partial class RaftSilo
             progress
         );
         _restored = new RestoredDirectory(settings, store, Record, Catalog, Control, groups, progress);
-        _marks = new MarkKeeper(settings, Record, Catalog, Channels, progress);
+        _highWaterMarks = new HighWaterMarkKeeper(settings, Record, Catalog, Channels, progress);
         _keeper = new ReplicaKeeper(settings, store, states, Record, Catalog, groups, finder, Replicas, progress);
 
-        Exit = new SiloExit(settings, groups, Channels, members, Successors);
-        Disk = new DiskWatch(settings, store, groups, Successors, _stalls);
-        _gauge = new SiloGauge(settings, states, groups, Record, Disk, progress);
+        Exit = new SiloShutdownSequence(settings, groups, Channels, members, Successors);
+        Disk = new DiskMonitor(settings, store, groups, Successors, _stalls);
+        _gauge = new SiloReporter(settings, states, groups, Record, Disk, progress);
         Splits = new SiloSplits(settings, this, _gauge.Rows);
         _follower = NewFollower();
         Audit = new SiloAudit(settings, this, members);
@@ -129,7 +129,7 @@ internal sealed partial class RaftSilo
     public PeerClient Peers { get; }
 
     /// <summary>Finds links that are cut.</summary>
-    public LinkWatch Links { get; }
+    public LinkMonitor Links { get; }
 
     /// <summary>Reports what only this silo can see.</summary>
     public SiloFindings Findings { get; }
@@ -144,7 +144,7 @@ internal sealed partial class RaftSilo
     public SiloRoster Roster { get; }
 
     /// <summary>Knows which groups of the cluster lack copies.</summary>
-    public CopySurvey Survey { get; }
+    public ReplicaSurvey Survey { get; }
 
     /// <summary>Plans where replicas go.</summary>
     public Autopilot Autopilot { get; }
@@ -159,7 +159,7 @@ internal sealed partial class RaftSilo
     public DepartureChecks Departures => new(_settings, Control, Roster, _members, Peers);
 
     /// <summary>Describes and finishes an upgrade.</summary>
-    public HeldUpgrade Upgrade => new(_settings, Control, Peers);
+    public HeldUpgradeFinisher Upgrade => new(_settings, Control, Peers);
 
     /// <summary>Deletes families that no silo registers.</summary>
     public FamilyDrops Drops => new(_settings, Control, _members, Peers);
@@ -174,7 +174,7 @@ internal sealed partial class RaftSilo
     public SiloProgress Progress { get; }
 
     /// <summary>Introduces the silo's store to the cluster.</summary>
-    public StoreIntroduction Introduction { get; }
+    public StoreRegistration Introduction { get; }
 
     /// <summary>Finds the cluster.</summary>
     public ClusterJoin Join { get; }
@@ -189,13 +189,13 @@ internal sealed partial class RaftSilo
     public Successors Successors { get; }
 
     /// <summary>Hands over and drains when the silo stops.</summary>
-    public SiloExit Exit { get; }
+    public SiloShutdownSequence Exit { get; }
 
     /// <summary>Watches the disk.</summary>
-    public DiskWatch Disk { get; }
+    public DiskMonitor Disk { get; }
 
     /// <summary>Measures how far the disk and the state store are behind.</summary>
-    public LoadWatch Load { get; }
+    public LoadMonitor Load { get; }
 
     /// <summary>Slows callers down in an overload.</summary>
     public Admission Admission { get; }
@@ -209,7 +209,7 @@ internal sealed partial class RaftSilo
     /// <summary>Cuts logs.</summary>
     public LogCompactor Compactor { get; }
 
-    /// <inheritdoc cref="SiloGauge.ReadVolume"/>
+    /// <inheritdoc cref="SiloReporter.ReadVolume"/>
     public (long Free, long Size)? Volume => _gauge.ReadVolume();
 
     /// <summary>The bytes of a replica's files, roughly.</summary>
@@ -365,7 +365,7 @@ internal sealed partial class RaftSilo
         // Bounded too: a replica may be in a read on a hanging disk, or in a command of its state machine.
         await WithinAsync(Task.WhenAll(Groups.Replicas.Select(replica => replica.Stopped)), ReplicaLimit);
         Channels.Close();
-        await WithinAsync(SaveNotesAsync(), NotesLimit);
+        await WithinAsync(SaveMetadataAsync(), MetadataLimit);
         try
         {
             await _states.DisposeAsync();
@@ -379,12 +379,12 @@ internal sealed partial class RaftSilo
     }
 
     // The record has one writer at a time, so this leaves it alone while the follower may still write.
-    private async Task SaveNotesAsync()
+    private async Task SaveMetadataAsync()
     {
         if (_ticker is not null && _background.IsCompleted && Record.Genesis is not null && !Disk.IsStalled)
         {
-            await _restored.NoteAsync();
-            await _marks.SaveAsync(isClosing: true);
+            await _restored.RecordAsync();
+            await _highWaterMarks.SaveAsync(isClosing: true);
         }
     }
 
@@ -408,7 +408,7 @@ internal sealed partial class RaftSilo
         };
         if (request.Forward is null)
         {
-            answer.Claim = (uint)Roster.OwnClaim;
+            answer.HolderSetting = (uint)Roster.OwnSetting;
             answer.Zone = _settings.Placement().Zone;
         }
 
@@ -448,10 +448,10 @@ internal sealed partial class RaftSilo
             Catalog,
             Introduction,
             _restored,
-            _marks,
+            _highWaterMarks,
             _keeper,
             new CommandSkipper(_settings, _store, Groups, _keeper, Control, Progress),
-            _settings.HasFixedSilos ? null : new CatalogUpkeep(_settings, Control, Roster, _members, Channels),
+            _settings.HasFixedSilos ? null : new CatalogMaintenance(_settings, Control, Roster, _members, Channels),
             new FamilyCreator(_settings, Control, Roster, Progress),
             _settings.HasFixedSilos ? null : Splits,
             Progress
@@ -489,7 +489,7 @@ internal sealed partial class RaftSilo
 
     private async Task OpenGroupsAsync(CancellationToken cancellationToken)
     {
-        Channels.Witness.Load(Record.Value.Copies.Marks);
+        Channels.Witness.Load(Record.Value.Copies.HighWaterMarks);
         await _restored.OpenAsync();
         _keeper.OpenControlGroup();
         await _keeper.OpenOthersAsync(cancellationToken);

@@ -20,7 +20,7 @@ internal sealed record RaftSiloSettings
     /// <summary>The feature level that the silo announces. A simulated silo of an earlier release has a lower one.</summary>
     public int FeatureLevel { get; init; } = FeatureLevels.Known;
 
-    /// <summary>The silo announces no higher level than the cluster has (<see cref="HeldUpgrade"/>).</summary>
+    /// <summary>The silo announces no higher level than the cluster has (<see cref="HeldUpgradeFinisher"/>).</summary>
     public bool HoldsUpgrade { get; init; }
 
     /// <summary>Silos of different services never begin a cluster together.</summary>
@@ -33,7 +33,7 @@ internal sealed record RaftSiloSettings
     public IDataDirectory? Files { get; init; }
 
     /// <summary>How the silo's features answer other silos.</summary>
-    public FeatureAnswers Answers { get; } = new();
+    public FeatureRequestHandlers Answers { get; } = new();
 
     /// <summary>Silos that hold the control group's first replicas; empty for this silo only.</summary>
     public IReadOnlyList<string> InitialSilos { get; init; } = [];

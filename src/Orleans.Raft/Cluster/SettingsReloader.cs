@@ -34,7 +34,7 @@ internal abstract class SettingsReloader<TOptions, TSettings>
             if (Array.Exists(_tokens, static token => token.HasChanged))
             {
                 _tokens = Watch();
-                Reload_NeedsGate();
+                Reload_Locked();
             }
 
             return _settings;
@@ -54,7 +54,7 @@ internal abstract class SettingsReloader<TOptions, TSettings>
             .. Services.GetServices<IConfiguration>().Select(static configuration => configuration.GetReloadToken()),
         ];
 
-    private void Reload_NeedsGate()
+    private void Reload_Locked()
     {
         try
         {

@@ -25,7 +25,7 @@ internal sealed partial class LocalRaft
             ExceptionDispatchInfo.Throw(damage);
         }
 
-        _lookup.Progress.Renewal = await DirectoryWatch.SetAsideAsync(_settings, damage.Message);
+        _lookup.Progress.Renewal = await DataDirectoryMonitor.SetAsideAsync(_settings, damage.Message);
         await OpenStoresAsync(cancellationToken);
         Opened.StartReplicas(_endpoint!);
     }
@@ -107,7 +107,7 @@ internal sealed partial class LocalRaft
                 return false;
             }
 
-            _lookup.Progress.Renewal ??= await DirectoryWatch.SetAsideAsync(_settings, damage);
+            _lookup.Progress.Renewal ??= await DataDirectoryMonitor.SetAsideAsync(_settings, damage);
             await OpenStoresAsync(CancellationToken.None);
             Opened.StartReplicas(_endpoint!);
             Opened.Start();

@@ -63,7 +63,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     public bool IsOpen => _parts is not null;
 
     /// <summary>Where features enter how they answer other silos.</summary>
-    public FeatureAnswers Answers => _settings.Answers;
+    public FeatureRequestHandlers Answers => _settings.Answers;
 
     /// <summary>The silo's replicas, channels, and part in the cluster.</summary>
     /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
@@ -129,9 +129,9 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     {
         var cluster = _parts is { } parts
             ? await parts.Opened.Survey.JudgeAnewAsync(cancellationToken)
-            : CopyFindings.None;
+            : ReplicaFindings.None;
         var health = Judge(cluster);
-        return ReferenceEquals(cluster, CopyFindings.None)
+        return ReferenceEquals(cluster, ReplicaFindings.None)
             ? health with
             {
                 Waits = health.Waits ?? "it has not asked the other silos for their state yet",
@@ -143,7 +143,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     /// What is wrong in this silo, and the verdict on the cluster by the findings of a survey. The status, the check
     /// <c>raft</c> and the gauge behind the alerts all show this result.
     /// </summary>
-    public RaftHealth Judge(CopyFindings cluster)
+    public RaftHealth Judge(ReplicaFindings cluster)
     {
         var health = GetHealth();
         var situation = SituationOf(cluster) with
@@ -162,7 +162,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     }
 
     /// <summary>The findings of a survey, with what membership and this silo's voter know of the silos.</summary>
-    public Situation SituationOf(CopyFindings cluster)
+    public HealthInput SituationOf(ReplicaFindings cluster)
     {
         var catalog = _parts?.Opened.Catalog.Current;
         var vote = _settings.Vote;
@@ -173,13 +173,13 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
             let state = one.Value.Status is SiloStatus.Active ? SiloState.Live
             : one.Value.Status.IsTerminating() ? SiloState.Stopping
             : SiloState.Joining
-            select new JudgedSilo(one.Key, state)
+            select new SiloHealthInput(one.Key, state)
             {
                 HasReplicas = catalog is not null && Opened.Roster.Occupied(catalog).Contains(one.Key),
                 IsHolder = holders.Contains(one.Key),
                 IsConnected = one.Key == Silo || vote?.IsConnected(one.Key) is true,
             };
-        return Situation.Of(cluster, vote?.Survey, members) with { Rejections = vote?.Rejections ?? [] };
+        return HealthInput.Of(cluster, vote?.Survey, members) with { Rejections = vote?.Rejections ?? [] };
     }
 
     /// <inheritdoc/>
@@ -222,8 +222,8 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     {
         if (
             !_options.InMemory
-            && RemainingEngine.Find<ILogStoreFactory>(_services) is IDataDirectories engine
-            && ReferenceEquals(engine, RemainingEngine.Find<IStateStoreFactory>(_services))
+            && FallbackEngine.Find<ILogStoreFactory>(_services) is IDataDirectories engine
+            && ReferenceEquals(engine, FallbackEngine.Find<IStateStoreFactory>(_services))
         )
         {
             _settings = _settings with { Files = engine.At(StoreSettings) };
@@ -303,10 +303,10 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     private async Task OpenStoresAsync(CancellationToken cancellationToken)
     {
         var directory = StoreSettings;
-        var logs = _options.InMemory ? new MemoryLogStoreFactory() : RemainingEngine.Find<ILogStoreFactory>(_services)!;
+        var logs = _options.InMemory ? new MemoryLogStoreFactory() : FallbackEngine.Find<ILogStoreFactory>(_services)!;
         var states = _options.InMemory
             ? new MemoryStateStoreFactory()
-            : RemainingEngine.Find<IStateStoreFactory>(_services);
+            : FallbackEngine.Find<IStateStoreFactory>(_services);
         var store = await logs.OpenAsync(directory, cancellationToken);
         IStateStore stateStore;
         try
@@ -347,10 +347,10 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
 
         if (former is null)
         {
-            RaftFigures.Show(_settings.Metrics, () => Opened);
-            RaftFigures.ShowCertificate(_settings.Metrics, _services.GetRequiredService<CertificateWatch>());
-            RaftFigures.ShowFindings(_settings.Metrics, () => Opened, () => Judge(Opened.Survey.Judge()).Findings);
-            RaftFigures.ShowOutages(_settings.Metrics, () => SituationOf(Opened.Survey.Judge()), _settings.Vote);
+            RaftGauges.Show(_settings.Metrics, () => Opened);
+            RaftGauges.ShowCertificate(_settings.Metrics, _services.GetRequiredService<CertificateMonitor>());
+            RaftGauges.ShowFindings(_settings.Metrics, () => Opened, () => Judge(Opened.Survey.Judge()).Findings);
+            RaftGauges.ShowOutages(_settings.Metrics, () => SituationOf(Opened.Survey.Judge()), _settings.Vote);
             _settings.Vote?.Describe(
                 _settings.FullDirectory,
                 () => Opened.Record.Genesis is not null,

@@ -32,7 +32,7 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     private const int HandOverStage = ServiceLifecycleStage.Active + 1;
 
     private readonly IServiceProvider _services;
-    private volatile GrainAdoption? _adoption;
+    private volatile ReplicaGrainScheduling? _adoption;
 
     public RaftHost(IServiceProvider services, LocalRaft raft)
     {
@@ -46,7 +46,7 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
 
     /// <summary>Connects replicas with their grains.</summary>
     /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
-    public GrainAdoption Adoption =>
+    public ReplicaGrainScheduling Adoption =>
         _adoption ?? throw new RaftUnavailableException($"The silo {Local.Silo} has not opened its store yet.");
 
     /// <inheritdoc cref="LocalRaft.Opened"/>
@@ -87,14 +87,14 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
 
     private Task OpenAsync(CancellationToken cancellationToken)
     {
-        FilterWrapping.Apply(_services, _services.GetRequiredService<CallRejections>());
+        CallFilterAdapter.Apply(_services, _services.GetRequiredService<CallRejections>());
         return Local.OpenAsync(cancellationToken);
     }
 
     private void ConnectGrains(RaftSilo opening)
     {
         var grains = new Lazy<IGrainFactory>(_services.GetRequiredService<IGrainFactory>);
-        var adoption = _adoption = new GrainAdoption(opening, Local.Silo, grains, Local.Time, Local.Logger);
+        var adoption = _adoption = new ReplicaGrainScheduling(opening, Local.Silo, grains, Local.Time, Local.Logger);
         opening.Ticked += adoption.OnTick;
         opening.Replicas.Started += adoption.Request;
     }

@@ -13,7 +13,7 @@ internal sealed class RaftOptionsValidator(
     IEnumerable<ILogStoreFactory> stores,
     IEnumerable<ClusteringVoters> voters,
     MistypedSettings? mistyped = null,
-    RemainingEngine? remaining = null
+    FallbackEngine? remaining = null
 ) : IConfigurationValidator
 {
     /// <inheritdoc/>
@@ -135,7 +135,7 @@ internal sealed class RaftOptionsValidator(
             value.InitialSilos.Count > 0
                 ? ("RaftOptions.InitialSilos", value.InitialSilos)
                 : ("RaftClusteringOptions.Voters", [.. voters.SelectMany(static voters => voters.Names)]);
-        if (!value.InMemory && names.Count > 0 && LoneSiloName.IsRandom(silo.Value.SiloName))
+        if (!value.InMemory && names.Count > 0 && SingleSiloName.IsRandom(silo.Value.SiloName))
         {
             throw new OrleansConfigurationException(
                 $"SiloOptions.SiloName is {silo.Value.SiloName}, which is Orleans' random default: with a new name at "
@@ -165,9 +165,9 @@ internal sealed class RaftOptionsValidator(
             );
         }
 
-        mistyped?.Note(
+        mistyped?.Record(
             "RaftOptions.DataDirectory",
-            value.InMemory ? null : TypedValues.FindInDirectory(value.DataDirectory)
+            value.InMemory ? null : AmbiguousSettingValues.FindInDirectory(value.DataDirectory)
         );
         var name = silo.Value.SiloName;
         if (value is { InMemory: false, DataDirectory: null } && FindOtherSpelling(name) is { } other)

@@ -80,8 +80,8 @@ internal sealed partial class RaftSectionValidator(
         if (options == typeof(RaftOptions))
         {
             // These keys are read even if the section is not bound.
-            Note(section.GetSection(nameof(RaftOptions.AllowClientManagement)), TypedValues.FindInSwitch);
-            Note(section.GetSection("Admin:JobTimeout"), TypedValues.FindInDuration);
+            Record(section.GetSection(nameof(RaftOptions.AllowClientManagement)), AmbiguousSettingValues.FindInSwitch);
+            Record(section.GetSection("Admin:JobTimeout"), AmbiguousSettingValues.FindInDuration);
         }
 
         if (options != typeof(RaftOptions) || IsBound)
@@ -134,14 +134,14 @@ internal sealed partial class RaftSectionValidator(
             );
         }
 
-        NoteDays(configured, name);
+        RecordDays(configured, name);
     }
 
-    private void NoteDays(IConfigurationSection configured, string name)
+    private void RecordDays(IConfigurationSection configured, string name)
     {
         if (IsDuration(name))
         {
-            Note(configured.GetSection(name), TypedValues.FindInDuration);
+            Record(configured.GetSection(name), AmbiguousSettingValues.FindInDuration);
         }
     }
 
@@ -150,8 +150,8 @@ internal sealed partial class RaftSectionValidator(
         && (Nullable.GetUnderlyingType(type) ?? type) == typeof(TimeSpan);
 
     // Only silos keep these notes.
-    private void Note(IConfigurationSection key, Func<string?, string?> find) =>
-        services.GetService<MistypedSettings>()?.Note(key.Path, find(key.Value));
+    private void Record(IConfigurationSection key, Func<string?, string?> find) =>
+        services.GetService<MistypedSettings>()?.Record(key.Path, find(key.Value));
 
     // Code that binds the section in a delegate can't be seen; then the options have the keys' values.
     private bool IsBound =>
@@ -165,7 +165,10 @@ internal sealed partial class RaftSectionValidator(
         {
             var option = typeof(RaftOptions).GetProperty(name)!;
             var key = configured.GetSection(name);
-            if (name == nameof(RaftOptions.AllowClientManagement) && TypedValues.FindInSwitch(key.Value) is not null)
+            if (
+                name == nameof(RaftOptions.AllowClientManagement)
+                && AmbiguousSettingValues.FindInSwitch(key.Value) is not null
+            )
             {
                 // It is reported as mistyped, and binding the section would not help.
                 continue;
@@ -178,7 +181,7 @@ internal sealed partial class RaftSectionValidator(
             }
             else
             {
-                NoteDays(configured, name);
+                RecordDays(configured, name);
             }
         }
     }

@@ -45,12 +45,12 @@ public static class RaftServiceCollectionExtensions
         services.AddSummarizedLog<RaftHost>(RepeatingEvents.Subjects, RepeatingEvents.Contains);
         services.AddTransient<IConfigurationValidator, RaftOptionsValidator>();
         services.AddTransient<IConfigurationValidator>(RaftSectionValidator.OfRaft);
-        services.AddSingleton<IPostConfigureOptions<SiloOptions>, LoneSiloName>();
+        services.AddSingleton<IPostConfigureOptions<SiloOptions>, SingleSiloName>();
         services.AddSingleton(static provider =>
             RaftSettings.Of(provider.GetRequiredService<IOptions<RaftOptions>>().Value, provider)
         );
         services.AddTransient<ISiloLinks, EndpointPeers>();
-        services.AddSingleton<RemainingEngine>();
+        services.AddSingleton<FallbackEngine>();
         services.AddSingleton<LocalRaft>();
         services.AddFeatureHost();
         services.AddSingleton<RaftHost>();
@@ -62,7 +62,7 @@ public static class RaftServiceCollectionExtensions
         InterruptedStart.AddTo(services);
         MistypedSettings.AddTo(services);
         services.AddTlsFiles();
-        services.AddSingleton(static provider => new CertificateWatch(
+        services.AddSingleton(static provider => new CertificateMonitor(
             provider.GetRequiredService<TlsFiles>(),
             provider.GetService<CodedCertificate>(),
             Platform.Current.Time
@@ -75,8 +75,8 @@ public static class RaftServiceCollectionExtensions
         services.AddSingleton<ClientGuard>();
         services.AddSingleton<RaftEndpointClient>();
         services.AddSingleton<CallRejections>();
-        services.RelyOnOrleans("Raft", FilterWrapping.FindDifferences, FilterWrapping.Loss);
-        services.RelyOnOrleans("Overload control", GrainCallers.FindDifferences, GrainCallers.Loss);
+        services.RelyOnOrleans("Raft", CallFilterAdapter.FindDifferences, CallFilterAdapter.Loss);
+        services.RelyOnOrleans("Overload control", GrainCallerResolver.FindDifferences, GrainCallerResolver.Loss);
         services.AddGrainService<RaftEndpoint>();
         services.TryAddSingleton(Platform.Current);
         services.TryAddSingleton(Platform.Current.Time);

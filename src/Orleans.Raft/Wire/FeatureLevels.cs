@@ -17,7 +17,7 @@ internal static class FeatureLevels
     /// Directories record their introductions. Other silos need not read this, but binaries of a lower level record
     /// none.
     /// </summary>
-    public const int NotedIntroductions = 2;
+    public const int RecordedIntroductions = 2;
 
     /// <summary>The catalog distinguishes silos that were gone from those that were removed.</summary>
     public const int GoneSilos = 3;

@@ -121,10 +121,10 @@ internal sealed class BackupBenchmark : IBenchmark
         var (without, with, seed) = (new List<Measurement>(), new List<Measurement>(), 0);
         for (var round = 0; round < rounds; round++)
         {
-            await BackupSteps.RunAsync(silos, BackupStep.StopNoting);
+            await BackupSteps.RunAsync(silos, BackupStep.StopRecording);
             await silos.MeasureAsync(updates with { Seed = ++seed }, Sweep);
             without.Add(await silos.MeasureAsync(updates with { Seed = ++seed }, length));
-            await BackupSteps.RunAsync(silos, BackupStep.ResumeNoting);
+            await BackupSteps.RunAsync(silos, BackupStep.ResumeRecording);
             await silos.MeasureAsync(updates with { Seed = ++seed }, length);
             with.Add(
                 await silos.MeasureAsync(updates with { Seed = ++seed }, () =>

@@ -121,7 +121,7 @@ internal static class BackupComparison
                 return new RaftStateRecord(
                     GrainOf(number),
                     State,
-                    SerializerMark.Binary,
+                    SerializerId.Binary,
                     Serializer.SerializeToArray(state)
                 );
             });

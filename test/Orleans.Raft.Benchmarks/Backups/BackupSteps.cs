@@ -11,13 +11,13 @@ internal enum BackupStep
     Full,
     Increment,
     Restore,
-    StopNoting,
+    StopRecording,
 
     /// <summary>
     /// Lets the groups note changes again, and continues the chain as if they had never stopped. Its later increments
     /// cost what real ones do, but lack the changes in between. That spares a full backup in each round.
     /// </summary>
-    ResumeNoting,
+    ResumeRecording,
 }
 
 /// <summary>The records and bytes of a backup.</summary>
@@ -29,7 +29,7 @@ internal sealed class BackupSteps(IServiceProvider services) : IWorkerSteps
     private readonly BackupService _service = services.GetRequiredService<BackupService>();
     private ChainLink? _last;
 
-    private BackupSilo Silo => _service.Silo;
+    private BackupContext Silo => _service.Silo;
 
     /// <summary>Has a cluster's first silo take a step.</summary>
     public static async Task<BackupSize?> RunAsync(SiloCluster silos, BackupStep step) =>
@@ -43,15 +43,15 @@ internal sealed class BackupSteps(IServiceProvider services) : IWorkerSteps
         var interval = TimeSpan.FromHours(1);
         (Silo.Options.Interval, Silo.Options.IncrementInterval) = (TimeSpan.FromDays(1), interval);
         await Silo.RequireLevelAsync(default);
-        var notes = await Silo.Ledger.ReadAsync(default);
+        var notes = await Silo.MetadataStore.ReadAsync(default);
         switch (step)
         {
             case BackupStep.Full:
-                await new BackupScheduler(Silo, _service.Peers).ClaimAndTakeAsync(notes.Claim, default);
+                await new BackupScheduler(Silo, _service.Peers).AcquireAndTakeAsync(notes.Lease, default);
                 return SizeSince(null);
             case BackupStep.Increment:
-                await new IncrementScheduler(Silo, _service.Peers, interval, new(Silo, default)).ClaimAndTakeAsync(
-                    notes.Chain!.Claim,
+                await new IncrementScheduler(Silo, _service.Peers, interval, new(Silo, default)).AcquireAndTakeAsync(
+                    notes.Chain!.Lease,
                     default
                 );
                 return SizeSince(notes.Chain.Last);
@@ -61,8 +61,8 @@ internal sealed class BackupSteps(IServiceProvider services) : IWorkerSteps
                 );
                 var restored = await _service.RestoreAsync(first, null, null, null, default);
                 return new(restored.Parts.Sum(static part => part.Records), restored.Bytes);
-            case BackupStep.StopNoting:
-                await Silo.Ledger.ChangeAsync(static now => now with { Chain = now.Chain!.End() }, default);
+            case BackupStep.StopRecording:
+                await Silo.MetadataStore.ChangeAsync(static now => now with { Chain = now.Chain!.End() }, default);
                 return null;
             default:
                 await ResumeAsync(notes.Chain!.Pin(interval).Unpin(link: null));
@@ -70,9 +70,9 @@ internal sealed class BackupSteps(IServiceProvider services) : IWorkerSteps
         }
     }
 
-    private async Task ResumeAsync(ChainNotes chain)
+    private async Task ResumeAsync(ChainState chain)
     {
-        await Silo.Ledger.ChangeAsync(
+        await Silo.MetadataStore.ChangeAsync(
             now =>
                 now with
                 {
@@ -94,12 +94,12 @@ internal sealed class BackupSteps(IServiceProvider services) : IWorkerSteps
 
     private BackupSize SizeSince(ChainLink? before)
     {
-        var notes = Silo.Ledger.Known;
+        var notes = Silo.MetadataStore.Known;
         _last =
             notes.Chain?.Last is { } last && last != before
                 ? last
                 : throw new InvalidOperationException(
-                    $"The backup has failed: {notes.Claim?.Failure} {notes.Chain?.Claim?.Failure}"
+                    $"The backup has failed: {notes.Lease?.Failure} {notes.Chain?.Lease?.Failure}"
                 );
         return new(_last.Records - (before?.Records ?? 0), _last.Bytes - (before?.Bytes ?? 0));
     }

@@ -186,7 +186,7 @@ internal sealed class QueriesBenchmark : IBenchmark
         var written = await store.FillAsync(silos);
         var index = (await silos[0].GetRequiredKeyedService<IRaftIndexManagement>(store.Provider).ListAsync())[0];
         var reader = silos[0].GetRequiredKeyedService<IIndexReader>(store.Provider);
-        var all = new IndexQuery(index.Name, index.Version, TermRange.All, SkipsFailed: false);
+        var all = new IndexQuery(index.Name, index.Version, IndexKeyRange.All, SkipsFailed: false);
         var count = await reader.CountAsync(all, default);
         var clock = Stopwatch.StartNew();
         await expiry.ResumeAsync();

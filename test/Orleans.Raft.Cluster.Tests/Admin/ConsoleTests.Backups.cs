@@ -10,24 +10,24 @@ namespace Orleans.Raft.Cluster.Tests.Admin;
 public sealed partial class ConsoleTests
 {
     [SkippableFact]
-    public async Task An_operator_sees_the_marks_the_key_and_a_failure_of_increments_and_chooses_a_time()
+    public async Task An_operator_sees_the_restore_points_the_key_and_a_failure_of_increments_and_chooses_a_time()
     {
         await using var browser = await Browser.StartAsync();
         using var directory = new TemporaryDirectory();
-        var (key, isDown) = (Marks.NewKey(), false);
+        var (key, isDown) = (RestorePoints.NewKey(), false);
         var sink = new WatchedSink(directory.Path)
         {
             BeforeWrite = (_, _, _) => Volatile.Read(ref isDown) ? throw new IOException(Markup) : Task.CompletedTask,
         };
         await using var scene = new AdminScene(silos: 1, founders: 1, groups: 1, (orleans, _) =>
             orleans
-                .With(Marks.Schedule())
+                .With(RestorePoints.Schedule())
                 .ConfigureRaftBackups(options => (options.Keys["2027"], options.EncryptWith) = (key, "2027"))
                 .Services.AddSingleton<IRaftBackupSink>(sink)
         );
         await scene.StartAsync(0);
         await scene.Grains.GetGrain<IBasketGrain>("alice").AddAsync("tea");
-        var mark = await Marks.NextAsync(sink);
+        var restorePoint = await RestorePoints.NextAsync(sink);
 
         await browser.OpenAsync(new Uri(scene.Url(0)));
         await WaitAsync(browser, "main", "requires a token");
@@ -36,7 +36,7 @@ public sealed partial class ConsoleTests
         await RestoreClearedStateAsync(browser, scene, sink);
         await OpenAsync(browser, "backups", "Times that can be restored");
         await WaitAsync(browser, "main", "With the key 2027");
-        await WaitAsync(browser, "main", MarkTime.Show((await sink.ListBackupsAsync())[^1].Time));
+        await WaitAsync(browser, "main", RestorePointTime.Show((await sink.ListBackupsAsync())[^1].Time));
         Assert.DoesNotContain(key, await browser.TextAsync("main"), StringComparison.Ordinal);
         await KeepAsync(browser, "console-increments.png");
 
@@ -44,8 +44,8 @@ public sealed partial class ConsoleTests
         await browser.TypeAsync("dialog input", "2020-01-05T14:30" + Enter);
         await WaitAsync(browser, "dialog", "has no time zone");
         await browser.EvaluateAsync("document.querySelector('dialog input').value = ''");
-        await browser.TypeAsync("dialog input", Marks.At(mark).Split(' ')[1] + Enter);
-        await WaitAsync(browser, "dialog", $"Restore {mark.Name}?");
+        await browser.TypeAsync("dialog input", RestorePoints.At(restorePoint).Split(' ')[1] + Enter);
+        await WaitAsync(browser, "dialog", $"Restore {restorePoint.Name}?");
         await KeepAsync(browser, "console-mark.png");
         await browser.TypeAsync("dialog input", "restore" + Enter);
         await WaitAsync(browser, "main", "only be restored into an empty cluster");
@@ -66,7 +66,7 @@ public sealed partial class ConsoleTests
     private async Task RestoreClearedStateAsync(Browser browser, AdminScene scene, IRaftBackupSink sink)
     {
         await scene.ExpectAsync("state clear basket alice --yes");
-        await Marks.NextAsync(sink);
+        await RestorePoints.NextAsync(sink);
         await OpenAsync(browser, "states", "Find in backups");
         await browser.PressAsync("main button:nth-of-type(2)", Enter);
         await browser.TypeAsync("dialog input[name=type]", "basket");

@@ -29,7 +29,7 @@ public sealed class JudgementTests
         var status = new RaftGroupStatus("g", 0, roles[0] == 'l' ? "s0" : null, 1, 0, 0, [.. replicas]);
         var group = GroupView.Of(status, [roles.IndexOf('x', StringComparison.Ordinal)], lacksMajority);
         Assert.Equal(health, $"{group.Health}");
-        var situation = new Situation(ClusterReader.WithGroups(CopyFindings.None, [group]), []);
+        var situation = new HealthInput(ClusterReader.WithGroups(ReplicaFindings.None, [group]), []);
         Assert.Equal(health is "Healthy" or "Moving", Diagnosis.Of(situation) is []);
     }
 
@@ -42,18 +42,18 @@ public sealed class JudgementTests
         Assert.Single(Judge(dead with { IsVoter = true }));
 
         static Finding[] Judge(SiloView silo) =>
-            Diagnosis.Of(new(CopyFindings.None with { Voters = new() { HasLeader = true } }, [silo.Judged]));
+            Diagnosis.Of(new(ReplicaFindings.None with { Voters = new() { HasLeader = true } }, [silo.Judged]));
     }
 
     [Fact]
     public void A_silo_that_is_being_drained_is_not_advised_to_be_added()
     {
-        var copies = CopyFindings.None with { NonHolders = ["s4"], Answering = ["s4"] };
+        var copies = ReplicaFindings.None with { NonHolders = ["s4"], Answering = ["s4"] };
         Assert.Contains("silo add s4", RemedyFor(copies), StringComparison.Ordinal);
         Assert.DoesNotContain("silo add", RemedyFor(copies with { Draining = ["s4"] }), StringComparison.Ordinal);
         Assert.Contains("autopilot plan", RemedyFor(copies with { Draining = ["s4"] }), StringComparison.Ordinal);
 
-        static string RemedyFor(CopyFindings copies) => Assert.Single(Diagnosis.Of(new(copies, []))).Remedy;
+        static string RemedyFor(ReplicaFindings copies) => Assert.Single(Diagnosis.Of(new(copies, []))).Remedy;
     }
 
     [Fact]
@@ -82,13 +82,14 @@ public sealed class JudgementTests
         Assert.InRange(point.WriteP99!.Value, 300 / 1.42, 300 * 1.42);
         Assert.Null(point.ReadP99);
 
-        static SiloSample Sample(LatencyBuckets writes) => new(10, 10, writes.Take(), [], 0, new SiloLevels(0, 0, 0));
+        static SiloSample Sample(LatencyBuckets writes) =>
+            new(10, 10, writes.Take(), [], 0, new SiloGaugeValues(0, 0, 0));
     }
 
     [Fact]
     public async Task Jobs_are_bounded_and_end_when_cancelled()
     {
-        var board = new JobBoard(
+        var board = new JobRunner(
             "s1",
             TimeSpan.FromHours(1),
             TimeProvider.System,
@@ -96,7 +97,7 @@ public sealed class JudgementTests
             CancellationToken.None
         );
         var jobs = Enumerable
-            .Range(0, JobBoard.MaxRunning)
+            .Range(0, JobRunner.MaxRunning)
             .Select(_ =>
                 board.Start("wait", "Wait", "test", job => job.WaitAsync(() => Task.FromResult((1, "Waiting."))))
             )
@@ -108,7 +109,7 @@ public sealed class JudgementTests
             all => all.All(job => job.State == JobState.Cancelled)
         );
 
-        for (var i = 0; i < JobBoard.MaxKept; i++)
+        for (var i = 0; i < JobRunner.MaxKept; i++)
         {
             board.Start("fail", "Fail", "test", _ => throw new InvalidOperationException("Broken."));
         }
@@ -117,7 +118,7 @@ public sealed class JudgementTests
             () => Task.FromResult(board.List()),
             all => all.All(job => job is { State: JobState.Failed, Message: "Broken." })
         );
-        Assert.Equal(JobBoard.MaxKept, board.List().Length);
+        Assert.Equal(JobRunner.MaxKept, board.List().Length);
     }
 
     [Fact]
@@ -131,7 +132,7 @@ public sealed class JudgementTests
         );
 
         var hour = TimeSpan.FromHours(1);
-        var board = new JobBoard("s1", hour, TimeProvider.System, NullLogger.Instance, CancellationToken.None);
+        var board = new JobRunner("s1", hour, TimeProvider.System, NullLogger.Instance, CancellationToken.None);
         var job = board.Start("move", "Move", "test", _ => throw new OutcomeUnknownException("No answer."));
         await Until.AsyncTrue(() => Task.FromResult(job.View), view => view.State != JobState.Running);
         Assert.Equal(JobState.Unknown, job.View.State);

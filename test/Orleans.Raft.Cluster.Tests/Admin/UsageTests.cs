@@ -65,15 +65,15 @@ public sealed class UsageTests
     [Fact]
     public void A_state_with_one_percent_of_the_calls_is_found_among_a_million()
     {
-        var (busy, hot) = (new BusyStates(), new ProvidedState("shop", GrainId.Create("till", "hot"), "s"));
+        var (busy, hot) = (new HotStateTracker(), new ProviderStateId("shop", GrainId.Create("till", "hot"), "s"));
         busy.Take();
         for (var call = 0; call < 1_000_000; call++)
         {
-            busy.Note(call % 100 == 99 ? hot : hot with { Grain = GrainId.Create("till", $"{call}") }, isRead: false);
+            busy.Record(call % 100 == 99 ? hot : hot with { Grain = GrainId.Create("till", $"{call}") }, isRead: false);
         }
 
         var counts = busy.Take();
-        Assert.InRange(counts.Count, 1, BusyStates.Capacity);
+        Assert.InRange(counts.Count, 1, HotStateTracker.Capacity);
         Assert.Equal(hot, counts.MaxBy(static one => one.Value.Writes).Key);
         Assert.InRange(counts[hot].Writes, 9_000, 10_000);
     }

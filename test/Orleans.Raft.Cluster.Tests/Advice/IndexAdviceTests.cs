@@ -16,7 +16,7 @@ public sealed class IndexAdviceTests
     [Fact]
     [Trait("Remedy", "index-failing: index list")]
     [Trait("Remedy", "expiry-undeclared: index drop")]
-    public async Task A_selector_that_fails_and_an_expiry_that_no_silo_declares_degrade_the_verdict()
+    public async Task A_selector_that_fails_and_an_expiry_that_no_silo_declares_degrade_the_health_status()
     {
         var passes = RaftIndex.For<Pass>(GrainType.Create("pass"), "pass");
         RaftIndex declared = passes.ExpireAfter(TimeSpan.FromDays(1));

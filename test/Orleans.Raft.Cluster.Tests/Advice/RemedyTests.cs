@@ -69,7 +69,7 @@ public sealed partial class RemedyTests
         "ReplicaKeeper.cs",
     ];
 
-    private static readonly CopyFindings CatalogDown = CopyFindings.None with
+    private static readonly ReplicaFindings CatalogDown = ReplicaFindings.None with
     {
         WithoutMajority = [CatalogGroups.MetaId],
         CatalogCopies = [("s1", true), ("s2", false), ("s3", false)],
@@ -145,7 +145,7 @@ public sealed partial class RemedyTests
                 new("s1", IsVoter: true, IsRunning: true) { HasTable = true, Directory = "/data" },
                 .. others.Select(
                     (letter, i) =>
-                        new SurveyedCandidate($"s{i + 2}", IsVoter: true, letter is not ('d' or 'u'))
+                        new SurveyedSilo($"s{i + 2}", IsVoter: true, letter is not ('d' or 'u'))
                         {
                             MayRun = letter == 'u',
                             IsEmpty = letter == 'e',
@@ -155,28 +155,31 @@ public sealed partial class RemedyTests
             ]
         );
         Assert.Equal(kind, Outages.OfControl(CatalogDown, voters)!.Kind);
-        Assert.Equal(kind, Outages.OfControl(CopyFindings.None, voters)!.Kind);
+        Assert.Equal(kind, Outages.OfControl(ReplicaFindings.None, voters)!.Kind);
     }
 
     [Fact]
     public void No_recovery_is_advised_while_a_silo_with_the_data_is_known_to_run()
     {
-        var down = Situation.Of(CatalogDown with { Silos = CatalogDown.Silos.Add("s2", "").Add("s3", "") }, null, []);
+        var down = HealthInput.Of(CatalogDown with { Silos = CatalogDown.Silos.Add("s2", "").Add("s3", "") }, null, []);
         Assert.Equal(["catalog-lost", "start-again", "start-again"], KindsOf(down));
         Assert.Equal(["rejected"], KindsOf(down with { Rejections = [("s2", "TLS failed."), ("S3", "TLS failed.")] }));
         Assert.Equal("restart-first", KindsOf(down with { Copies = down.Copies with { Stuck = ["s2"] } }).First());
 
-        static IEnumerable<string?> KindsOf(Situation situation) => Diagnosis.Of(situation).Select(one => one.Kind);
+        static IEnumerable<string?> KindsOf(HealthInput situation) => Diagnosis.Of(situation).Select(one => one.Kind);
     }
 
     [Fact]
     public void Silence_proves_no_loss()
     {
         var copies = CatalogDown with { Silos = CatalogDown.Silos.Add("s2", "").Add("s3", "") };
-        var connected = copies.Silos.Keys.Select(name => new JudgedSilo(name, SiloState.Live) { IsConnected = true });
+        var connected = copies.Silos.Keys.Select(name => new SiloHealthInput(name, SiloState.Live)
+        {
+            IsConnected = true,
+        });
         Assert.Equal(
             ["unreached", "silo-slow", "silo-slow"],
-            Diagnosis.Of(Situation.Of(copies, null, connected)).Select(one => one.Kind)
+            Diagnosis.Of(HealthInput.Of(copies, null, connected)).Select(one => one.Kind)
         );
 
         // These are only parts of messages that give their own condition, or concern a silo that answers.
@@ -202,7 +205,7 @@ public sealed partial class RemedyTests
             IsFirstStart: false,
             [new("s1", true, IsRunning: true) { HasTable = true }, new("s2", true, false), new("s3", true, false)]
         );
-        var copies = CopyFindings.None with
+        var copies = ReplicaFindings.None with
         {
             CatalogCopies = [("s1", true), ("s2", true), ("s3", true)],
             Survivors = [("s1", ""), ("s2", ""), ("s3", "")],
@@ -212,7 +215,7 @@ public sealed partial class RemedyTests
         Assert.StartsWith("This silo reaches no majority of the voters", finding.Message, StringComparison.Ordinal);
         Assert.Equal("membership-lost", Judge(copies with { Answering = ["s1"] })[0].Kind);
 
-        Finding[] Judge(CopyFindings found) => Diagnosis.Of(Situation.Of(found, voters, []));
+        Finding[] Judge(ReplicaFindings found) => Diagnosis.Of(HealthInput.Of(found, voters, []));
     }
 
     [Fact]
@@ -225,7 +228,7 @@ public sealed partial class RemedyTests
             Arguments(CatalogDown with { Survivors = [("s1", "/data"), ("s4", "/data"), ("s5", "/other")] })
         );
 
-        static string Arguments(CopyFindings findings) =>
+        static string Arguments(ReplicaFindings findings) =>
             Outages.OfControl(findings, null)!.FindCommands().Single()[
                 "orleans-raft recover --from-survivor ".Length..
             ];
@@ -239,7 +242,7 @@ public sealed partial class RemedyTests
             Silo = "s1",
             NotReady = new Dictionary<string, string> { ["a/0"] = "has no leader" },
         };
-        var lost = CopyFindings.None with { WithoutMajority = [new("a", 0)] };
+        var lost = ReplicaFindings.None with { WithoutMajority = [new("a", 0)] };
         var faulted = new RaftHealth { Silo = "s1", Faulted = behind.NotReady };
         Assert.NotNull(TrafficHealthCheck.WhyNot(behind, hasCaughtUp: false, lacksVote: false));
         Assert.Null(TrafficHealthCheck.WhyNot(behind, hasCaughtUp: true, lacksVote: true));
@@ -269,6 +272,6 @@ public sealed partial class RemedyTests
     [GeneratedRegex(@"Admin/Status/|Hosting/Diagnostics/|(HealthCheck|CopyFindings|Diagnosis|ReportedFindings)\.cs$")]
     private static partial Regex Judge();
 
-    [GeneratedRegex(@"new (Remedy|Finding)\(|new\(\s*Verdict\.")]
+    [GeneratedRegex(@"new (Remedy|Finding)\(|new\(\s*HealthLevel\.")]
     private static partial Regex Construction();
 }

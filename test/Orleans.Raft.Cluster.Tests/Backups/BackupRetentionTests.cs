@@ -70,7 +70,7 @@ public sealed class BackupRetentionTests : IDisposable
     }
 
     [Fact]
-    public async Task A_silo_that_has_lost_its_claim_does_not_delete_what_its_successor_is_writing()
+    public async Task A_silo_that_has_lost_its_lease_does_not_delete_what_its_successor_is_writing()
     {
         var lost = new TaskCompletionSource<Guid>(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var scene = new BackupScene(silos: 1, groups: 1, (orleans, _) =>
@@ -80,7 +80,7 @@ public sealed class BackupRetentionTests : IDisposable
             {
                 BeforeWrite = (name, file, _) =>
                     file == BackupManifest.Complete && !lost.Task.IsCompleted
-                        ? TakeOverAsync(services.GetRequiredService<BackupSilo>(), name)
+                        ? TakeOverAsync(services.GetRequiredService<BackupContext>(), name)
                         : Task.CompletedTask,
             });
         });
@@ -90,12 +90,15 @@ public sealed class BackupRetentionTests : IDisposable
         Assert.Contains("successor", await Files.ListAsync(default));
 
         // As another silo does that has taken this one for dead. Its claim counts as running.
-        async Task TakeOverAsync(BackupSilo silo, string name)
+        async Task TakeOverAsync(BackupContext silo, string name)
         {
-            var (own, begun) = ((await silo.Ledger.ReadAsync(default)).Claim!, await Files.FindAsync(name, default));
+            var (own, begun) = (
+                (await silo.MetadataStore.ReadAsync(default)).Lease!,
+                await Files.FindAsync(name, default)
+            );
             var next = own with { Run = Guid.NewGuid() };
             silo.Runs[next.Run] = next.Run;
-            await silo.Ledger.ChangeAsync(notes => notes with { Claim = next }, default);
+            await silo.MetadataStore.ChangeAsync(notes => notes with { Lease = next }, default);
             var backup = begun! with { Name = "successor", Id = Guid.NewGuid(), Problem = null };
             await BackupManifest.WriteAsync(Files, backup, BackupManifest.Incomplete, default);
             lost.SetResult(own.Run);

@@ -116,7 +116,7 @@ public sealed class BackupTests : IDisposable
         await fresh.AssertHasAsync(0, 0, "");
 
         // So few states wait in one batch until the damage shows. But a restore that had begun would bar all others.
-        Assert.Null((await fresh.Silos[0].GetRequiredService<BackupLedger>().ReadAsync(default)).Restore);
+        Assert.Null((await fresh.Silos[0].GetRequiredService<BackupMetadataStore>().ReadAsync(default)).Restore);
 
         await File.WriteAllBytesAsync(path, whole);
         await fresh.Backups(0).RestoreAsync("b", Sink, ["extra"]);
@@ -236,14 +236,15 @@ public sealed class BackupTests : IDisposable
             orleans.Services.AddHealthChecks().AddRaftBackup();
             orleans.Services.AddSingleton<IRaftBackupSink>(services => new WatchedSink(_directory.Path)
             {
-                BeforeRead = (name, file, _) => NoteAsync(name, file, services.GetRequiredService<BackupLedger>()),
+                BeforeRead = (name, file, _) =>
+                    NoteAsync(name, file, services.GetRequiredService<BackupMetadataStore>()),
             });
 
-            Task NoteAsync(string name, string file, BackupLedger ledger)
+            Task NoteAsync(string name, string file, BackupMetadataStore ledger)
             {
                 if (file == "2-raft.bak" && name != "manual" && begun.All(one => one.Name != name))
                 {
-                    var period = ledger.Known.Claim!.Period;
+                    var period = ledger.Known.Lease!.Period;
                     begun.Enqueue(isBroken ? throw new IOException("no room") : (name, silo, period));
                 }
 

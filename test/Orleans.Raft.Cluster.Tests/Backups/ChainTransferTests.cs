@@ -21,7 +21,7 @@ public sealed class ChainTransferTests(ITestOutputHelper output) : IDisposable
     public async Task An_interrupted_download_continues_and_its_chain_can_be_restored()
     {
         var (silos, laptop) = (Path.Combine(_directory.Path, "silos"), Path.Combine(_directory.Path, "laptop"));
-        var (sink, settings) = (new RaftBackupDirectory(silos), Marks.Schedule());
+        var (sink, settings) = (new RaftBackupDirectory(silos), RestorePoints.Schedule());
         await using (
             var old = new AdminScene(silos: 1, founders: 1, groups: 1, (orleans, _) =>
                 orleans.With(settings).ConfigureRaftBackups(options => options.Directory = silos)
@@ -29,9 +29,9 @@ public sealed class ChainTransferTests(ITestOutputHelper output) : IDisposable
         )
         {
             await old.StartAsync(0);
-            await Marks.NextAsync(sink);
+            await RestorePoints.NextAsync(sink);
             await old.Grains.GetGrain<IBasketGrain>("alice").AddAsync("tea");
-            await Marks.NextAsync(sink);
+            await RestorePoints.NextAsync(sink);
             await old.Silos.StopAsync(0);
             settings.Clear();
             await old.StartAsync(0);
@@ -81,7 +81,7 @@ public sealed class ChainTransferTests(ITestOutputHelper output) : IDisposable
     private async Task DownloadAsync(AdminScene scene, List<RaftBackup> links, string silos, string laptop)
     {
         var download = $"backup download {links[0].Name} --to {laptop}";
-        await scene.ExpectAsync($"backup download {Marks.At(links[1])} --to {laptop}", 0, "New folders: 2.");
+        await scene.ExpectAsync($"backup download {RestorePoints.At(links[1])} --to {laptop}", 0, "New folders: 2.");
 
         // The source fails in the middle.
         File.Move(FileOf(silos, 10), FileOf(silos, 10, "away"));

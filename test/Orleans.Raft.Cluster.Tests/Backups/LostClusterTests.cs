@@ -23,26 +23,31 @@ public sealed class LostClusterTests(ITestOutputHelper output)
     private const string Prefix = "bank";
     private const string From = $"--from s3://{S3Server.Bucket}/{Prefix}";
 
-    private readonly string _key = Marks.NewKey();
+    private readonly string _key = RestorePoints.NewKey();
 
     [SkippableFact]
-    public async Task Money_is_conserved_at_each_mark_after_kills_a_split_and_the_loss_of_all_silos()
+    public async Task Money_is_conserved_at_each_restore_point_after_kills_a_split_and_the_loss_of_all_silos()
     {
         await using var server = await S3Server.StartAsync();
         var config = new AmazonS3Config { ServiceURL = server.Endpoint, ForcePathStyle = true };
         using var client = new AmazonS3Client(new BasicAWSCredentials(S3Server.AccessKey, S3Server.SecretKey), config);
         var keys = new Dictionary<string, string?>
         {
-            [$"{Marks.Section}:Keys:2027"] = _key,
-            [$"{Marks.Section}:EncryptWith"] = "2027",
-            [$"{Marks.Section}:MaxHold"] = "00:00:00.5",
+            [$"{RestorePoints.Section}:Keys:2027"] = _key,
+            [$"{RestorePoints.Section}:EncryptWith"] = "2027",
+            [$"{RestorePoints.Section}:MaxHold"] = "00:00:00.5",
         };
-        KeyValuePair<string, string?>[] settings = [.. keys, .. Marks.Schedule(), .. server.SettingsFor(Prefix)];
+        KeyValuePair<string, string?>[] settings =
+        [
+            .. keys,
+            .. RestorePoints.Schedule(),
+            .. server.SettingsFor(Prefix),
+        ];
         var moments = await RunBankAsync(settings, new RaftS3BackupSink(client, S3Server.Bucket, Prefix));
 
         await ExpectAsync(server, $"backup list {From}", "Restorable with --at");
-        await ExpectAsync(server, $"backup verify {Marks.At(moments[^1].Mark)} {From}", "is intact");
-        foreach (var (place, (mark, before, after)) in moments.Index())
+        await ExpectAsync(server, $"backup verify {RestorePoints.At(moments[^1].Mark)} {From}", "is intact");
+        foreach (var (place, (restorePoint, before, after)) in moments.Index())
         {
             // The silos have the bucket and the old schedule, or else only the key.
             var hasBucket = place != 1;
@@ -54,7 +59,10 @@ public sealed class LostClusterTests(ITestOutputHelper output)
                     .AddRaftGrainStorage("raft", options => (options.Groups, options.ReplicationFactor) = (3, count))
             );
             await fresh.StartAsync([.. Enumerable.Range(0, count)]);
-            var (restore, done) = ($"restore {Marks.At(mark)} --yes", $"{mark.Name} is restored");
+            var (restore, done) = (
+                $"restore {RestorePoints.At(restorePoint)} --yes",
+                $"{restorePoint.Name} is restored"
+            );
             output.WriteLine(
                 hasBucket
                     ? $"{await fresh.ExpectAsync(restore, 0, done)}"
@@ -65,9 +73,9 @@ public sealed class LostClusterTests(ITestOutputHelper output)
                     )
             );
             var storage = fresh.Silos[count - 1].GetRequiredKeyedService<IGrainStorage>("raft");
-            var found = await Bank.AuditAsync(storage, mark.Name, before);
+            var found = await Bank.AuditAsync(storage, restorePoint.Name, before);
             Assert.All(found, (last, teller) => Assert.InRange(last, before[teller], after[teller] + 1));
-            output.WriteLine($"{mark.Name}: the sums are right after {found.Sum()} transfers");
+            output.WriteLine($"{restorePoint.Name}: the sums are right after {found.Sum()} transfers");
         }
     }
 
@@ -102,7 +110,7 @@ public sealed class LostClusterTests(ITestOutputHelper output)
             await Task.WhenAll(silos.Select(static silo => silo.StartAsync()));
             await bank.RunAsync(async () =>
             {
-                await KeepMarkAsync();
+                await KeepRestorePointAsync();
                 await Task.WhenAll(silos.Select(static silo => silo.DoAsync("configure", "4", null, null)));
                 await SplitsAsync("3", "copying", "complete");
 
@@ -111,11 +119,11 @@ public sealed class LostClusterTests(ITestOutputHelper output)
                 await victim.KillAsync();
                 await victim.StartAsync("groups=4 reminders=4");
                 await SplitsAsync("4", "complete");
-                await KeepMarkAsync();
+                await KeepRestorePointAsync();
 
                 // The increments go on without a silo that stays away.
                 await silos.First(silo => silo != victim).KillAsync();
-                await KeepMarkAsync();
+                await KeepRestorePointAsync();
             });
         }
         catch
@@ -127,11 +135,11 @@ public sealed class LostClusterTests(ITestOutputHelper output)
         Assert.All(silos, silo => Assert.DoesNotContain(_key, silo.Output, StringComparison.Ordinal));
         return moments;
 
-        async Task KeepMarkAsync()
+        async Task KeepRestorePointAsync()
         {
             await bank.AdvanceAsync();
             var before = bank.Completed;
-            moments.Add((await Marks.NextAsync(sink), before, bank.Completed));
+            moments.Add((await RestorePoints.NextAsync(sink), before, bank.Completed));
             output.WriteLine($"{watch.Elapsed.TotalSeconds:f1} s: {moments[^1].Mark.Name} by {moments[^1].Mark.Silo}");
         }
 

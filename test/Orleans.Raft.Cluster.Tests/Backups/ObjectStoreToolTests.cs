@@ -59,7 +59,7 @@ public sealed class ObjectStoreToolTests
 
         // Only the record of the restore is left.
         var left = await new RaftS3BackupSink(client, S3Server.Bucket, "silos").ListAsync(default);
-        Assert.NotNull(ClusterRecord.Parse(Assert.Single(left)));
+        Assert.NotNull(ClusterLineageFile.Parse(Assert.Single(left)));
 
         void WithSettings(ISiloBuilder orleans, int silo) =>
             ((IConfigurationBuilder)orleans.Configuration).AddInMemoryCollection(server.SettingsFor("silos"));
@@ -113,14 +113,14 @@ public sealed class ObjectStoreToolTests
         {
             await old.StartAsync(0);
             await old.Grains.GetGrain<IBasketGrain>("a").AddAsync("apple");
-            var (written, ledger) = (DateTimeOffset.UtcNow, old.Silos[0].GetRequiredService<BackupLedger>());
+            var (written, ledger) = (DateTimeOffset.UtcNow, old.Silos[0].GetRequiredService<BackupMetadataStore>());
             await Until.TrueAsync(
                 () =>
-                    ledger.Known is { Claim.Undeleted: not null, Chain.Last: { Number: > 0 } last }
+                    ledger.Known is { Lease.Undeleted: not null, Chain.Last: { Number: > 0 } last }
                     && last.Time > written,
                 () => ledger.Known.Encode()
             );
-            Assert.Null(ledger.Known.Claim!.Failure);
+            Assert.Null(ledger.Known.Lease!.Failure);
             await old.ExpectAsync("backup list", 0, "Old backups are not deleted");
             await old.ExpectAsync("status --wait 60");
         }

@@ -16,8 +16,8 @@ namespace Orleans.Raft.Cluster.Tests.Backups;
 public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();
-    private readonly string _first = Marks.NewKey();
-    private readonly string _second = Marks.NewKey();
+    private readonly string _first = RestorePoints.NewKey();
+    private readonly string _second = RestorePoints.NewKey();
 
     // What the next silo starts with. The last key encrypts.
     private (string Name, string Key)[] _keys = [];
@@ -35,7 +35,9 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
             rotated;
         await using (
             var old = new AdminScene(silos: 1, founders: 1, groups: 2, (orleans, _) =>
-                WithKeys(orleans).With(Marks.Schedule()).ConfigureRaftBackups(options => options.Directory = $"{Sink}")
+                WithKeys(orleans)
+                    .With(RestorePoints.Schedule())
+                    .ConfigureRaftBackups(options => options.Directory = $"{Sink}")
             )
         )
         {
@@ -44,13 +46,16 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
             await old.ExpectAsync($"backup create --name plain --to {PathOf("plain")}");
             await RestartAsync(old, ("first", _first));
             await AddAsync(old, "bob", "jam");
-            await Until.AsyncTrue(() => Marks.NextAsync(Sink), mark => mark.Encryption is not null);
+            await Until.AsyncTrue(
+                () => RestorePoints.NextAsync(Sink),
+                restorePoint => restorePoint.Encryption is not null
+            );
             await AddAsync(old, "alice", "milk");
-            early = await Marks.NextAsync(Sink);
+            early = await RestorePoints.NextAsync(Sink);
             await RestartAsync(old, ("first", _first), ("second", _second));
             await AddAsync(old, "alice", "poison");
             await old.ExpectAsync("state clear basket bob --yes");
-            rotated = await Marks.NextAsync(Sink);
+            rotated = await RestorePoints.NextAsync(Sink);
             Assert.Equal((early.Increment!.Base, "second"), (rotated.Increment!.Base, rotated.Encryption!.Key));
 
             await RestoreStatesAsync(old, early, rotated);
@@ -63,9 +68,9 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         await fresh.StartAsync(0);
         await ChooseAmongClustersAsync(fresh, rotated);
         await PassUnreadableIncrementsAsync(fresh, early, rotated);
-        var restore = $"restore {Marks.At(rotated)} --from {Sink}";
+        var restore = $"restore {RestorePoints.At(rotated)} --from {Sink}";
         await RefusesAsync(fresh, restore, "the key 'second', which is not known here");
-        await RestartAsync(fresh, ("first", Marks.NewKey()), ("second", _second));
+        await RestartAsync(fresh, ("first", RestorePoints.NewKey()), ("second", _second));
         await RefusesAsync(fresh, restore, "another key than the one that is named 'first'");
         await RefusesAsync(fresh, $"restore {PathOf("plain")}/plain", "AcceptUnencrypted");
 
@@ -91,7 +96,7 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         await using (
             var old = new BackupScene(silos: 1, groups: 1, isOnDisk: true, more: (orleans, _) =>
                 orleans
-                    .With(Marks.Schedule())
+                    .With(RestorePoints.Schedule())
                     .ConfigureRaftBackups(options => options.Directory = $"{Sink}")
                     .AddMemoryGrainStorage("memory")
                     .AddRaftGrainStorage(Backed, options =>
@@ -101,9 +106,9 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         )
         {
             await old.StartAsync();
-            await Marks.NextAsync(Sink);
+            await RestorePoints.NextAsync(Sink);
             await old.WriteAsync(0, 300, "small", Backed);
-            first = await Marks.NextAsync(Sink);
+            first = await RestorePoints.NextAsync(Sink);
             await old.WriteAsync(0, 12, large, Backed);
             await Parallel.ForAsync(12, 300, async (number, _) =>
                 await old.Storage(0, Backed)
@@ -113,12 +118,16 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
                         await old.ReadAsync(0, number, Backed)
                     )
             );
-            second = await Marks.NextAsync(Sink);
+            second = await RestorePoints.NextAsync(Sink);
             Assert.Equal(first.Increment!.Base, second.Increment!.Base);
         }
 
         foreach (
-            var (mark, count, text, backing) in new[] { (first, 300, "small", null), (second, 12, large, "memory") }
+            var (restorePoint, count, text, backing) in new[]
+            {
+                (first, 300, "small", null),
+                (second, 12, large, "memory"),
+            }
         )
         {
             await using var fresh = new BackupScene(silos: 1, groups: 1, (orleans, _) =>
@@ -127,7 +136,7 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
                     .AddRaftGrainStorage(Backed, options => (options.Groups, options.BackingStorageName) = (3, backing))
             );
             await fresh.StartAsync();
-            await fresh.Backups(0).RestoreAsync(mark.Name, Sink);
+            await fresh.Backups(0).RestoreAsync(restorePoint.Name, Sink);
             await fresh.AssertHasAsync(0, count, text, Backed);
         }
     }
@@ -141,7 +150,7 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
     private static async Task RefusesAsync(AdminScene scene, string restore, string reason)
     {
         await scene.ExpectAsync($"{restore} --yes", 1, reason);
-        Assert.Null(scene.Silos[0].GetRequiredService<BackupLedger>().Known.Restore);
+        Assert.Null(scene.Silos[0].GetRequiredService<BackupMetadataStore>().Known.Restore);
         await scene.ExpectAsync("state types", 0, "No grain has a state");
     }
 
@@ -149,7 +158,9 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
 
     private ISiloBuilder WithKeys(ISiloBuilder orleans) =>
         orleans
-            .With(_keys.Select(one => KeyValuePair.Create($"{Marks.Section}:Keys:{one.Name}", (string?)one.Key)))
+            .With(
+                _keys.Select(one => KeyValuePair.Create($"{RestorePoints.Section}:Keys:{one.Name}", (string?)one.Key))
+            )
             .ConfigureRaftBackups(options =>
                 (options.EncryptWith, options.AcceptUnencrypted) = (_keys.LastOrDefault().Name, _acceptsUnencrypted)
             );
@@ -173,21 +184,25 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         await scene.ExpectAsync("state history basket carol", 1, "The backup 'spoiled' is damaged");
         await Sink.DeleteAsync("spoiled", BackupManifest.Complete, default);
 
-        var asked = await scene.ExpectAsync($"state restore basket alice {Marks.At(early)}", 1, input: "no\n");
+        var asked = await scene.ExpectAsync($"state restore basket alice {RestorePoints.At(early)}", 1, input: "no\n");
         output.WriteLine($"{asked}");
-        Assert.Matches($"(?s)is {early.Name}, as of {MarkTime.Show(early.Time)}.*Type 'yes'", asked.Errors);
+        Assert.Matches($"(?s)is {early.Name}, as of {RestorePointTime.Show(early.Time)}.*Type 'yes'", asked.Errors);
         Assert.Equal(3, await CountAsync(scene, "alice"));
-        await scene.ExpectAsync($"state restore basket alice {Marks.At(early)} --yes", 0, "was restored");
+        await scene.ExpectAsync($"state restore basket alice {RestorePoints.At(early)} --yes", 0, "was restored");
         await Until.AsyncTrue(() => CountAsync(scene, "alice"), count => count == 2);
-        await scene.ExpectAsync($"state restore basket bob {Marks.At(late)} --yes", 1, $"in the backup '{late.Name}'");
-        await scene.ExpectAsync($"state get basket bob {Marks.At(early)} --from {Sink}", 0, "jam");
+        await scene.ExpectAsync(
+            $"state restore basket bob {RestorePoints.At(late)} --yes",
+            1,
+            $"in the backup '{late.Name}'"
+        );
+        await scene.ExpectAsync($"state get basket bob {RestorePoints.At(early)} --from {Sink}", 0, "jam");
         await scene.ExpectAsync("state get basket alice --at 1d", 1, "The marks on the running silos reach from");
         await scene.ExpectAsync(
             $"state get basket alice --at now --from {Sink}/{late.Name}",
             1,
             "not the folder of one"
         );
-        await Marks.NextAsync(Sink);
+        await RestorePoints.NextAsync(Sink);
     }
 
     private async Task ListAndVerifyAsync(AdminScene scene, RaftBackup early, RaftBackup late)
@@ -206,7 +221,7 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         await scene.ExpectAsync($"backup delete {late.Name} --yes", 1, "together with their full backup");
         await scene.ExpectAsync($"backup delete {full}", 1, "increments until", input: "no\n");
 
-        var verify = $"backup verify {Marks.At(late)} --from {Sink}";
+        var verify = $"backup verify {RestorePoints.At(late)} --from {Sink}";
         output.WriteLine($"{await scene.ExpectAsync(verify, 0, "only its checksums were compared")}");
         await File.WriteAllTextAsync(keys, $"{_second}\r\n", Encoding.Unicode);
         await scene.ExpectAsync($"{verify} --key-file {keys}", 1, "'first', which is not known here");
@@ -219,8 +234,8 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         await File.WriteAllBytesAsync(file, [.. whole[..^1], (byte)~whole[^1]]);
         await scene.ExpectAsync($"backup verify {full}", 1, $"'{late.Name}' is damaged");
         await scene.ExpectAsync("backup list", 0, $"{late.Name} has failed a verification");
-        await scene.ExpectAsync($"restore {Marks.At(late)}", 1, $"It needs {late.Name}", input: "no\n");
-        await scene.ExpectAsync($"backup verify {Marks.At(early)}", 0, "is intact");
+        await scene.ExpectAsync($"restore {RestorePoints.At(late)}", 1, $"It needs {late.Name}", input: "no\n");
+        await scene.ExpectAsync($"backup verify {RestorePoints.At(early)}", 0, "is intact");
         await File.WriteAllBytesAsync(file, whole);
     }
 
@@ -242,7 +257,7 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
 
         var (file, away) = (Path.Combine($"{Sink}", late.Name, late.Parts[^1].File), PathOf("away"));
         File.Move(file, away);
-        restore = $"restore {Marks.At(late)} --from {Sink}";
+        restore = $"restore {RestorePoints.At(late)} --from {Sink}";
         await RefusesAsync(fresh, restore, "add --accept-older");
         await fresh.ExpectAsync($"{restore} --accept-older", 1, $"is {late.Increment!.Previous}, as of", input: "no\n");
         File.Move(away, file);

@@ -118,7 +118,7 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
-    public async Task What_a_silo_notes_of_its_end_while_no_voter_answers_is_not_taken_for_the_table_by_the_others()
+    public async Task What_a_silo_records_of_its_end_while_no_voter_answers_is_not_taken_for_the_table_by_the_others()
     {
         Place();
         var voters = new Dictionary<string, string> { ["s1"] = _silos[0].Voters["s1"] };

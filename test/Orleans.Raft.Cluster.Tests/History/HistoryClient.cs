@@ -101,7 +101,7 @@ internal sealed class HistoryClient : IDisposable
         catch (Exception exception)
             when (exception is HttpRequestException or OperationCanceledException or IOException)
         {
-            NoteUnknown(key, operation);
+            RecordUnknown(key, operation);
             return false;
         }
     }
@@ -168,11 +168,11 @@ internal sealed class HistoryClient : IDisposable
                 break;
             case HttpStatusCode.ServiceUnavailable
                 when OutcomeOf(body) is "unknown" && operation.Action is not RegisterAction.Read:
-                NoteUnknown(key, operation);
+                RecordUnknown(key, operation);
                 break;
             default:
                 _log.Odd($"{operation} on {key} was answered {(int)response.StatusCode}: {body}");
-                NoteUnknown(key, operation);
+                RecordUnknown(key, operation);
                 break;
         }
     }
@@ -185,7 +185,7 @@ internal sealed class HistoryClient : IDisposable
     }
 
     // A read that was not answered tells nothing.
-    private void NoteUnknown(string key, RegisterOperation operation)
+    private void RecordUnknown(string key, RegisterOperation operation)
     {
         if (operation.Action is not RegisterAction.Read)
         {

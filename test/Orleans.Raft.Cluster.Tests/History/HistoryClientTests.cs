@@ -27,7 +27,7 @@ public sealed class HistoryClientTests
     }
 
     [Fact]
-    public async Task A_request_that_nobody_took_was_not_done_and_is_not_noted()
+    public async Task A_request_that_nobody_took_was_not_done_and_is_not_recorded()
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();

@@ -153,7 +153,7 @@ public sealed class MoveListingTests
         );
     }
 
-    private static string RowOf(string key) => KeyFolding.All.RowOf(new(GrainId.Create("any", key), Name));
+    private static string RowOf(string key) => KeyCollisionKinds.All.RowOf(new(GrainId.Create("any", key), Name));
 
     private static async Task<RaftMoveReport> RehearseAsync(IRaftMoveManagement move, int failures)
     {

@@ -67,12 +67,12 @@ public sealed class RowFamilyTests
             {
                 case Take when found is null:
                     rows.Put(command.Key.Span, command.Content.ToArray());
-                    return RowAnswer.Of(RowVerdict.Done);
+                    return RowAnswer.Of(RowResult.Done);
                 case Expire when command.Content.Span.SequenceEqual(found):
                     rows.Delete(command.Key.Span);
-                    return RowAnswer.Of(RowVerdict.Done);
+                    return RowAnswer.Of(RowResult.Done);
                 default:
-                    return RowAnswer.Of(RowVerdict.NoMatch);
+                    return RowAnswer.Of(RowResult.NoMatch);
             }
         }
 
@@ -96,7 +96,7 @@ public sealed class RowFamilyTests
                 new(LockMachine.Take, key, BitConverter.GetBytes(until.UtcTicks)),
                 None
             );
-            return answer.Verdict is RowVerdict.Done;
+            return answer.Result is RowResult.Done;
         }
 
         public async Task<string[]> ListAsync(string prefix) =>

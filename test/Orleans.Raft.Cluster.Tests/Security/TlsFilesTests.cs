@@ -146,7 +146,7 @@ public sealed class TlsFilesTests : IDisposable
         Assert.Empty(CertificateFindings.Of([ReportOf("s1", files)]));
         _time.Advance(TimeSpan.FromHours(1));
         Assert.Equal("certificate-expires", Assert.Single(CertificateFindings.Of([ReportOf("s1", files)])).Kind);
-        Assert.InRange(new CertificateWatch(files, null, _time).SecondsLeft()!.Value, 3.9 * 3600, 4.1 * 3600);
+        Assert.InRange(new CertificateMonitor(files, null, _time).SecondsLeft()!.Value, 3.9 * 3600, 4.1 * 3600);
         Assert.Empty(CertificateFindings.WhyNotStop([ReportOf("s1", files)], "s2"));
         _time.Advance(TimeSpan.FromHours(5));
         Assert.Equal("certificate-expired", Assert.Single(CertificateFindings.Of([ReportOf("s1", files)])).Kind);
@@ -165,9 +165,9 @@ public sealed class TlsFilesTests : IDisposable
         );
 
         using var none = Open(new());
-        Assert.Null(new CertificateWatch(none, null, _time).Report());
+        Assert.Null(new CertificateMonitor(none, null, _time).Report());
         Assert.True(
-            new CertificateWatch(none, () => Root.Issue("silo", TimeSpan.FromHours(-1)).Certificate, _time)
+            new CertificateMonitor(none, () => Root.Issue("silo", TimeSpan.FromHours(-1)).Certificate, _time)
                 .Report()!
                 .IsExpired
         );
@@ -251,7 +251,7 @@ public sealed class TlsFilesTests : IDisposable
     }
 
     private (string, SiloReport?) ReportOf(string silo, TlsFiles files) =>
-        (silo, new() { Facts = new() { Certificate = new CertificateWatch(files, null, _time).Report() } });
+        (silo, new() { Facts = new() { Certificate = new CertificateMonitor(files, null, _time).Report() } });
 
     private void Pass(int readings) => _time.Advance(readings * TlsFiles.Interval);
 

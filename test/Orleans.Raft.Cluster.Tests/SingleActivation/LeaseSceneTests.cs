@@ -388,16 +388,16 @@ public sealed class LeaseSceneTests : IDisposable
 
         public override long GetTimestamp() => Interlocked.Read(ref _skipped);
 
-        public Task<IReadOnlyList<SiloStanding>> ReadAsync(CancellationToken cancellationToken)
+        public Task<IReadOnlyList<MembershipLeaseRow>> ReadAsync(CancellationToken cancellationToken)
         {
             if (Interlocked.Exchange(ref _lost, null) is { } lost)
             {
                 lost.SetResult();
-                return new TaskCompletionSource<IReadOnlyList<SiloStanding>>().Task.WaitAsync(cancellationToken);
+                return new TaskCompletionSource<IReadOnlyList<MembershipLeaseRow>>().Task.WaitAsync(cancellationToken);
             }
 
             return IsShut
-                ? Task.FromException<IReadOnlyList<SiloStanding>>(new TimeoutException("the gate is shut"))
+                ? Task.FromException<IReadOnlyList<MembershipLeaseRow>>(new TimeoutException("the gate is shut"))
                 : Reads!.ReadAsync(cancellationToken);
         }
     }

@@ -10,9 +10,9 @@ internal static class ApplicationSilos
 {
     /// <summary>The environment variables that make a silo take an increment each second.</summary>
     public static Dictionary<string, string> Schedule(RaftBackupDirectory sink) =>
-        Marks
+        RestorePoints
             .Schedule()
-            .Append(new($"{Marks.Section}:Directory", $"{sink}"))
+            .Append(new($"{RestorePoints.Section}:Directory", $"{sink}"))
             .ToDictionary(static one => $"RELEASE_SILO_{one.Key.Replace(":", "__")}", static one => one.Value!);
 
     /// <summary>Sends the next number of a chain, and waits until it has arrived everywhere.</summary>

@@ -88,16 +88,16 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task An_increment_has_the_states_reminders_journals_events_and_pending_events_of_its_mark()
+    public async Task An_increment_has_the_states_reminders_journals_events_and_pending_events_of_its_restore_point()
     {
         using var data = new TemporaryDirectory();
-        var (sink, mark) = (new RaftBackupDirectory(Path.Combine(data.Path, "backups")), "");
+        var (sink, restorePoint) = (new RaftBackupDirectory(Path.Combine(data.Path, "backups")), "");
         await RunAsync(output, data.Path, ["old"], settings: Schedule(sink), use: async silo =>
         {
             await AnswersAsync(silo, "hold", "held", "held");
             await ContinuesAsync(silo, "flowing", 1);
             await AnswersAsync(silo, "upsert-reminder", "removed", "1");
-            await Marks.NextAsync(sink);
+            await RestorePoints.NextAsync(sink);
 
             // Twice as many events as their queue takes, so the rest is pending in the outbox.
             await ContinuesAsync(silo, "flowing", 2);
@@ -109,15 +109,18 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
             await AnswersAsync(silo, "upsert-reminder", "added", "2");
             var removed = await silo.DoAsync("read-reminder", "removed", null, null);
             Assert.Equal("done", (await silo.DoAsync("remove-reminder", "removed", removed.ETag, null)).Outcome);
-            mark = (await Marks.NextAsync(sink)).Name;
+            restorePoint = (await RestorePoints.NextAsync(sink)).Name;
             await AnswersAsync(silo, "chain", "held", "60/0/60/0");
             await AnswersAsync(silo, "send", "held", "61");
-            await Marks.NextAsync(sink);
+            await RestorePoints.NextAsync(sink);
         });
         await RunAsync(output, data.Path, ["restored"], async silo =>
         {
             await AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}");
-            Assert.Equal(new ProviderAnswer("done", null, mark), await silo.DoAsync("restore", mark, null, $"{sink}"));
+            Assert.Equal(
+                new ProviderAnswer("done", null, restorePoint),
+                await silo.DoAsync("restore", restorePoint, null, $"{sink}")
+            );
             await AnswersAsync(silo, "chain", "held", "60/60/60/0");
             await AnswersAsync(silo, "chain", "flowing", "2/2/2/0");
             await AnswersAsync(silo, "read-reminder", "added", "2");

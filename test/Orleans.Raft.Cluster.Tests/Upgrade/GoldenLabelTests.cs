@@ -51,14 +51,14 @@ public sealed class GoldenLabelTests(ITestOutputHelper output) : IDisposable
     public async Task The_lineage_of_a_release_leads_to_the_later_clusters_backup_which_is_restored(string file)
     {
         await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, file), _data.Path);
-        var mark = await Sink.FindBackupAtAsync(new DateTimeOffset(2200, 1, 1, 0, 0, 0, TimeSpan.Zero));
-        Assert.True(mark is { Name: "second", Origin.Mark: "first" }, $"{mark}");
+        var restorePoint = await Sink.FindBackupAtAsync(new DateTimeOffset(2200, 1, 1, 0, 0, 0, TimeSpan.Zero));
+        Assert.True(restorePoint is { Name: "second", Origin.Mark: "first" }, $"{restorePoint}");
         await RunAsync(output, _data.Path, ["restored"], options: "labels", use: async silo =>
         {
             await AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}");
             Assert.Equal(
-                new ProviderAnswer("done", null, mark.Name),
-                await silo.DoAsync("restore", mark.Name, null, $"{Sink}")
+                new ProviderAnswer("done", null, restorePoint.Name),
+                await silo.DoAsync("restore", restorePoint.Name, null, $"{Sink}")
             );
             await AssertLabelsAsync(silo);
         });

@@ -35,13 +35,13 @@ public sealed class GoldenVoucherTests(ITestOutputHelper output) : IDisposable
     {
         await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, file), _data.Path);
         var sink = new RaftBackupDirectory(Path.Combine(_data.Path, "backups"));
-        var mark = await sink.FindBackupAtAsync(new DateTimeOffset(2200, 1, 1, 0, 0, 0, TimeSpan.Zero));
-        Assert.True(mark is { Increment.Number: >= 3, Encryption.Key: "test" }, $"{mark}");
+        var restorePoint = await sink.FindBackupAtAsync(new DateTimeOffset(2200, 1, 1, 0, 0, 0, TimeSpan.Zero));
+        Assert.True(restorePoint is { Increment.Number: >= 3, Encryption.Key: "test" }, $"{restorePoint}");
         await RunAsync(output, _data.Path, ["restored"], options: "vouchers", use: async silo =>
         {
             await AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}");
-            var restored = await silo.DoAsync("restore", mark.Name, null, $"{sink}");
-            Assert.Equal(new ProviderAnswer("done", null, mark.Name), restored);
+            var restored = await silo.DoAsync("restore", restorePoint.Name, null, $"{sink}");
+            Assert.Equal(new ProviderAnswer("done", null, restorePoint.Name), restored);
             await AssertVouchersAsync(silo);
         });
     }

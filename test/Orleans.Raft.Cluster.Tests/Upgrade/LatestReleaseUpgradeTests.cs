@@ -66,7 +66,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
         var (old, current) = (await release.BuildApplicationAsync(), SiloPrograms.Application);
         using var data = new TemporaryDirectory();
         var sink = new RaftBackupDirectory(Path.Combine(data.Path, "backups"));
-        var (sent, issued, edited, held, mark) = (0, 0, 0, "", "");
+        var (sent, issued, edited, held, restorePoint) = (0, 0, 0, "", "");
         await using (var cluster = new ProviderCluster(output, "vouchers", old))
         {
             var silos = cluster.Silos;
@@ -80,7 +80,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
             await cluster.RunAsync(stateClients: 1, reminderClients: 1, async () =>
             {
                 await AnswersAsync(silos[0], "level", "-", $"{release.FeatureLevel}");
-                var first = await Marks.NextAsync(sink);
+                var first = await RestorePoints.NextAsync(sink);
                 (sent, issued, edited, held) = await UpgradeUnderLoadAsync(cluster, sink, release, old, current);
 
                 // The next number may have been taken without an answer.
@@ -88,16 +88,19 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
                 await AnswersAsync(silos[0], "issue", "owner", $"{++issued}");
                 await AnswersAsync(silos[0], "edit", "ledger", $"{++edited}");
                 await HasVouchersAsync(silos[0], issued);
-                var last = await Marks.NextAsync(sink);
+                var last = await RestorePoints.NextAsync(sink);
                 Assert.Equal(first.Increment!.Base, last.Increment!.Base);
-                mark = last.Name;
+                restorePoint = last.Name;
             });
         }
 
         await RunAsync(output, data.Path, ["restored"], options: "vouchers", use: async silo =>
         {
             await AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}");
-            Assert.Equal(new ProviderAnswer("done", null, mark), await silo.DoAsync("restore", mark, null, $"{sink}"));
+            Assert.Equal(
+                new ProviderAnswer("done", null, restorePoint),
+                await silo.DoAsync("restore", restorePoint, null, $"{sink}")
+            );
             await HasVouchersAsync(silo, issued);
             await AnswersAsync(silo, "read", "ledger/large", $"{edited}");
             await ContinuesAsync(silo, "chain", sent + 1);
@@ -138,7 +141,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
         {
             await AdvancesAsync();
             await RollAsync(current, 0, 1, 2);
-            held = (await Marks.NextAsync(sink)).Name;
+            held = (await RestorePoints.NextAsync(sink)).Name;
             await RollAsync(old, 0, 1, 2);
             await RollAsync(current, 0, 1);
 

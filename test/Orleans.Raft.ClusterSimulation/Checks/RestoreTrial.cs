@@ -1,5 +1,5 @@
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Storage;
 
 namespace Orleans.Raft.ClusterSimulation;
@@ -30,7 +30,7 @@ internal sealed class RestoreTrial(SimCluster cluster, RaftBackup backup, List<R
     }
 
     private static RestoreStage? StageOn(SimSilo silo) =>
-        silo.Services.GetRequiredService<BackupLedger>().Known.Restore?.Stage;
+        silo.Services.GetRequiredService<BackupMetadataStore>().Known.Restore?.Stage;
 
     // An operator repeats a restore that a crash has interrupted.
     private Task RestoreAsync() =>
@@ -100,7 +100,7 @@ internal sealed class RestoreTrial(SimCluster cluster, RaftBackup backup, List<R
             _world.Count(RarePaths.StrayImported);
             RaftStateRecord[] stray =
             [
-                new(note.GrainId, note.StateName, note.Mark, _world.Random.Pick(notes)!.Payload),
+                new(note.GrainId, note.StateName, note.SerializerId, _world.Random.Pick(notes)!.Payload),
             ];
             await Outcomes.OfAsync(
                 silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage)

@@ -25,7 +25,7 @@ internal sealed class Restores
         foreach (var (place, (name, files, moment)) in _complete.OrderBy(_ => _world.Random.Next()).Index())
         {
             var backup = await files.CheckAsync(name, _source.Mix.GetKeys(), progress: null, default);
-            var notes = await ReadNotesAsync(backup, files);
+            var notes = await ReadMetadataAsync(backup, files);
             CheckLevel(backup);
             workloads.OfType<StateWorkload>().Single().CheckBackup(notes, moment);
             if (place > 0)
@@ -45,7 +45,7 @@ internal sealed class Restores
             };
             _world.Tell($"the backup {name} is restored into {silos} new silos");
             var cluster = new SimCluster(_world, mix, files, prefix: "r");
-            var rows = new RowWatch(cluster);
+            var rows = new RowMonitor(cluster);
             await new RestoreTrial(cluster, backup, notes).RunAsync();
             foreach (var workload in workloads)
             {
@@ -58,7 +58,7 @@ internal sealed class Restores
         }
     }
 
-    private async Task<List<RaftStateRecord>> ReadNotesAsync(RaftBackup backup, SimSink files)
+    private async Task<List<RaftStateRecord>> ReadMetadataAsync(RaftBackup backup, SimSink files)
     {
         var part = backup.Parts.Single(static one => one.Name == SiloServices.Storage);
         var chain = await BackupChain.ReadAsync(files, backup.Name, keys: null, progress: null, default);
@@ -109,7 +109,7 @@ internal sealed class Restores
             .Sink.ManifestOf(backup, BackupManifest.Complete)
             .Parts.Any(part => !_source.Sink.Has(backup, part.File));
 
-    // RetentionWatch judges whether another silo may delete a backup. Its writer may still store the manifest then.
+    // RetentionMonitor judges whether another silo may delete a backup. Its writer may still store the manifest then.
     private void OnDeleted(string backup, string file)
     {
         if (_begun.GetValueOrDefault(backup).Writer != _world.Running)

@@ -2,7 +2,7 @@ using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>Before a family writes an increment, lets it write a full backup from the same views, for <see cref="IncrementWatch"/>.</summary>
+/// <summary>Before a family writes an increment, lets it write a full backup from the same views, for <see cref="IncrementMonitor"/>.</summary>
 internal sealed class TwinFamily(IBackupFamily family, SimSilo silo) : IBackupFamily
 {
     public string Name => family.Name;
@@ -24,7 +24,7 @@ internal sealed class TwinFamily(IBackupFamily family, SimSilo silo) : IBackupFa
 
     public async Task<(long Records, int Largest)> WriteAsync(
         Stream destination,
-        IReadOnlyList<MarkedGroup> groups,
+        IReadOnlyList<BarrierView> groups,
         Action<int, double> onProgress,
         CancellationToken cancellationToken
     )
@@ -35,10 +35,10 @@ internal sealed class TwinFamily(IBackupFamily family, SimSilo silo) : IBackupFa
         }
 
         using var whole = new MemoryStream();
-        var views = new BackupGroups(silo.Services.GetRequiredService<BackupSilo>());
+        var views = new BackupGroups(silo.Services.GetRequiredService<BackupContext>());
         await family.WriteAsync(
             whole,
-            [.. groups.Select(one => views.Open(one.Id, one.Mark))],
+            [.. groups.Select(one => views.Open(one.Id, one.BarrierId))],
             static (_, _) => { },
             cancellationToken
         );

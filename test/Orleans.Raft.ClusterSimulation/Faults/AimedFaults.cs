@@ -6,7 +6,7 @@ namespace Orleans.Raft.ClusterSimulation;
 /// Holds up a split or a backup between two of its steps, until something has happened that it does not expect. Faults
 /// at random times would hardly ever begin and end at two such points.
 /// </summary>
-internal sealed class AimedFaults(SimCluster cluster, Load load, RowWatch rows)
+internal sealed class AimedFaults(SimCluster cluster, Load load, RowMonitor rows)
 {
     // Bounds the cost of a run with many backups.
     private const int MostSplits = 3;
@@ -119,7 +119,7 @@ internal sealed class AimedFaults(SimCluster cluster, Load load, RowWatch rows)
     {
         if (access is SinkAccess.List && IsDue && _world.Random.Percent(50))
         {
-            Begin(RarePaths.ClaimLost, () => Outcomes.OfAsync(cluster.CallAsync(TakeClaimAwayAsync)));
+            Begin(RarePaths.LeaseLost, () => Outcomes.OfAsync(cluster.CallAsync(TakeLeaseAwayAsync)));
             await _world.Outside.CallAsync(() => AwaitAsync(_backupBegun.Task));
         }
         else if (access is SinkAccess.Write && file != BackupManifest.Incomplete)
@@ -150,16 +150,16 @@ internal sealed class AimedFaults(SimCluster cluster, Load load, RowWatch rows)
     }
 
     // Stands for a silo that is declared dead and does not learn of it: the others find that the claim is not being run.
-    private Task TakeClaimAwayAsync(SimSilo silo)
+    private Task TakeLeaseAwayAsync(SimSilo silo)
     {
-        var ledger = silo.Services.GetRequiredService<BackupLedger>();
-        var (claim, run) = (ledger.Known.Claim, _world.Running.NewGuid());
+        var ledger = silo.Services.GetRequiredService<BackupMetadataStore>();
+        var (lease, run) = (ledger.Known.Lease, _world.Running.NewGuid());
         return ledger.ChangeAsync(
             notes =>
-                claim is { Ended: null } && notes.Claim == claim
+                lease is { Ended: null } && notes.Lease == lease
                     ? notes with
                     {
-                        Claim = claim with { Run = run },
+                        Lease = lease with { Run = run },
                     }
                     : notes,
             default

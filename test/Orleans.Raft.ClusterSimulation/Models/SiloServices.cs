@@ -106,7 +106,7 @@ internal static class SiloServices
             : service.ImplementationType ?? service.ImplementationFactory?.Method.DeclaringType;
         return origin?.Assembly.FullName!.StartsWith("Orleans.Raft", StringComparison.Ordinal) is true
             && origin.DeclaringType != typeof(PortGuardExtensions)
-            && origin != typeof(OrleansCheck);
+            && origin != typeof(OrleansInternalsCheck);
     }
 
     // A restore asks Orleans to deactivate all grains. No simulated grain is active at that time.

@@ -46,7 +46,7 @@ internal sealed class SimActivation : IStorage<Account>, IOutboxState
             SiloServices.Serializer,
             static () => { }
         );
-        Persistent = new WatchedState<Account>(this, () => _staged);
+        Persistent = new OutboxStateWrapper<Account>(this, () => _staged);
     }
 
     public SimSilo Silo { get; }

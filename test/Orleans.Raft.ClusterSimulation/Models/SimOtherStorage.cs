@@ -104,7 +104,7 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
             throw new SinkException();
         }
 
-        if (FailingWrites > 0 && key.Name != OtherStorage.MarkerName)
+        if (FailingWrites > 0 && key.Name != NonRaftStorage.MarkerName)
         {
             FailingWrites--;
             throw new SinkException();
@@ -146,7 +146,7 @@ internal sealed class SimOtherStorage(World world, bool deletesOnClear) : IGrain
                 isWrite && random.Percent(LatePercent)
                     ? random.Between(Millis(500), Seconds(8))
                     : random.Between(Millis(0.2), Millis(4));
-            if (name != OtherStorage.MarkerName)
+            if (name != NonRaftStorage.MarkerName)
             {
                 (delay, NextDelay) = isWrite ? (NextDelay ?? WriteDelay ?? delay, null) : (delay, NextDelay);
                 (delay, NextReadDelay) = isWrite ? (delay, NextReadDelay) : (NextReadDelay ?? delay, null);

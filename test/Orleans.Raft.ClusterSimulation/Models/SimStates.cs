@@ -1,7 +1,12 @@
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>An open state store. Writes are visible before they are durable, and may have to wait for the disk.</summary>
-internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, ISizedStates, IStateDebt, IJointViews
+internal sealed class SimStates(SimMachine machine)
+    : IStateStore,
+        IColdRows,
+        ISizedStateStore,
+        IStateStoreBacklog,
+        IMultiViewStore
 {
     private const long VolumeBytes = 100L << 30;
 
@@ -37,7 +42,7 @@ internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, IS
     public int RowsPerRead => 2;
 
     // Small, so that heads push each other out.
-    public HeadTable? Heads => machine.Mix.ExceedsCache ? field ??= new HeadTable(capacity: 32) : null;
+    public RowPrefixCache? Heads => machine.Mix.ExceedsCache ? field ??= new RowPrefixCache(capacity: 32) : null;
 
     public AppliedState GetApplied(long generation) => _rows.GetApplied(generation);
 

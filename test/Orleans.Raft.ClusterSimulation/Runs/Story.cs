@@ -14,9 +14,9 @@ internal sealed class Story
 
     private readonly World _world;
     private readonly SimCluster _cluster;
-    private readonly RowWatch _rows;
-    private readonly RetentionWatch _retention;
-    private readonly ServiceWatch _service;
+    private readonly RowMonitor _rows;
+    private readonly RetentionMonitor _retention;
+    private readonly ServiceMonitor _service;
     private Load? _load;
     private TimeSpan? _faultsEnded;
 
@@ -32,15 +32,15 @@ internal sealed class Story
             $"{mix}, states {StateWorkload.Name} in {SiloServices.Storage}, with 1/{world.LimitDivisor} of the limits"
         );
         (_world, _cluster) = (world, new SimCluster(world, mix, new SimSink(world)));
-        (_rows, _retention) = (new RowWatch(_cluster), new RetentionWatch(_cluster));
-        (Increments, _service) = (new IncrementWatch(_cluster), new ServiceWatch(_cluster));
+        (_rows, _retention) = (new RowMonitor(_cluster), new RetentionMonitor(_cluster));
+        (Increments, _service) = (new IncrementMonitor(_cluster), new ServiceMonitor(_cluster));
         _rows.SplitStep += OnSplitStep;
         _cluster.Asked += request => (request.Barrier is null ? null : _load)?.OnStep();
     }
 
     public SimCluster Cluster => _cluster;
 
-    public IncrementWatch Increments { get; }
+    public IncrementMonitor Increments { get; }
 
     private bool CatalogSurvivesTwoLosses =>
         _cluster.Catalog!.PlacementOf(CatalogGroups.MetaId)!.Staying().Count() >= 5;
@@ -60,9 +60,9 @@ internal sealed class Story
                 ? null
                 : "it has no groups"
         );
-        _world.Spawn(new PlanWatch(_cluster).RunAsync);
+        _world.Spawn(new PlanMonitor(_cluster).RunAsync);
         _world.Spawn(_service.RunAsync);
-        _world.Spawn(new VerdictWatch(_cluster, _service).RunAsync);
+        _world.Spawn(new HealthMonitor(_cluster, _service).RunAsync);
         await (_cluster.Mix.Has(Work.ScheduledBackups) ? _retention.AddForeignBackupAsync() : Task.CompletedTask);
         if (_cluster.Mix is { Founders: >= 5, FirstLevel: FeatureLevels.Known } && _cluster.Mix.Has(Fault.LostMajority))
         {
@@ -72,7 +72,7 @@ internal sealed class Story
         var (restores, workloads) = (new Restores(_cluster), StartCallers(round: "", isStrict: true));
         var writer = new SoleWriter(_cluster, _load!);
         writer.Start();
-        new SplitWatch(_cluster).Start();
+        new SplitMonitor(_cluster).Start();
         await faults(_load!);
         while (_cluster.Present.Any(static machine => machine.FeatureLevel < FeatureLevels.Known))
         {

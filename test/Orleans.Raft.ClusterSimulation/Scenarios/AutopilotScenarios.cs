@@ -1,6 +1,6 @@
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>Situations in which the autopilot must hold back. <see cref="PlanWatch"/> judges the steps that it takes.</summary>
+/// <summary>Situations in which the autopilot must hold back. <see cref="PlanMonitor"/> judges the steps that it takes.</summary>
 internal static class AutopilotScenarios
 {
     private static readonly Mix Quiet = new() { CallPause = Seconds(30), SettleTime = TimeSpan.Zero };

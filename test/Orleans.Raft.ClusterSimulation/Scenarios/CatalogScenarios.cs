@@ -14,16 +14,16 @@ internal static class CatalogScenarios
         await Health.AwaitAsync(cluster);
         var leader = cluster.LeaderOf(CatalogGroups.MetaId)!;
         var (slow, hasPlanned) = (cluster.Active.First(one => one != leader), false);
-        var delayed = NoteDamageAsync(slow, "first", () =>
+        var delayed = RecordDamageAsync(slow, "first", () =>
         {
             cluster.Network.Cuts.AddRange(hasPlanned ? [] : [(from, _) => from == slow.Machine]);
             hasPlanned = true;
         });
         await world.UntilAsync("no change is planned", Seconds(10), () => hasPlanned ? null : "none is");
-        await NoteDamageAsync(leader, "second", static () => { });
+        await RecordDamageAsync(leader, "second", static () => { });
         cluster.Network.Cuts.Clear();
         await delayed;
-        Assert.Equal("second first", BackupNotes.Parse(cluster.Catalog!.BackupNotes).Damaged);
+        Assert.Equal("second first", BackupMetadata.Parse(cluster.Catalog!.BackupMetadata).Damaged);
         cluster.Destroy();
     }
 
@@ -58,10 +58,10 @@ internal static class CatalogScenarios
         cluster.Destroy();
     }
 
-    private static Task NoteDamageAsync(SimSilo silo, string backup, Action onPlanned) =>
+    private static Task RecordDamageAsync(SimSilo silo, string backup, Action onPlanned) =>
         silo.Process.CallAsync(() =>
             silo
-                .Services.GetRequiredService<BackupLedger>()
+                .Services.GetRequiredService<BackupMetadataStore>()
                 .ChangeAsync(
                     notes =>
                     {

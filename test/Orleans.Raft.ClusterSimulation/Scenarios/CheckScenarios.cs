@@ -17,7 +17,7 @@ internal static class CheckScenarios
         await planner.Process.CallAsync(() => planner.Local.Opened.Survey.JudgeAfterRoundAsync(default));
 
         // The samples are so far apart that the death and the step both fall between the first two.
-        var watch = new PlanWatch(cluster) { Interval = Seconds(3) };
+        var watch = new PlanMonitor(cluster) { Interval = Seconds(3) };
         world.Spawn(watch.RunAsync);
         var second = world.Outside.Clock.GetUtcNow() + watch.Interval;
         await world.WaitAsync(Millis(1));

@@ -201,7 +201,7 @@ internal static class FeatureScenarios
             await Health.AwaitAsync(story.Cluster);
             var marks = new HashSet<Guid>();
             story.Cluster.Asked += request =>
-                marks.UnionWith(request.Barrier is { } step ? [step.Mark.ToIdentity()] : []);
+                marks.UnionWith(request.Barrier is { } step ? [step.BarrierId.ToIdentity()] : []);
             for (var count = 0; count < Backups; count++)
             {
                 await new Operator(story.Cluster).Begin(Fault.Backup);

@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>Increments of backups. <see cref="IncrementWatch"/> compares each with a full backup at its mark.</summary>
+/// <summary>Increments of backups. <see cref="IncrementMonitor"/> compares each with a full backup at its mark.</summary>
 internal static class IncrementScenarios
 {
     private const Work Incremental = Work.ScheduledBackups | Work.Increments;
@@ -45,7 +45,7 @@ internal static class IncrementScenarios
         ).RunAsync();
 
     [Scenario(Seeds = 1)]
-    public static async Task A_chain_is_kept_until_its_last_mark_is_too_old(World world)
+    public static async Task A_chain_is_kept_until_its_last_restore_point_is_too_old(World world)
     {
         var mix = new Mix
         {
@@ -64,7 +64,7 @@ internal static class IncrementScenarios
     public static async Task The_writer_of_an_increment_crashes_at_each_step(World world)
     {
         using var silos = await StartAsync(world);
-        var (watch, sink) = (new IncrementWatch(silos.Cluster), silos.Cluster.Sink);
+        var (watch, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
         await watch.NextAsync();
 
         // An increment of one family takes fewer accesses than this, so the last crashes hit the next one.
@@ -96,7 +96,7 @@ internal static class IncrementScenarios
     public static async Task An_increment_that_was_listed_stays_when_its_writer_stops(World world)
     {
         using var silos = await StartAsync(world);
-        var (watch, sink) = (new IncrementWatch(silos.Cluster), silos.Cluster.Sink);
+        var (watch, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
         await watch.NextAsync();
         var (listed, stopping) = ("", default(Task));
         sink.Delay = (access, _) => world.WaitAsync(Seconds(access is SinkAccess.Delete ? 1 : 0));
@@ -120,7 +120,7 @@ internal static class IncrementScenarios
         using var silos = await StartAsync(world, interval: Seconds(90), more: static orleans =>
             orleans.ConfigureRaftBackups(static backups => backups.RetryTimeout = Seconds(10))
         );
-        var (watch, sink) = (new IncrementWatch(silos.Cluster), silos.Cluster.Sink);
+        var (watch, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
         await watch.NextAsync();
         var (run, writer) = (Guid.Empty, default(SimSilo));
         sink.Hold = (name, file) =>
@@ -137,7 +137,7 @@ internal static class IncrementScenarios
             return new TaskCompletionSource().Task;
         };
         await silos.UntilAsync(() => writer is not null);
-        await silos.UntilAsync(() => !writer!.Services.GetRequiredService<BackupSilo>().Runs.ContainsKey(run));
+        await silos.UntilAsync(() => !writer!.Services.GetRequiredService<BackupContext>().Runs.ContainsKey(run));
         await watch.NextAsync();
         await watch.CompareAsync();
     }
@@ -147,7 +147,7 @@ internal static class IncrementScenarios
     {
         const int Changed = 1500;
         using var silos = await StartAsync(world, groups: 1);
-        var (watch, sink) = (new IncrementWatch(silos.Cluster), silos.Cluster.Sink);
+        var (watch, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
         await silos.WriteAllAsync(0, Changed + 100, "first");
         await watch.NextAsync();
         await watch.NextAsync();
@@ -155,7 +155,7 @@ internal static class IncrementScenarios
         // The increment is held up before its mark, so its rounds have more notes than a page or a sweep takes.
         var hold = new TaskCompletionSource();
         sink.Delay = (_, _) => hold.Task;
-        await silos.UntilAsync(() => watch.Chain.Claim is { Ended: null });
+        await silos.UntilAsync(() => watch.Chain.Lease is { Ended: null });
         var before = watch.Chain.Last!;
         await silos.WriteAllAsync(0, Changed, "second");
         await silos.WriteAllAsync(0, Changed, new string('3', 500));
@@ -171,7 +171,7 @@ internal static class IncrementScenarios
     public static async Task A_sink_that_stays_down_costs_no_write_and_no_more_space(World world)
     {
         using var silos = await StartAsync(world, interval: Seconds(30));
-        var watch = new IncrementWatch(silos.Cluster);
+        var watch = new IncrementMonitor(silos.Cluster);
         var before = await watch.NextAsync();
         await silos.UntilCheckAsync(0, "raft-backup", HealthStatus.Healthy);
 
@@ -188,7 +188,7 @@ internal static class IncrementScenarios
             static one => one is [1]
         );
         Assert.NotEqual(0, watch.CountNotes());
-        await silos.UntilAsync(() => !watch.Chain.IsNoting && watch.CountNotes() == 0);
+        await silos.UntilAsync(() => !watch.Chain.IsRecording && watch.CountNotes() == 0);
         await silos.WriteAllAsync(1, 40, "not noted");
         Assert.Equal(0, watch.CountNotes());
 
@@ -207,7 +207,7 @@ internal static class IncrementScenarios
             orleans.AddRaft(static raft => raft.InitialSilos = Scene.Names(5));
             _ = hasMore ? orleans.UseRaftReminderService(static reminders => reminders.Groups = 1) : null;
         });
-        var (watch, cluster) = (new IncrementWatch(silos.Cluster), silos.Cluster);
+        var (watch, cluster) = (new IncrementMonitor(silos.Cluster), silos.Cluster);
         await silos.WriteAllAsync(0, 20, "first");
         var link = await watch.NextAsync();
 
@@ -225,7 +225,7 @@ internal static class IncrementScenarios
 
         // The new provider's groups know themselves that they lack the chain's earlier rounds.
         await silos.UntilAsync(
-            () => Task.FromResult(watch.Chain.Claim?.Failure ?? ""),
+            () => Task.FromResult(watch.Chain.Lease?.Failure ?? ""),
             static failure => failure.Contains("has not noted all changes", StringComparison.Ordinal)
         );
         await RequireNewChainAsync();
@@ -248,7 +248,7 @@ internal static class IncrementScenarios
     public static async Task Increments_continue_during_a_full_backup_and_then_build_on_it(World world)
     {
         using var silos = await StartAsync(world, interval: Seconds(40));
-        var (watch, sink) = (new IncrementWatch(silos.Cluster), silos.Cluster.Sink);
+        var (watch, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
         var first = await watch.NextAsync();
 
         // The next full backup has its mark and its file, and is slow to write its manifest.
@@ -276,10 +276,12 @@ internal static class IncrementScenarios
     }
 
     [Scenario(Seeds = 1)]
-    public static async Task A_split_moves_the_notes_of_writes_and_deletions_that_are_not_saved_yet(World world)
+    public static async Task A_split_moves_the_change_records_of_writes_and_deletions_that_are_not_saved_yet(
+        World world
+    )
     {
         using var silos = await StartAsync(world, groups: 1);
-        var (watch, cluster) = (new IncrementWatch(silos.Cluster), silos.Cluster);
+        var (watch, cluster) = (new IncrementMonitor(silos.Cluster), silos.Cluster);
         await silos.WriteAllAsync(0, 40, "first");
         var before = await watch.NextAsync();
 

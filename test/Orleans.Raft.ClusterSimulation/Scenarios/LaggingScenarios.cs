@@ -125,7 +125,7 @@ internal static class LaggingScenarios
 
     // docs/internals/safety.md#renewal
     [Scenario(Seeds = 1)]
-    public static async Task A_damaged_directory_stays_while_a_marked_replica_does_not_know_its_mark(World world)
+    public static async Task A_damaged_directory_stays_while_a_marked_replica_does_not_know_its_damage_flag(World world)
     {
         var mix = Steady with { AuditInterval = Seconds(10), SettleTime = Seconds(600) };
         var cluster = new SimCluster(world, mix, new SimSink(world));

@@ -55,7 +55,7 @@ internal static class LargeRestoreScenarios
         var files = await BackUpAsync(world);
         using var silos = await StartAsync(world, count: 3);
         await InterruptAsync(silos, files);
-        var noted = BackupPlace.NotesOf(silos).Restore!.Checkpoint!.Records;
+        var noted = BackupPlace.MetadataOf(silos).Restore!.Checkpoint!.Records;
         var (first, hasEstimate) = (0L, false);
         var restore = RestoreAsync(silos, 2, files, report =>
         {
@@ -85,7 +85,7 @@ internal static class LargeRestoreScenarios
         await InterruptAsync(silos, files);
 
         // Stands for a recovery that has lost records.
-        var ledger = silos[0].Services.GetRequiredService<BackupLedger>();
+        var ledger = silos[0].Services.GetRequiredService<BackupMetadataStore>();
         await silos[0]
             .Process.CallAsync(() =>
                 ledger.ChangeAsync(

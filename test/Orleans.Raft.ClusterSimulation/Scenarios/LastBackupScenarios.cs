@@ -38,12 +38,12 @@ internal static class LastBackupScenarios
         {
             sink[name, Part] = [.. sink[name, Part], 0];
             await RefusedAsync<InvalidDataException>(VerifyAsync(name), "damaged");
-            Assert.Equal(next, service.Silo.Ledger.Known.LastGood?.Name);
+            Assert.Equal(next, service.Silo.MetadataStore.Known.LastGood?.Name);
         }
 
         sink["older", Part] = whole;
         await VerifyAsync("older");
-        Assert.Equal("older", service.Silo.Ledger.Known.LastGood?.Name);
+        Assert.Equal("older", service.Silo.MetadataStore.Known.LastGood?.Name);
 
         Task VerifyAsync(string name) => process.CallAsync(() => service.VerifyAsync(name, null, null, default));
     }

@@ -82,8 +82,8 @@ internal static class MoveMistakeScenarios
         await Health.AwaitAsync(moving.Cluster);
 
         moving.Other.Delete(
-            OtherStorage.MarkerName,
-            GrainId.Create(OtherStorage.MarkerName, $"of-{SiloServices.Storage}")
+            NonRaftStorage.MarkerName,
+            GrainId.Create(NonRaftStorage.MarkerName, $"of-{SiloServices.Storage}")
         );
         await moving.AwaitFindingAsync("may have lost writes");
         await ReadAsync(grains);

@@ -62,7 +62,7 @@ internal static class OutboxScenarios
     public static async Task Both_halves_of_a_split_relay_their_events_of_one_run(World world)
     {
         var cluster = new SimCluster(world, Alone, new SimSink(world));
-        var rows = new RowWatch(cluster);
+        var rows = new RowMonitor(cluster);
         var paid = await FillAsync(cluster, payments: 200, bytes: 0);
         await SplitAndDrainAsync(cluster, rows, paid);
     }
@@ -110,7 +110,7 @@ internal static class OutboxScenarios
         await world.WaitAsync(Seconds(20));
         Assert.Equal(0, routed);
 
-        silo.Services.GetRequiredService<BackupSilo>().Runs.Clear();
+        silo.Services.GetRequiredService<BackupContext>().Runs.Clear();
         await world.UntilAsync("the relay does not go on", Seconds(30), () => routed > 0 ? null : "it reads no event");
         cluster.Destroy();
     }
@@ -123,7 +123,7 @@ internal static class OutboxScenarios
         source.Destroy();
 
         var restored = new SimCluster(source.World, mix with { WaitsForRestore = true }, source.Sink, prefix: "r");
-        var rows = new RowWatch(restored);
+        var rows = new RowMonitor(restored);
         await new RestoreTrial(restored, backup, notes: []).RunAsync();
         await SplitAndDrainAsync(restored, rows, paid);
     }
@@ -144,7 +144,7 @@ internal static class OutboxScenarios
     }
 
     // The subscriber passes each payment on to its own stream, until it has no hops left.
-    private static async Task SplitAndDrainAsync(SimCluster cluster, RowWatch rows, List<int> paid)
+    private static async Task SplitAndDrainAsync(SimCluster cluster, RowMonitor rows, List<int> paid)
     {
         await new Operator(cluster).Begin(Fault.Split, new RaftGroupId(SiloServices.Storage, 0));
         await Health.AwaitAsync(cluster);
@@ -177,7 +177,7 @@ internal static class OutboxScenarios
                 {
                     if (isDelivery)
                     {
-                        DeliveryMark.Set();
+                        DeliveryContext.Set();
                     }
 
                     return account.Outbox.WriteAsync([RaftOutboxEvent.Create(Payments, payment)]);

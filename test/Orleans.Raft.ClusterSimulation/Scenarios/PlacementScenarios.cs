@@ -81,7 +81,7 @@ internal static class PlacementScenarios
         await silos.StartAsync(0, 1, 2);
         await silos.BecomeWholeAsync();
         silos.Cluster.Machines[2].HoldsReplicas = false;
-        await silos.UntilAsync(() => silos.Cluster.Catalog!.BindingOf("s3")!.Claim is HolderClaim.Declines);
+        await silos.UntilAsync(() => silos.Cluster.Catalog!.BindingOf("s3")!.HolderSetting is HolderSetting.Declines);
 
         var refusal = await Assert.ThrowsAnyAsync<RaftException>(() =>
             silos.Management(0).RemoveReplicaAsync(Family, 0, "s2")

@@ -177,7 +177,7 @@ internal static class PurgeScenarios
             .Where(static replica => replica.Group.Name == SiloServices.Storage)
             .SelectMany(static replica => replica.Rows?.Scan(default, default) ?? [])
             .Count(static row =>
-                row.Key[0] == StoredTags.StateRows.PurgeNote
+                row.Key[0] == StoredTags.StateRows.PurgeState
                 || (RecordRow.IsRecord(row.Key) && !RecordRow.Decode(row.Value).Exists)
             );
 

@@ -96,7 +96,7 @@ internal static class QueryScenarios
         var cluster = await StartAsync(world, silos: 4, groups: 1);
         var (reader, spare) = FindFollowerAndSpare(cluster);
         var (reads, replica) = (
-            new Hosting.JointReads(reader.Services.GetRequiredService<IFeatureHost>()),
+            new Hosting.MultiGroupReads(reader.Services.GetRequiredService<IFeatureHost>()),
             reader.Local.Opened.Groups.ReplicaOf(OnlyGroup)!
         );
         var (seen, answers) = (new HashSet<string>(), new List<Task<string?[]>>());

@@ -4,7 +4,7 @@ using Orleans.Configuration;
 using Orleans.Journaling;
 using Orleans.Raft.Journaling;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Streams;
 using Xunit;
 
@@ -163,7 +163,7 @@ internal static class RestoreScenarios
             // The run is overtaken after its preparation and its only chunk were approved.
             Task RestoreAsync() =>
                 silo
-                    .Services.GetRequiredService<BackupSilo>()
+                    .Services.GetRequiredService<BackupContext>()
                     .Families.First(static one => one.Name == SiloServices.Storage)
                     .RestoreAsync(
                         saved.ToAsyncEnumerable(),
@@ -187,7 +187,7 @@ internal static class RestoreScenarios
     }
 
     [Scenario(Seeds = 1)]
-    public static async Task A_backup_that_began_before_a_restore_takes_no_mark_during_it(World world)
+    public static async Task A_backup_that_began_before_a_restore_takes_no_barrier_entry_during_it(World world)
     {
         var files = await BackUpAsync(world);
         using var silos = await StartAsync(world, count: 1);
@@ -266,24 +266,26 @@ internal static class RestoreScenarios
     }
 
     /// <summary>Stores only the note of a restore, which lasts until the silo forgets its run.</summary>
-    public static async Task<RestoreNote> BeginRestoreAsync(World world, SimSilo silo)
+    public static async Task<RestoreStatus> BeginRestoreAsync(World world, SimSilo silo)
     {
         var (id, run) = (world.Running.NewGuid(), world.Running.NewGuid());
-        var note = new RestoreNote(id, Backup, silo.Name, run, RestoreStage.Closing, "", Before: null);
+        var note = new RestoreStatus(id, Backup, silo.Name, run, RestoreStage.Closing, "", Before: null);
         RunsOf(silo)[note.Run] = note.Backup;
         await StoreAsync(silo, note);
         return note;
     }
 
-    private static Task StoreAsync(SimSilo silo, RestoreNote note) =>
+    private static Task StoreAsync(SimSilo silo, RestoreStatus note) =>
         silo.Process.CallAsync(() => LedgerOf(silo).ChangeAsync(notes => notes with { Restore = note }, default));
 
-    private static RestoreNote? NoteOf(Scene silos) => BackupNotes.Parse(silos.Cluster.Catalog!.BackupNotes).Restore;
+    private static RestoreStatus? NoteOf(Scene silos) =>
+        BackupMetadata.Parse(silos.Cluster.Catalog!.BackupMetadata).Restore;
 
-    private static BackupLedger LedgerOf(SimSilo silo) => silo.Services.GetRequiredService<BackupLedger>();
+    private static BackupMetadataStore LedgerOf(SimSilo silo) =>
+        silo.Services.GetRequiredService<BackupMetadataStore>();
 
     private static ConcurrentDictionary<Guid, Guid> RunsOf(SimSilo silo) =>
-        silo.Services.GetRequiredService<BackupSilo>().Runs;
+        silo.Services.GetRequiredService<BackupContext>().Runs;
 
     private static (SimSilo Leader, SimSilo Follower) LeaderAndFollowerOfCatalog(Scene silos)
     {

@@ -40,7 +40,7 @@ internal static class ScaleScenarios
         var isForward = false;
         cluster.Asked += request => isForward = request.Forward is not null;
 
-        Assert.Empty(Diagnosis.Of(Situation.Of(await CheckAsync(static (_, _) => false), null, [])));
+        Assert.Empty(Diagnosis.Of(HealthInput.Of(await CheckAsync(static (_, _) => false), null, [])));
         Assert.Equal(0, asked);
 
         // Membership declares no silo dead.
@@ -59,7 +59,7 @@ internal static class ScaleScenarios
         Assert.Equal([failing[0].Name], Unavailable(await HealthAsync()));
 
         // Begins a rest in a sound cluster, and returns what a health check finds during a partition.
-        async Task<CopyFindings> CheckAsync(Func<SimMachine, SimMachine, bool> cut)
+        async Task<ReplicaFindings> CheckAsync(Func<SimMachine, SimMachine, bool> cut)
         {
             cluster.Network.Cuts.Clear();
             await world.WaitAsync(Seconds(2));
@@ -72,10 +72,10 @@ internal static class ScaleScenarios
             return await HealthAsync();
         }
 
-        async Task<CopyFindings> HealthAsync() =>
+        async Task<ReplicaFindings> HealthAsync() =>
             (await resting.Process.CallAsync(() => resting.Local.GetHealthWithClusterAsync(default))).Cluster;
 
-        static IEnumerable<string> Unavailable(CopyFindings findings) =>
+        static IEnumerable<string> Unavailable(ReplicaFindings findings) =>
             findings.Silos.Keys.Where(silo =>
                 findings.Silos[silo].StartsWith("is unavailable", StringComparison.Ordinal)
             );

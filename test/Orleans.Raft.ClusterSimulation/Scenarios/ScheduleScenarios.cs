@@ -9,22 +9,22 @@ internal static class ScheduleScenarios
     private static readonly TimeSpan Interval = Seconds(20);
 
     [Scenario(Seeds = 1)]
-    public static async Task The_schedule_continues_after_a_clock_was_corrected_during_a_claim(World world)
+    public static async Task The_schedule_continues_after_a_clock_was_corrected_during_a_lease(World world)
     {
         using var silos = await StartAsync(world, count: 1, increments: Seconds(4));
-        var (watch, clock) = (new IncrementWatch(silos.Cluster), silos[0].Process.Clock);
+        var (watch, clock) = (new IncrementMonitor(silos.Cluster), silos[0].Process.Clock);
         await watch.NextAsync();
         await silos.UntilAsync(() =>
-            watch.Chain.Claim is { Ended: not null } && NotesOf(silos).Claim is { Ended: not null }
+            watch.Chain.Lease is { Ended: not null } && MetadataOf(silos).Lease is { Ended: not null }
         );
 
         var (hold, future) = (new TaskCompletionSource(), clock.GetUtcNow().AddHours(1));
         silos.Cluster.Sink.Delay = (_, _) => hold.Task;
         clock.Error = TimeSpan.FromDays(1);
-        await silos.UntilAsync(() => watch.Chain.Claim!.Period > future && NotesOf(silos).Claim!.Period > future);
+        await silos.UntilAsync(() => watch.Chain.Lease!.Period > future && MetadataOf(silos).Lease!.Period > future);
         clock.Error = default;
         hold.SetResult();
-        await silos.UntilAsync(() => watch.Chain.Claim!.Period < future && NotesOf(silos).Claim!.Period < future);
+        await silos.UntilAsync(() => watch.Chain.Lease!.Period < future && MetadataOf(silos).Lease!.Period < future);
         await watch.NextAsync();
     }
 
@@ -47,16 +47,16 @@ internal static class ScheduleScenarios
 
         // The others continue when the silo with that clock is gone.
         silos.Cluster.Sink.Delay = null;
-        await silos.UntilAsync(() => NotesOf(silos) is { LastGood.Silo: "s2", Claim.Ended: not null });
+        await silos.UntilAsync(() => MetadataOf(silos) is { LastGood.Silo: "s2", Lease.Ended: not null });
         await silos.StopAsync(1);
-        await silos.UntilAsync(() => NotesOf(silos).LastGood!.Silo != "s2");
+        await silos.UntilAsync(() => MetadataOf(silos).LastGood!.Silo != "s2");
     }
 
     [Scenario(Seeds = 1)]
     public static async Task Notes_do_not_pile_up_while_only_full_backups_succeed(World world)
     {
         using var silos = await StartAsync(world, count: 1, increments: Seconds(10));
-        var watch = new IncrementWatch(silos.Cluster);
+        var watch = new IncrementMonitor(silos.Cluster);
         silos.Cluster.Sink.Hold = static (name, _) =>
             IncrementName.Parse(name) is null ? Task.CompletedTask : Task.FromException(new SinkException());
         for (var period = 0; period < 8; period++)
@@ -72,20 +72,20 @@ internal static class ScheduleScenarios
     public static async Task A_backup_is_deleted_only_when_the_catalog_names_its_successor(World world)
     {
         using var silos = await StartAsync(world, count: 1);
-        var (first, named) = (NotesOf(silos).LastGood!.Name, default(string));
+        var (first, named) = (MetadataOf(silos).LastGood!.Name, default(string));
         silos.Cluster.Sink.Deleted += (name, file) =>
-            named ??= name == first && file == BackupManifest.Complete ? NotesOf(silos).LastGood!.Name : null;
+            named ??= name == first && file == BackupManifest.Complete ? MetadataOf(silos).LastGood!.Name : null;
         await silos.UntilAsync(() => named is not null);
         Assert.NotEqual(first, named);
     }
 
     [Scenario(Seeds = 1)]
-    public static async Task A_silo_that_has_lost_its_claim_spares_the_increment_that_its_successor_is_writing(
+    public static async Task A_silo_that_has_lost_its_lease_spares_the_increment_that_its_successor_is_writing(
         World world
     )
     {
         using var silos = await StartAsync(world, count: 3, increments: Seconds(4), interval: TimeSpan.FromDays(1));
-        var (watch, sink) = (new IncrementWatch(silos.Cluster), silos.Cluster.Sink);
+        var (watch, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
         await watch.NextAsync();
 
         // An increment fails, so the silo with the next claim looks for its remains. That listing is slow.
@@ -94,13 +94,13 @@ internal static class ScheduleScenarios
         sink.Delay = (access, _) => listing.PassAsync(access is SinkAccess.List);
         await silos.UntilAsync(() => listing.IsReached);
 
-        var (former, lost) = (silos.Cluster[listing.Process!.Name].Silo!, watch.Chain.Claim!.Run);
+        var (former, lost) = (silos.Cluster[listing.Process!.Name].Silo!, watch.Chain.Lease!.Run);
         sink.Hold = (_, file) => writing.PassAsync(file == BackupManifest.Complete);
-        await former.Process.CallAsync(() => TakeClaimAwayAsync(former, world.Running.NewGuid()));
+        await former.Process.CallAsync(() => TakeLeaseAwayAsync(former, world.Running.NewGuid()));
         await silos.UntilAsync(() => writing.IsReached);
 
         var begun = sink.Names.Single(name => sink.Has(name, BackupManifest.Incomplete));
-        var runs = former.Services.GetRequiredService<BackupSilo>().Runs;
+        var runs = former.Services.GetRequiredService<BackupContext>().Runs;
         Assert.True(runs.ContainsKey(lost), "the former silo has given up too early");
         listing.Release();
         await silos.UntilAsync(() => !runs.ContainsKey(lost));
@@ -110,21 +110,22 @@ internal static class ScheduleScenarios
     }
 
     // Stands for a silo that is declared dead and does not learn of it: the others find that the claim is not being run.
-    private static Task TakeClaimAwayAsync(SimSilo silo, Guid run) =>
+    private static Task TakeLeaseAwayAsync(SimSilo silo, Guid run) =>
         silo
-            .Services.GetRequiredService<BackupLedger>()
+            .Services.GetRequiredService<BackupMetadataStore>()
             .ChangeAsync(
                 notes =>
-                    notes.Chain!.Claim is { Ended: null } claim && claim.Silo == silo.Name
+                    notes.Chain!.Lease is { Ended: null } lease && lease.Silo == silo.Name
                         ? notes with
                         {
-                            Chain = notes.Chain with { Claim = claim with { Run = run } },
+                            Chain = notes.Chain with { Lease = lease with { Run = run } },
                         }
                         : notes,
                 default
             );
 
-    private static BackupNotes NotesOf(Scene silos) => BackupNotes.Parse(silos.Cluster.Catalog!.BackupNotes);
+    private static BackupMetadata MetadataOf(Scene silos) =>
+        BackupMetadata.Parse(silos.Cluster.Catalog!.BackupMetadata);
 
     private static async Task<Scene> StartAsync(
         World world,
@@ -142,7 +143,7 @@ internal static class ScheduleScenarios
                 )
         );
         await silos.StartAsync([.. Enumerable.Range(0, count)]);
-        await silos.UntilAsync(() => silos.Cluster.Catalog is not null && NotesOf(silos).LastGood is not null);
+        await silos.UntilAsync(() => silos.Cluster.Catalog is not null && MetadataOf(silos).LastGood is not null);
         return silos;
     }
 }

@@ -188,7 +188,7 @@ internal static class SplitScenarios
     public static async Task A_new_replica_that_replays_an_old_split_is_not_taken_for_a_second_owner(World world)
     {
         using var silos = new Scene(world, 4, static orleans => orleans.AddNotes(1));
-        var rows = new RowWatch(silos.Cluster) { ComparesOwners = false };
+        var rows = new RowMonitor(silos.Cluster) { ComparesOwners = false };
         await silos.StartAsync(0, 1, 2);
         await silos.BecomeWholeAsync(Provider);
 
@@ -199,12 +199,12 @@ internal static class SplitScenarios
 
         // The checks go on as after a recovery.
         rows.ComparesOwners = true;
-        new SplitWatch(silos.Cluster).Start();
+        new SplitMonitor(silos.Cluster).Start();
         var hasReplayed = false;
         silos.Cluster.Applied += (_, batch) =>
             hasReplayed |=
-                batch.Rows.GetValueOrDefault(StateKeys.OfUser(GroupFacts.Key)) is { } row
-                && GroupFacts.Decode(row).Slots.Contains(SlotMap.All);
+                batch.Rows.GetValueOrDefault(StateKeys.OfUser(GroupConstants.Key)) is { } row
+                && GroupConstants.Decode(row).Slots.Contains(SlotMap.All);
 
         await silos.StartAsync(3);
         foreach (var group in (int[])[1, 0])
@@ -225,7 +225,7 @@ internal static class SplitScenarios
         await silos.StartAsync(0, 1, 2);
         await silos.BecomeWholeAsync(Provider);
         await silos.WriteAllAsync(0, States, "x");
-        var (process, silo) = (silos[0].Process, silos[0].Services.GetRequiredService<BackupSilo>());
+        var (process, silo) = (silos[0].Process, silos[0].Services.GetRequiredService<BackupContext>());
         var groups = new BackupGroups(silo);
         var barrier = silo.Host.NewBarrier();
 
@@ -240,7 +240,7 @@ internal static class SplitScenarios
                 () => process.CallAsync(() => barrier.TryAsync(marked, Seconds(1))),
                 static attempt => attempt.Moment is not null
             );
-            return await process.CallAsync(() => groups.WhyIncompleteAsync(marked, moment!.Mark, default));
+            return await process.CallAsync(() => groups.WhyIncompleteAsync(marked, moment!.BarrierId, default));
         }
     }
 

@@ -284,7 +284,7 @@ internal static class StateMoveScenarios
             moving.Cluster.CallAsync(async silo =>
             {
                 var move = MoveHost.Find(silo.Services, SiloServices.Storage)!.Move;
-                var note = await move.ReadNoteAsync(default);
+                var note = await move.ReadMoveStateAsync(default);
                 await move.Groups.SetAsync(MoveGroups.GateOf(note, stage), default);
             });
     }
@@ -479,9 +479,9 @@ internal static class StateMoveScenarios
     public static async Task StateMovesOutAreNotForgotten(World world)
     {
         using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false) { IsOutward = true };
-        var marker = GrainId.Create(OtherStorage.MarkerName, $"of-{SiloServices.Storage}");
+        var marker = GrainId.Create(NonRaftStorage.MarkerName, $"of-{SiloServices.Storage}");
         await moving.Other.WriteStateAsync(
-            OtherStorage.MarkerName,
+            NonRaftStorage.MarkerName,
             marker,
             new GrainState<MoveMarker>(new() { Turn = 3 })
         );
@@ -498,11 +498,11 @@ internal static class StateMoveScenarios
         using var place = new BackupPlace(world) { ConfigureSilo = Declare };
         var silos = await place.StartAsync("p");
         var (move, backups) = (MovingCluster.ManagementOf(silos[0]), silos.Service<IRaftBackups>(0));
-        var before = await BackupPlace.MarkAsync(silos, "old");
+        var before = await BackupPlace.RestorePointAsync(silos, "old");
         await move.StartAsync();
         await silos.ReadAsync(0, 0);
         Assert.True((await backups.CreateAsync()).Parts is [{ IsElsewhere: true, Records: 0 }]);
-        var during = await BackupPlace.MarkAsync(silos, "old");
+        var during = await BackupPlace.RestorePointAsync(silos, "old");
         var locked = await place.RestoreAsync("m", during.Name);
         await locked.UntilAsync(
             () => locked[0].Process.CallAsync(() => locked[0].Local.GetHealthWithClusterAsync(default)),
@@ -521,7 +521,7 @@ internal static class StateMoveScenarios
         await StartAnewAsync(move);
         await silos.UntilDoneAsync(() => move.FinishAsync());
         await backups.CreateAsync();
-        var after = await BackupPlace.MarkAsync(silos, "new");
+        var after = await BackupPlace.RestorePointAsync(silos, "new");
         Assert.NotEqual(before.Base, after.Base);
         place.Lose(silos);
         await RefusedAsync("without MoveFrom", place.RestoreAsync("d", after.Name));
@@ -716,7 +716,7 @@ internal static class StateMoveScenarios
 
         bool IsReturning() =>
             moving.Cluster.Active.Any(static silo =>
-                MoveHost.Find(silo.Services, SiloServices.Storage)?.Move.Note.Phase is RaftMovePhase.Returning
+                MoveHost.Find(silo.Services, SiloServices.Storage)?.Move.State.Phase is RaftMovePhase.Returning
             );
     }
 

@@ -70,7 +70,7 @@ internal static class TamperingScenarios
                 .WriteStateAsync("note", GrainId.Create("note", "a"), state)
         );
         var name = cluster.Mix.HasIncrements
-            ? (await new IncrementWatch(cluster).NextAsync()).Name
+            ? (await new IncrementMonitor(cluster).NextAsync()).Name
             : (
                 await cluster.CallAsync(static silo => silo.Services.GetRequiredService<IRaftBackups>().CreateAsync())
             ).Name;

@@ -71,17 +71,20 @@ internal sealed class BackupPlace(World world) : IDisposable
 
     public void Dispose() => _clusters.ForEach(static silos => silos.Dispose());
 
-    public static BackupNotes NotesOf(Scene silos) => BackupNotes.Parse(silos.Cluster.Catalog?.BackupNotes ?? "");
+    public static BackupMetadata MetadataOf(Scene silos) =>
+        BackupMetadata.Parse(silos.Cluster.Catalog?.BackupMetadata ?? "");
 
     public static string IdOf(Scene silos) => Lineage.Show(silos.Cluster.Catalog!.Cluster);
 
     /// <summary>Gives the state 0 a text, and waits for an increment that has it.</summary>
-    public static async Task<ChainLink> MarkAsync(Scene silos, string text)
+    public static async Task<ChainLink> RestorePointAsync(Scene silos, string text)
     {
         await silos.WriteAsync(0, 0, text);
         var begun = silos.Cluster.Sink.Names.ToHashSet();
-        await silos.UntilAsync(() => NotesOf(silos).Chain?.Last is { Number: > 0 } last && !begun.Contains(last.Name));
-        return NotesOf(silos).Chain!.Last!;
+        await silos.UntilAsync(() =>
+            MetadataOf(silos).Chain?.Last is { Number: > 0 } last && !begun.Contains(last.Name)
+        );
+        return MetadataOf(silos).Chain!.Last!;
     }
 
     public static Task<T> CallAsync<T>(Scene silos, Func<BackupService, Task<T>> call) =>

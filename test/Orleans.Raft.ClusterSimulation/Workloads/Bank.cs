@@ -136,7 +136,7 @@ internal sealed class Bank(SimCluster cluster, Load load, string round, Ledger l
         ledger.OnQueued(to, token, payment);
         return await CallAsync(to, $"receives payment {payment.Serial}", grain =>
         {
-            DeliveryMark.Set();
+            DeliveryContext.Set();
             return grain.ReceiveAsync(payment, token, AnyAccount());
         });
     }

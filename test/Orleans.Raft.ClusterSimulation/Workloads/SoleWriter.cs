@@ -17,7 +17,7 @@ internal sealed class SoleWriter(SimCluster cluster, Load load)
     private SimSilo? _home;
 
     // An ETag stands for only so many lost writes. Then another grain takes over.
-    private GrainId Id => GrainId.Create(Name, $"{_lost / Expectation.MaxOperations}");
+    private GrainId Id => GrainId.Create(Name, $"{_lost / WritePrecondition.MaxOperations}");
 
     public void Start() =>
         load.Add(async () =>
@@ -40,7 +40,7 @@ internal sealed class SoleWriter(SimCluster cluster, Load load)
             }
 
             _lost +=
-                call.Exception?.InnerException is ProcessKilledException ? Expectation.MaxOperations
+                call.Exception?.InnerException is ProcessKilledException ? WritePrecondition.MaxOperations
                 : outcome is Outcome.Unknown ? 1
                 : 0;
             _state = id == Id ? _state : new(new Note());
@@ -63,7 +63,11 @@ internal sealed class SoleWriter(SimCluster cluster, Load load)
 
         if (_home is not { IsActive: true, Process.IsAlive: true })
         {
-            (_home, _lost, _state) = (await cluster.AnyAsync(), _lost + Expectation.MaxOperations, new(new Note()));
+            (_home, _lost, _state) = (
+                await cluster.AnyAsync(),
+                _lost + WritePrecondition.MaxOperations,
+                new(new Note())
+            );
         }
 
         return _home;

@@ -22,7 +22,7 @@ internal sealed class StateWorkload(SimCluster cluster, Load load, string round,
     public static string Name { get; set; } = "note";
 
     /// <summary>Is told of each read and change.</summary>
-    public required ServiceWatch Service { get; init; }
+    public required ServiceMonitor Service { get; init; }
 
     /// <summary>The value of a record from a backup's file.</summary>
     public static string ValueOf(RaftStateRecord note) =>

@@ -14,7 +14,7 @@ public sealed class BackupChainTests : IDisposable
     public void Dispose() => _writer.Dispose();
 
     [Fact]
-    public async Task Each_mark_has_the_last_value_of_each_state_once()
+    public async Task Each_restore_point_has_the_last_value_of_each_state_once()
     {
         var links = await WriteChainAsync();
         Assert.Equal(["a=0", "b=0", "c=0"], await _writer.MergeAsync(links[0]));
@@ -53,7 +53,7 @@ public sealed class BackupChainTests : IDisposable
     }
 
     [Fact]
-    public async Task A_time_gets_the_newest_mark_up_to_it_but_not_one_of_an_empty_cluster()
+    public async Task A_time_gets_the_newest_restore_point_up_to_it_but_not_one_of_an_empty_cluster()
     {
         var links = await WriteChainAsync();
         _writer.Cluster = Guid.NewGuid();
@@ -118,7 +118,7 @@ public sealed class BackupChainTests : IDisposable
     [InlineData(2, BackupManifest.Complete)]
     [InlineData(3, Part)]
     [InlineData(3, BackupManifest.Complete)]
-    public async Task A_time_does_not_fall_back_from_a_mark_that_was_completed(int link, string file)
+    public async Task A_time_does_not_fall_back_from_a_restore_point_that_was_completed(int link, string file)
     {
         var older = await _writer.WriteAsync(null, -60, State("a", "older"));
         var links = await WriteChainAsync();
@@ -147,7 +147,7 @@ public sealed class BackupChainTests : IDisposable
     }
 
     [Fact]
-    public async Task A_spoiled_manifest_is_damage_even_where_the_mark_of_an_incomplete_link_was_kept()
+    public async Task A_spoiled_manifest_is_damage_even_where_the_marker_of_an_incomplete_link_was_kept()
     {
         var links = await WriteChainAsync();
         var path = _writer.PathOf(links[3], BackupManifest.Complete);
@@ -165,7 +165,7 @@ public sealed class BackupChainTests : IDisposable
     }
 
     [Fact]
-    public async Task An_unreadable_backup_with_a_name_of_its_own_matters_unless_it_was_written_before_the_mark()
+    public async Task An_unreadable_backup_with_a_name_of_its_own_matters_unless_it_was_written_before_the_restore_point()
     {
         var links = await WriteChainAsync();
         await Sink.WriteAsync("by-hand", BackupManifest.Complete, new MemoryStream("{"u8.ToArray()), default);
@@ -235,7 +235,7 @@ public sealed class BackupChainTests : IDisposable
     public void The_seen_keys_stay_while_their_table_grows_in_memory_or_in_a_file(int memory)
     {
         using var directory = new TemporaryDirectory();
-        using var seen = new SeenKeys(directory.Path, memory);
+        using var seen = new SeenRecordKeys(directory.Path, memory);
         RaftStateRecord[] states = [.. Enumerable.Range(0, 24_000).Select(static key => State($"{key}", ""))];
         Assert.All(states[..12_000], state => Assert.True(seen.Add(state)));
         Assert.All(states[..12_000], state => Assert.False(seen.Add(state)));
@@ -247,7 +247,7 @@ public sealed class BackupChainTests : IDisposable
     public void The_seen_keys_count_each_existing_key_once_in_each_family()
     {
         using var directory = new TemporaryDirectory();
-        using var seen = new SeenKeys(directory.Path, maxMemoryBytes: 1 << 16);
+        using var seen = new SeenRecordKeys(directory.Path, maxMemoryBytes: 1 << 16);
         var (random, existing, count) = (new Random(1), new HashSet<(int, int)>(), 0);
         for (var step = 0; step < 30_000; step++)
         {

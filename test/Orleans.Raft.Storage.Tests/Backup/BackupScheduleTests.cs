@@ -35,7 +35,7 @@ public sealed class BackupScheduleTests
         bool isDue
     )
     {
-        var last = new BackupClaim(Two, "s1", Guid.NewGuid(), Ended: Two, failure);
+        var last = new BackupLease(Two, "s1", Guid.NewGuid(), Ended: Two, failure);
         Assert.Equal(isDue, BackupSchedule.IsDue(last, silo, Two.AddSeconds(seconds), _daily));
     }
 
@@ -64,12 +64,12 @@ public sealed class BackupScheduleTests
             new() { Name = "unreadable", Problem = "damaged" },
         ];
 
-        Assert.Equal(["old", "interrupted"], Expired(keep: 2, BackupNotes.None));
-        Assert.Equal(["newer", "old", "interrupted"], Expired(keep: 1, BackupNotes.None));
-        Assert.Equal(["interrupted"], Expired(keep: 2, BackupNotes.None.WithDamage("newer", isDamaged: true)));
+        Assert.Equal(["old", "interrupted"], Expired(keep: 2, BackupMetadata.None));
+        Assert.Equal(["newer", "old", "interrupted"], Expired(keep: 1, BackupMetadata.None));
+        Assert.Equal(["interrupted"], Expired(keep: 2, BackupMetadata.None.WithDamage("newer", isDamaged: true)));
 
-        IEnumerable<string> Expired(int keep, BackupNotes notes) =>
-            BackupSchedule.Expired(all, Cluster, verified.Id, keep, notes).Select(one => one.Name);
+        IEnumerable<string> Expired(int keep, BackupMetadata metadata) =>
+            BackupSchedule.Expired(all, Cluster, verified.Id, keep, metadata).Select(one => one.Name);
     }
 
     [Fact]
@@ -78,7 +78,7 @@ public sealed class BackupScheduleTests
         RaftBackup[] all = [Of(1, "shop", "audit"), Of(2, "shop", "audit"), Of(3, "shop"), Of(4, "shop")];
         _daily.Keep = 1;
 
-        var (expired, _) = BackupSchedule.Retain(all, Cluster, all[^1].Id, BackupNotes.None, Two.AddDays(5), _daily);
+        var (expired, _) = BackupSchedule.Retain(all, Cluster, all[^1].Id, BackupMetadata.None, Two.AddDays(5), _daily);
 
         Assert.Equal(["day-3", "day-1"], expired.Select(static one => one.Name));
 
@@ -102,11 +102,14 @@ public sealed class BackupScheduleTests
                 Problem = "incomplete",
             },
         ];
-        var notes = BackupNotes.None.WithDamage("bad", isDamaged: true);
+        var metadata = BackupMetadata.None.WithDamage("bad", isDamaged: true);
         Assert.All([null, Guid.NewGuid(), all[1].Id], (Guid? lastGood) =>
             Assert.Equal(
                 ["old", "cut"],
-                BackupSchedule.Expired(all, Cluster, lastGood, keep: 1, notes).Select(one => one.Name).Except(["bad"])
+                BackupSchedule
+                    .Expired(all, Cluster, lastGood, keep: 1, metadata)
+                    .Select(one => one.Name)
+                    .Except(["bad"])
             )
         );
     }
@@ -114,15 +117,15 @@ public sealed class BackupScheduleTests
     [Fact]
     public void A_backup_is_overdue_after_two_intervals_or_when_the_first_has_failed()
     {
-        var notes = BackupNotes.Parse(BackupNotes.None.With(Backup("b", 0), Two).Encode());
-        var failed = new BackupNotes(Claim: new(Two, "s1", Guid.NewGuid(), Two, "The disk is full."));
+        var metadata = BackupMetadata.Parse(BackupMetadata.None.With(Backup("b", 0), Two).Encode());
+        var failed = new BackupMetadata(Lease: new(Two, "s1", Guid.NewGuid(), Two, "The disk is full."));
 
-        Assert.False(BackupSchedule.Judge(notes, Two.AddDays(2), default, _daily).IsOverdue);
-        Assert.True(BackupSchedule.Judge(notes, Two.AddDays(2).AddSeconds(1), default, _daily).IsOverdue);
-        Assert.True(BackupSchedule.Judge(notes, Two.AddYears(-1), default, _daily).IsOverdue);
-        Assert.False(BackupSchedule.Judge(notes, Two.AddYears(1), default, new()).IsOverdue);
-        Assert.False(BackupSchedule.Judge(BackupNotes.None, Two, TimeSpan.FromDays(2), _daily).IsOverdue);
-        Assert.True(BackupSchedule.Judge(BackupNotes.None, Two, TimeSpan.FromDays(3), _daily).IsOverdue);
+        Assert.False(BackupSchedule.Judge(metadata, Two.AddDays(2), default, _daily).IsOverdue);
+        Assert.True(BackupSchedule.Judge(metadata, Two.AddDays(2).AddSeconds(1), default, _daily).IsOverdue);
+        Assert.True(BackupSchedule.Judge(metadata, Two.AddYears(-1), default, _daily).IsOverdue);
+        Assert.False(BackupSchedule.Judge(metadata, Two.AddYears(1), default, new()).IsOverdue);
+        Assert.False(BackupSchedule.Judge(BackupMetadata.None, Two, TimeSpan.FromDays(2), _daily).IsOverdue);
+        Assert.True(BackupSchedule.Judge(BackupMetadata.None, Two, TimeSpan.FromDays(3), _daily).IsOverdue);
         Assert.True(BackupSchedule.Judge(failed, Two, default, _daily) is { IsOverdue: true, Age: null });
     }
 

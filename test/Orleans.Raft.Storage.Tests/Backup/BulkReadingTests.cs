@@ -72,19 +72,23 @@ public sealed class BulkReadingTests
     [Fact]
     public async Task Groups_take_turns_and_the_first_one_tells_the_share_that_is_done()
     {
-        MarkedGroup[] groups =
+        BarrierView[] groups =
         [
             .. Enumerable
                 .Range(0, 40)
-                .Select(static place => new MarkedGroup(null!, default, TimeProvider.System)
+                .Select(static place => new BarrierView(null!, default, TimeProvider.System)
                 {
                     Slots = place < 20 ? 10 : 20,
                 }),
         ];
-        var pages = new AlternatingPages(groups, (group, _) =>
+        var pages = new RoundRobinPageReader(groups, (group, _) =>
             AsyncEnumerable
                 .Range(1, group.Slots)
-                .Select(page => new MarkedPage([State("a", "")], Array.IndexOf(groups, group), page == group.Slots))
+                .Select(page => new BarrierViewPage(
+                    [State("a", "")],
+                    Array.IndexOf(groups, group),
+                    page == group.Slots
+                ))
         );
         var seen = await pages.ReadAsync(default).Select(page => (Group: page.Index, pages.Share)).ToListAsync();
 

@@ -30,10 +30,10 @@ public sealed class IncrementScheduleTests
         bool isDue
     )
     {
-        var chain = new ChainNotes(2, 1)
+        var chain = new ChainState(2, 1)
         {
             Last = Link("full", 0, 1),
-            Claim = new(Start, last, default, Start, failure),
+            Lease = new(Start, last, default, Start, failure),
         };
         Assert.Equal(isDue, IncrementSchedule.IsDue(chain, silo, Start.AddSeconds(seconds), Minute));
         Assert.False(IncrementSchedule.IsDue(chain.End(), silo, Start.AddSeconds(seconds), Minute));
@@ -51,7 +51,7 @@ public sealed class IncrementScheduleTests
                         .Range(0, 1000)
                         .First(seconds =>
                             IncrementSchedule.NeedsBase(
-                                new(Claim: new(Start, "s1", default, Start, null) { Extras = extras }),
+                                new(Lease: new(Start, "s1", default, Start, null) { Extras = extras }),
                                 "s1",
                                 Start.AddSeconds(seconds),
                                 Minute
@@ -63,10 +63,10 @@ public sealed class IncrementScheduleTests
     }
 
     [Fact]
-    public void The_notes_of_a_full_backup_are_kept_while_it_is_written_even_if_the_old_chain_ends()
+    public void The_change_records_of_a_full_backup_are_kept_while_it_is_written_even_if_the_old_chain_ends()
     {
         var (old, next) = (Link("old", 0, 1), Link("old", 1, 5));
-        var pinned = ChainNotes.None.Pin(Minute).Unpin(old).Pin(Minute);
+        var pinned = ChainState.None.Pin(Minute).Unpin(old).Pin(Minute);
         var full = Link("new", 0, pinned.Round);
         foreach (var meanwhile in new[] { pinned.Extend(old, next), pinned.Drop() })
         {
@@ -76,24 +76,24 @@ public sealed class IncrementScheduleTests
         Assert.Equal(5u, pinned.Unpin(link: null).Extend(old, next).Kept);
         Assert.Null(pinned.End().Unpin(full).Last);
         Assert.Equal(pinned.Unpin(full), pinned.Unpin(full).Extend(old, next));
-        var notes = new BackupNotes { Chain = pinned };
-        Assert.Equal(notes, BackupNotes.Parse(notes.Encode()));
+        var notes = new BackupMetadata { Chain = pinned };
+        Assert.Equal(notes, BackupMetadata.Parse(notes.Encode()));
     }
 
     [Fact]
-    public void A_group_claims_only_rounds_throughout_which_it_was_noting()
+    public void A_group_claims_only_rounds_throughout_which_it_was_recording()
     {
         var noting = ChangeRounds.Never.RaisedTo(Rounds(3, 3)).RaisedTo(Rounds(5, 3));
         Assert.Equal(Rounds(5, 3), noting);
         Assert.Equal(noting, noting.RaisedTo(Rounds(4, 2)));
         Assert.False(ChangeRounds.Never.RaisedTo(Rounds(5, 3)).Cover(3));
-        Assert.False(noting.RaisedTo(Rounds(0, 6)).RaisedTo(Rounds(5, 3)).IsNoting);
+        Assert.False(noting.RaisedTo(Rounds(0, 6)).RaisedTo(Rounds(5, 3)).IsRecording);
 
         static ChangeRounds Rounds(uint round, uint kept) => new() { Round = round, Kept = kept };
     }
 
     [Fact]
-    public void Retention_keeps_every_promised_mark_and_a_backup_of_each_kept_period()
+    public void Retention_keeps_every_promised_restore_point_and_a_backup_of_each_kept_period()
     {
         for (var seed = 0; seed < 300; seed++)
         {
@@ -112,7 +112,7 @@ public sealed class IncrementScheduleTests
                 taken.Add(Backup(now, until));
                 stored.Add(taken[^1]);
                 now = until + Minute;
-                var notes = new BackupNotes { Chain = new(2, 1) { Last = Link(taken[^1].Name, 0, 1) } };
+                var notes = new BackupMetadata { Chain = new(2, 1) { Last = Link(taken[^1].Name, 0, 1) } };
                 var (expired, trimmed) = BackupSchedule.Retain(stored, Cluster, taken[^1].Id, notes, now, options);
                 stored =
                 [
@@ -162,7 +162,7 @@ public sealed class IncrementScheduleTests
             [.. good, lost],
             Cluster,
             good[^1].Id,
-            BackupNotes.None,
+            BackupMetadata.None,
             Start.AddDays(Math.Max(later, 1)),
             options
         );

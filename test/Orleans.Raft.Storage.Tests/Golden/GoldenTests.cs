@@ -143,7 +143,7 @@ public sealed class GoldenTests
         buffer.Clear(0);
         yield return (
             "closing mark",
-            buffer.Seal(3, 11, 10, BatchFlags.Mark | BatchFlags.Close, WalLog.TagOf(store), 0).ToArray()
+            buffer.Seal(3, 11, 10, BatchFlags.Marker | BatchFlags.Close, WalLog.TagOf(store), 0).ToArray()
         );
         yield return (
             "applied record",

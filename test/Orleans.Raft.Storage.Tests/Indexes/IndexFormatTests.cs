@@ -8,12 +8,12 @@ namespace Orleans.Raft.Storage.Tests.Provider;
 /// <summary>The bytes of indexes in logs and rows, which later releases must read.</summary>
 public sealed class IndexFormatTests
 {
-    private const string TermsHex = "0700000000000000" + "0500" + "030002AABB";
+    private const string IndexKeysHex = "0700000000000000" + "0500" + "030002AABB";
 
-    private static readonly byte[] Terms = StateTerms.With(
+    private static readonly byte[] IndexKeys = StateIndexKeys.With(
         default,
         7,
-        TermList.Of([
+        IndexKeyList.Of([
             [0xAA, 0xBB],
         ])
     );
@@ -21,11 +21,11 @@ public sealed class IndexFormatTests
     [Fact]
     public void Keys_and_terms_have_their_bytes()
     {
-        Assert.Equal(TermsHex, Convert.ToHexString(Terms));
-        Assert.Equal("5C0000000000000007", Convert.ToHexString(IndexKeys.DefinitionOf(7)));
+        Assert.Equal(IndexKeysHex, Convert.ToHexString(IndexKeys));
+        Assert.Equal("5C0000000000000007", Convert.ToHexString(IndexRowKeys.DefinitionOf(7)));
         Assert.Equal(
             "5B0000000000000007" + "02AA" + "6B" + "00000001" + "0123",
-            Convert.ToHexString(IndexKeys.EntryOf(7, [2, 0xAA], "k"u8, 0x123))
+            Convert.ToHexString(IndexRowKeys.EntryOf(7, [2, 0xAA], "k"u8, 0x123))
         );
     }
 
@@ -45,19 +45,24 @@ public sealed class IndexFormatTests
             [255],
             [255, 0],
         ];
-        var sorted = keys.Select(static key => IndexKeys.EntryOf(7, [2, 0], key, 4095)).Reverse().Order(Term.Order);
+        var sorted = keys.Select(static key => IndexRowKeys.EntryOf(7, [2, 0], key, 4095))
+            .Reverse()
+            .Order(IndexKey.Order);
         Assert.Equal(
             keys,
-            sorted.Select(static key => IndexKeys.GrainKeyOf(key.AsMemory(IndexKeys.HeaderSize)).ToArray())
+            sorted.Select(static key => IndexRowKeys.GrainKeyOf(key.AsMemory(IndexRowKeys.HeaderSize)).ToArray())
         );
     }
 
     [Fact]
     public void A_record_keeps_its_terms_with_and_without_its_payload()
     {
-        var record = new GrainRecord(default, default, Exists: true, 0, "p"u8.ToArray()) { Terms = Terms };
-        Assert.Equal($"0203{new string('0', 88)}0F000000{TermsHex}70", Convert.ToHexString(RecordRow.Encode(record)));
-        Assert.Equal(Terms, RecordRow.Decode(RecordRow.Encode(record, withPayload: false)).Terms.ToArray());
+        var record = new GrainRecord(default, default, Exists: true, 0, "p"u8.ToArray()) { IndexKeys = IndexKeys };
+        Assert.Equal(
+            $"0203{new string('0', 88)}0F000000{IndexKeysHex}70",
+            Convert.ToHexString(RecordRow.Encode(record))
+        );
+        Assert.Equal(IndexKeys, RecordRow.Decode(RecordRow.Encode(record, withPayload: false)).IndexKeys.ToArray());
     }
 
     [Fact]
@@ -85,18 +90,20 @@ public sealed class IndexFormatTests
             0,
             1,
             default,
-            Expectation.Absent,
+            WritePrecondition.Absent,
             new byte[] { 9 },
             GrainCommand.ChecksumOf([]),
             default
         );
-        var bytes = (write with { Terms = Terms }).Encode();
-        Assert.Contains($"09800F00{TermsHex}", Convert.ToHexString(bytes), StringComparison.Ordinal);
+        var bytes = (write with { IndexKeys = IndexKeys }).Encode();
+        Assert.Contains($"09800F00{IndexKeysHex}", Convert.ToHexString(bytes), StringComparison.Ordinal);
         Assert.True(GrainCommand.TryDecode(bytes, out var read));
-        Assert.Equal(Terms, read.Terms.ToArray());
-        for (var length = 1; length < Terms.Length; length++)
+        Assert.Equal(IndexKeys, read.IndexKeys.ToArray());
+        for (var length = 1; length < IndexKeys.Length; length++)
         {
-            Assert.False(GrainCommand.TryDecode((write with { Terms = Terms.AsMemory(0, length) }).Encode(), out _));
+            Assert.False(
+                GrainCommand.TryDecode((write with { IndexKeys = IndexKeys.AsMemory(0, length) }).Encode(), out _)
+            );
         }
     }
 
@@ -106,7 +113,7 @@ public sealed class IndexFormatTests
         var walk = new IndexCommand(IndexCommandKind.Walk, 7)
         {
             Range = new KeyRange("a"u8.ToArray(), default),
-            States = [new("b"u8.ToArray(), default, TermList.Failed)],
+            States = [new("b"u8.ToArray(), default, IndexKeyList.Failed)],
         };
         Assert.Equal(
             $"5B050700000000000000000000000100000061000000000100000062{new string('0', 40)}03000000010001",

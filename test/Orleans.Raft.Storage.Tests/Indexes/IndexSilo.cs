@@ -28,7 +28,8 @@ internal sealed class IndexSilo(SplitModel model, params RaftIndex[] declared) :
     public static GrainId GrainOf(int key) => GrainId.Create("cart", $"{key:d4}");
 
     /// <summary>The number of a group's rows that belong to indexes.</summary>
-    public static int RowsIn(ModelGroup group) => group.Rows.Count(static row => IndexKeys.SlotOf(row.Key) is not null);
+    public static int RowsIn(ModelGroup group) =>
+        group.Rows.Count(static row => IndexRowKeys.SlotOf(row.Key) is not null);
 
     public async Task WriteAsync(int key, string text)
     {
@@ -52,7 +53,7 @@ internal sealed class IndexSilo(SplitModel model, params RaftIndex[] declared) :
     {
         foreach (var index in Get<LocalIndexes>().All)
         {
-            var builder = new GroupBuilder(Get<IndexGroups>(), Get<LocalIndexes>(), index, model[group]);
+            var builder = new GroupIndexBuilder(Get<IndexGroups>(), Get<LocalIndexes>(), index, model[group]);
             await builder.WorkAsync(default).Take(steps).CountAsync();
         }
     }
@@ -60,14 +61,14 @@ internal sealed class IndexSilo(SplitModel model, params RaftIndex[] declared) :
     /// <summary>A builder of the first index that keeps its pauses. The result gives it one turn.</summary>
     public Func<Task> KeepBuilder(int group)
     {
-        var builder = new GroupBuilder(Get<IndexGroups>(), Get<LocalIndexes>(), Index, model[group]);
+        var builder = new GroupIndexBuilder(Get<IndexGroups>(), Get<LocalIndexes>(), Index, model[group]);
         return async () =>
         {
             var duty = await builder.LookAsync(
                 read => IndexGroups.ReadAsync(model[group], read, default),
                 isLeader: true
             );
-            await builder.WorkAsync(default).Take(duty is BuilderDuty.Own ? int.MaxValue : 0).CountAsync();
+            await builder.WorkAsync(default).Take(duty is IndexBuilderRole.Own ? int.MaxValue : 0).CountAsync();
         };
     }
 

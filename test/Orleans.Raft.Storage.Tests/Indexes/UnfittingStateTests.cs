@@ -148,7 +148,7 @@ public sealed class UnfittingStateTests : IDisposable
             );
             Assert.Equal([GrainOf(0)], (await query.Where(static cart => cart.Text != "short").ToIdPageAsync(5)).Ids);
             Assert.DoesNotContain(_model[0].Rows.Concat(_model[1].Rows), static row =>
-                row.Key.Length > IndexLimits.PlainTermBytes
+                row.Key.Length > IndexLimits.PlainIndexKeyBytes
             );
 
             _model.FeatureLevel = FeatureLevels.LongValues;
@@ -170,7 +170,7 @@ public sealed class UnfittingStateTests : IDisposable
     [Fact]
     public void A_reversed_query_has_bytes_beyond_those_that_earlier_releases_accept()
     {
-        var plain = new IndexRead(IndexReadKind.Entries, 1, IndexKeys.All);
+        var plain = new IndexRead(IndexReadKind.Entries, 1, IndexRowKeys.All);
         var reversed = (plain with { Flags = IndexReadFlags.Reversed }).Encode();
 
         Assert.Equal(plain.Encode().Length + sizeof(int), reversed.Length);

@@ -194,7 +194,7 @@ public sealed class HeldEntryTests(ITestOutputHelper output)
         var streams = checkpoint.Open.UnionBy(closed, static one => one.Stream).Except(ReadCheckpoint().ReadOpen());
         var change = new CheckpointChange(ReadCheckpoint().Revision, checkpoint.Position, [.. streams]);
         var isDone = Apply(QueueCommandKind.ChangeCheckpoint, 0, change.Encode());
-        var held = RowsOf(Keys.Held([])).Select(static row => HeldStream.Decode(row.Value)).ToArray();
+        var held = RowsOf(Keys.Held([])).Select(static row => LaggingStreamRow.Decode(row.Value)).ToArray();
         Assert.Equal((held.Length, RowsOf(Keys.Released(0)).Length), ReadCheckpoint().CountHeld());
         Assert.Equal(
             held.Where(one => !checkpoint.Needs()(one.Stream, one.Oldest)).OrderBy(static one => one.Oldest),
@@ -230,7 +230,7 @@ public sealed class HeldEntryTests(ITestOutputHelper output)
             held.GroupBy(static one => QueueEntry.Decode(one.Value).StreamId)
                 .Select(static same => same.Min(static one => one.Key))
                 .Order(),
-            RowsOf(Keys.Held([])).Select(static row => HeldStream.Decode(row.Value).Oldest).Order()
+            RowsOf(Keys.Held([])).Select(static row => LaggingStreamRow.Decode(row.Value).Oldest).Order()
         );
         Assert.InRange(RowsOf(Keys.Deleted([])).Length, 0, 3);
     }
@@ -248,5 +248,5 @@ public sealed class HeldEntryTests(ITestOutputHelper output)
             ),
             out var answer
         )
-        && answer.Verdict is RowVerdict.Done;
+        && answer.Result is RowResult.Done;
 }

@@ -44,7 +44,7 @@ public sealed class LaggingStreamTests(ITestOutputHelper output)
         Assert.InRange(Settle(agent), 200, 300);
         Flow(agent, 512 << 10);
         Assert.Equal((99_999, 0), Rows.ReadCheckpoint().CountHeld());
-        Assert.InRange(QueueFill.ShareOf(Rows, _maxBytes), 0.9, 0.99);
+        Assert.InRange(QueueBacklogEstimator.ShareOf(Rows, _maxBytes), 0.9, 0.99);
         Assert.InRange(_queue.RowsRead, 1, 1000);
 
         _failing.Clear();
@@ -266,7 +266,7 @@ public sealed class LaggingStreamTests(ITestOutputHelper output)
         public long Generation => 1;
 
         public bool Apply(RowCommand command) =>
-            new QueueMachine().Apply(new SlotRows(this, command.Key, default), command).Verdict is RowVerdict.Done;
+            new QueueMachine().Apply(new SlotRows(this, command.Key, default), command).Result is RowResult.Done;
 
         /// <summary>A new queue with these rows, which it gets as it would from a backup.</summary>
         public CountedQueue Restore()
@@ -275,10 +275,7 @@ public sealed class LaggingStreamTests(ITestOutputHelper output)
             foreach (var row in Scan(KeyRange.All.From))
             {
                 var command = new RowCommand(RowCommand.Restore, row.Key, (byte[])[.. new byte[8], .. row.Value]);
-                Assert.Equal(
-                    RowVerdict.Done,
-                    RowBackupFamily.Restore(new(restored, row.Key, default), command).Verdict
-                );
+                Assert.Equal(RowResult.Done, RowBackupFamily.Restore(new(restored, row.Key, default), command).Result);
             }
 
             return restored;

@@ -75,7 +75,7 @@ internal sealed class ModelQueues(int count = 2, int maxRuns = 1000) : IRelayQue
             foreach (var (lane, _) in await LanesOfAsync(group))
             {
                 var maxEvents = Order?.Random.Next(4) == 0 ? 1 : OutboxPage.MaxRows;
-                await new LaneCarrier(Serializer, TimeProvider.System).CarryAsync(
+                await new LaneForwarder(Serializer, TimeProvider.System).CarryAsync(
                     group,
                     lane,
                     this,
@@ -126,6 +126,6 @@ internal sealed class ModelQueues(int count = 2, int maxRuns = 1000) : IRelayQue
         var command = new QueueCommand(QueueCommandKind.Relay, new((ushort)count, MaxBytes, false), 0, content);
         var bytes = _groups[queue]
             .ApplyAlone(new CommandPosition(1, ++_index, 0), command.For(QueueKeys.Of(queue, count)).Encode());
-        return RowAnswer.TryDecode(bytes, out var answer) && answer.Verdict is RowVerdict.Done;
+        return RowAnswer.TryDecode(bytes, out var answer) && answer.Result is RowResult.Done;
     }
 }

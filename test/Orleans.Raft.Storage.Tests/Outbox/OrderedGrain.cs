@@ -44,7 +44,7 @@ internal sealed class OrderedGrain : IOutboxState, IGrainStorage
     private readonly StagedEvents _staged;
     private readonly GrainOutbox _outbox;
     private readonly StateStorageBridge<List<string>> _bridge;
-    private readonly WatchedState<List<string>> _list;
+    private readonly OutboxStateWrapper<List<string>> _list;
 
     public OrderedGrain(IServiceProvider silo, int key, bool interleaves)
     {
@@ -63,7 +63,7 @@ internal sealed class OrderedGrain : IOutboxState, IGrainStorage
             static () => { }
         );
         _bridge = new StateStorageBridge<List<string>>("s", context, this);
-        _list = new WatchedState<List<string>>(_bridge, () => _staged);
+        _list = new OutboxStateWrapper<List<string>>(_bridge, () => _staged);
     }
 
     public StreamId Stream => _stream.StreamId;

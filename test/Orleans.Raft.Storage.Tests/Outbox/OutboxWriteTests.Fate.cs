@@ -221,7 +221,7 @@ public sealed partial class OutboxWriteTests
             new(3, 4, 0),
             new OutboxWrite(Clear.Encode(), 1024, [], [(lane, pending)]).Encode(kind)
         );
-        Assert.Equal(GrainVerdict.OutboxFull, GrainAnswer.Decode(Group.Id, answer).Verdict);
+        Assert.Equal(GrainResult.OutboxFull, GrainAnswer.Decode(Group.Id, answer).Result);
         var head = OutboxHead.Decode(
             group.Rows.Single(row => row.Key.SequenceEqual(OutboxKeys.HeadOf(lane))).Value,
             SlotMap.All

@@ -23,7 +23,16 @@ public sealed partial class OutboxWriteTests : IDisposable
     private readonly List<ServiceProvider> _silos = [];
 
     private static GrainCommand Clear =>
-        new(GrainCommandKind.Clear, 5, 0, new OperationId(1, 2), Expectation.Absent, new byte[] { 9 }, 0, default);
+        new(
+            GrainCommandKind.Clear,
+            5,
+            0,
+            new OperationId(1, 2),
+            WritePrecondition.Absent,
+            new byte[] { 9 },
+            0,
+            default
+        );
 
     private IRaftGroup Group => _groups.GetGroup("raft", 0);
 

@@ -14,15 +14,15 @@ public sealed class RetryTurnTests
     public async Task A_turn_goes_to_the_next_retry_at_once_only_after_a_success(string outcome)
     {
         var time = new FakeTimeProvider();
-        var turns = new RetryTurns(time);
-        var taking = Enumerable.Range(0, RetryTurns.Count + 2).Select(_ => Request(turns, 1, 1)).ToArray();
-        Assert.Equal(RetryTurns.Count, taking.Count(static one => one.IsCompleted));
+        var turns = new RetryLimiter(time);
+        var taking = Enumerable.Range(0, RetryLimiter.Count + 2).Select(_ => Request(turns, 1, 1)).ToArray();
+        Assert.Equal(RetryLimiter.Count, taking.Count(static one => one.IsCompleted));
 
         var (retry, wait) = outcome switch
         {
             "succeeds" => (Task.CompletedTask, TimeSpan.Zero),
-            "fails" => (Task.FromException(new InvalidOperationException("No.")), RetryTurns.Pause),
-            _ => (new TaskCompletionSource().Task, RetryTurns.LongestTurn),
+            "fails" => (Task.FromException(new InvalidOperationException("No.")), RetryLimiter.Pause),
+            _ => (new TaskCompletionSource().Task, RetryLimiter.LongestTurn),
         };
         Assert.Equal(wait == TimeSpan.Zero, turns.EndAfterAsync(retry).IsCompleted);
         time.Advance(wait);
@@ -35,7 +35,7 @@ public sealed class RetryTurnTests
     [InlineData(3, 1)] // A new leader has met the stuck events only after it.
     public async Task A_brief_failure_overtakes_the_lasting_ones_and_does_not_starve_them(long number, long since)
     {
-        var turns = new RetryTurns(new FakeTimeProvider());
+        var turns = new RetryLimiter(new FakeTimeProvider());
         var stuck = Enumerable.Range(0, 30_000).Select(_ => Request(turns, 2, 2)).ToArray();
         for (var attempt = 0; attempt < 10; attempt++)
         {
@@ -51,10 +51,10 @@ public sealed class RetryTurnTests
         Assert.Equal(50, newer.Count(static one => one.IsCompleted));
     }
 
-    private static Task<bool> Request(RetryTurns turns, long number, long since) =>
+    private static Task<bool> Request(RetryLimiter turns, long number, long since) =>
         turns.Request(new DeliveryFailure(new(number, 0, Guid.Empty), default, default, since)).HasTurn.Task;
 
-    private static async Task PassAsync(RetryTurns turns, int count)
+    private static async Task PassAsync(RetryLimiter turns, int count)
     {
         for (; count > 0; count--)
         {

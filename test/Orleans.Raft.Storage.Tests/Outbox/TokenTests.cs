@@ -139,7 +139,7 @@ public sealed class TokenTests(ITestOutputHelper output)
     // Another cluster gets the rows, and may well be in the term in which they were written.
     private void Restore()
     {
-        var rows = _group.Rows.Where(static row => row.Key[0] != GroupFacts.Key[0]).ToArray();
+        var rows = _group.Rows.Where(static row => row.Key[0] != GroupConstants.Key[0]).ToArray();
         _log.Clear();
         _group = NewGroup(Guid.NewGuid());
         foreach (var row in rows)

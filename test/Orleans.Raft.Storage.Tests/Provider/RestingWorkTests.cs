@@ -34,7 +34,7 @@ public sealed class RestingWorkTests
     [Fact]
     public void A_copy_also_rests_after_states_that_were_copied_before()
     {
-        var (visit, took) = (StateVisit.Absent with { HadRecord = true }, TimeSpan.FromMilliseconds(100));
+        var (visit, took) = (StateMoveOutcome.Absent with { HadRecord = true }, TimeSpan.FromMilliseconds(100));
         _time.Advance(took);
         Task[] rests = [.. Enumerable.Range(0, 64).Select(_ => MoveDriver.RestAsync(_pacer, visit, took, default))];
         Assert.False(rests[^1].IsCompleted);

@@ -23,11 +23,15 @@ public sealed class RetryTests
     [Fact]
     public void A_create_that_arrives_again_after_the_delete_brings_nothing_back()
     {
-        var create = Command(GrainCommandKind.Write, Expectation.Absent, 1);
+        var create = Command(GrainCommandKind.Write, WritePrecondition.Absent, 1);
         var written = Send(1, 1, create);
-        Assert.Equal(GrainVerdict.Written, written!.Value.Verdict);
-        var delete = Command(GrainCommandKind.Delete, Expectation.Exactly(written.Value.Record!.Value.Version), 2);
-        Assert.Equal(GrainVerdict.Cleared, Send(2, 2, delete)!.Value.Verdict);
+        Assert.Equal(GrainResult.Written, written!.Value.Result);
+        var delete = Command(
+            GrainCommandKind.Delete,
+            WritePrecondition.Exactly(written.Value.Record!.Value.Version),
+            2
+        );
+        Assert.Equal(GrainResult.Cleared, Send(2, 2, delete)!.Value.Result);
 
         // The paused leader's copy of the first command: the client has had its answer, so its number is below the
         // low-water mark.
@@ -41,17 +45,21 @@ public sealed class RetryTests
     public void A_clear_or_delete_that_is_repeated_is_answered_as_the_first_time_and_is_no_conflict(bool deletes)
     {
         var kind = deletes ? GrainCommandKind.Delete : GrainCommandKind.Clear;
-        var written = Send(1, 1, Command(GrainCommandKind.Write, Expectation.Absent, 1))!.Value.Record!.Value.Version;
-        var clear = Command(kind, Expectation.Exactly(written), 2);
+        var written = Send(
+            1,
+            1,
+            Command(GrainCommandKind.Write, WritePrecondition.Absent, 1)
+        )!.Value.Record!.Value.Version;
+        var clear = Command(kind, WritePrecondition.Exactly(written), 2);
         var first = Send(2, 1, clear)!.Value;
         var stored = Stored();
         var second = Send(2, 1, clear)!.Value;
-        Assert.Equal(GrainVerdict.Cleared, first.Verdict);
+        Assert.Equal(GrainResult.Cleared, first.Result);
         Assert.Equal(first.Encode(), second.Encode());
         Assert.Equal(stored?.Version, Stored()?.Version);
     }
 
-    private static byte[] Command(GrainCommandKind kind, Expectation expectation, ulong operation)
+    private static byte[] Command(GrainCommandKind kind, WritePrecondition expectation, ulong operation)
     {
         byte[] payload = kind is GrainCommandKind.Write ? [1, 2, 3] : [];
         return new GrainCommand(
@@ -71,14 +79,14 @@ public sealed class RetryTests
     {
         _index++;
         var verdict = _sessions.Judge(Session, sequence, out var answer);
-        if (verdict == CommandVerdict.New)
+        if (verdict == SessionCommandState.New)
         {
             answer = _group.ApplyAlone(new CommandPosition(1, _index, 0), command);
             _sessions.Answer(Session, sequence, answer);
         }
 
         _sessions.Advance(Session, lowWater, _index);
-        return verdict == CommandVerdict.Expired ? null : GrainAnswer.Decode(Group, answer);
+        return verdict == SessionCommandState.Expired ? null : GrainAnswer.Decode(Group, answer);
     }
 
     private GrainRecord? Stored() => GrainAnswer.Decode(Group, _group.Query(GrainQuery.Get(0, 1, Key).Encode())).Record;

@@ -65,7 +65,7 @@ public sealed class SoleWriterTests
 
             // An ETag remembers eight lost operations; beyond, a conflict is allowed.
             groups.NextProposal =
-                lost < Expectation.MaxOperations && random.Next(2) == 0
+                lost < WritePrecondition.MaxOperations && random.Next(2) == 0
                     ? Losses[random.Next(Losses.Length)]
                     : FakeRaftGroups.Fate.Succeeds;
             var isClear = what == 9;

@@ -104,7 +104,7 @@ public sealed class StateSerializersTests
     }
 
     [Fact]
-    public async Task What_an_option_has_written_without_a_mark_is_read_after_the_option_has_changed()
+    public async Task What_an_option_has_written_without_a_serializer_id_is_read_after_the_option_has_changed()
     {
         await WriteUnmarkedAsync(1, new Sealed());
         await using (var silo = _groups.Services(options => options.GrainStorageSerializer = new Sealed()))
@@ -154,9 +154,9 @@ public sealed class StateSerializersTests
     }
 
     [Fact]
-    public void The_mark_costs_no_byte_and_stays_with_the_operation()
+    public void The_serializer_id_costs_no_byte_and_stays_with_the_operation()
     {
-        var mark = SerializerMark.Of(new Sealed());
+        var mark = SerializerId.Of(new Sealed());
         var operation = new OperationId(7, 12, mark);
         var bytes = new byte[OperationId.Size];
         var writer = new ByteWriter(bytes);
@@ -169,8 +169,8 @@ public sealed class StateSerializersTests
         Assert.True(new OperationId(7, 12).Serializer.IsNone);
 
         // On disk: these never change.
-        Assert.Equal(0xae56du, SerializerMark.Of(new Sealed()).Value);
-        Assert.Equal(1u, SerializerMark.Binary.Value);
+        Assert.Equal(0xae56du, SerializerId.Of(new Sealed()).Value);
+        Assert.Equal(1u, SerializerId.Binary.Value);
     }
 
     private static OrleansGrainStorageSerializer Binary { get; } =
@@ -213,7 +213,7 @@ public sealed class StateSerializersTests
             slot,
             (ushort)_groups.Count,
             new OperationId(7, ++_unmarked),
-            Expectation.Absent,
+            WritePrecondition.Absent,
             RecordKey.Create(Grain(number), "s"),
             GrainCommand.ChecksumOf(payload.Span),
             payload

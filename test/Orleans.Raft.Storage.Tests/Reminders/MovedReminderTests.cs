@@ -25,7 +25,7 @@ public sealed class MovedReminderTests
         var command = new RowCommand(ReminderMachine.Upsert, ReminderKey.Create(Grain, "r"), row.Encode());
         var position = new CommandPosition(1, 1, 0);
         Assert.True(RowAnswer.TryDecode(machine.ApplyAlone(position, command.Encode()), out var answer));
-        Assert.Equal(isDone ? RowVerdict.Done : RowVerdict.NotOwned, answer.Verdict);
+        Assert.Equal(isDone ? RowResult.Done : RowResult.NotOwned, answer.Result);
 
         // An export takes what is there.
         var export = new RowQuery(KeyRange.Of(0, 0), RangeReading.PageBytes, IsExport: true);

@@ -37,7 +37,7 @@ public sealed class ReminderStateMachineTests
     public void What_a_later_release_adds_to_a_row_is_kept_and_passed_over()
     {
         byte[] later = [.. Row.Encode(), 9, 1, 0, 0, 0, 77];
-        Assert.Equal(RowVerdict.Done, Upsert("r", later).Verdict);
+        Assert.Equal(RowResult.Done, Upsert("r", later).Result);
         var row = Assert.Single(Read([KeyRange.OfPrefix(ReminderKey.OfGrain(Grain))]).Rows);
         Assert.Equal(later, row.Value.ToArray());
         Assert.True(ReminderRow.TryDecode(row.Value, out var read));
@@ -62,7 +62,7 @@ public sealed class ReminderStateMachineTests
             (command with { Key = default }).Encode(),
             (command with { Kind = ReminderMachine.Remove }).Encode(),
         ];
-        Assert.All(broken, bytes => Assert.Equal(RowVerdict.Malformed, Apply(bytes).Verdict));
+        Assert.All(broken, bytes => Assert.Equal(RowResult.Malformed, Apply(bytes).Result));
         Assert.Empty(Read(KeyRange.Of(0, 0)).Rows);
     }
 

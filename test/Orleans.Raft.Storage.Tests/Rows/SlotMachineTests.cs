@@ -62,13 +62,13 @@ public sealed class SlotMachineTests
                     break;
                 case Scan:
                     var found = rows.Scan(new KeyRange(command.Key, RowKey.AfterHash(5)), maxRows: 5, maxBytes: 100);
-                    return RowAnswer.Of(RowVerdict.Done, [.. found.Select(static row => row.Value[0])]);
+                    return RowAnswer.Of(RowResult.Done, [.. found.Select(static row => row.Value[0])]);
                 default:
                     rows.Put(RowKey.Create(1, uint.MaxValue, [0]), [0]);
                     break;
             }
 
-            return RowAnswer.Of(RowVerdict.Done);
+            return RowAnswer.Of(RowResult.Done);
         }
     }
 }

@@ -23,7 +23,7 @@ public sealed class StoredTagsTests
             .Where(static type => type.IsEnum && type.GetEnumUnderlyingType() == typeof(byte))
             .ToList();
 
-        Assert.Contains(typeof(RowVerdict), enums);
+        Assert.Contains(typeof(RowResult), enums);
         Assert.Empty(enums.SelectMany(UsedTwice));
     }
 

@@ -29,7 +29,7 @@ public sealed class ViewReaderTests : IReplicaReads
     }
 
     [Fact]
-    public async Task A_later_page_that_fails_gives_the_error_of_the_format_and_closes_the_view()
+    public async Task A_failed_later_page_throws_unavailable_and_closes_the_view()
     {
         Answer(_view);
         await Assert.ThrowsAsync<RaftUnavailableException>(() => ReadAsync(default));
@@ -71,6 +71,6 @@ public sealed class ViewReaderTests : IReplicaReads
 
     private void Answer(Guid view) =>
         _first.SetResult(
-            new(Replica, new RowAnswer(RowVerdict.Done, [new Row(new byte[] { 1 }, default)], view).Encode())
+            new(Replica, new RowAnswer(RowResult.Done, [new Row(new byte[] { 1 }, default)], view).Encode())
         );
 }

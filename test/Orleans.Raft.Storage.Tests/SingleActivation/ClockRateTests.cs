@@ -18,12 +18,12 @@ public sealed class ClockRateTests
     public void A_lease_is_over_before_the_wait_for_it_even_if_one_silo_is_of_release_0_1_0(int milliseconds)
     {
         var lease = TimeSpan.FromMilliseconds(milliseconds);
-        var (mark, earlierMark) = (LeaseMark.Of(lease).DeclaredDead, new LeaseMark(-milliseconds));
-        var earlierWait = TimeSpan.FromMilliseconds(-mark.Value * 1.05) + LeaseMark.Resolution;
+        var (mark, earlierMark) = (LeaseRecord.Of(lease).DeclaredDead, new LeaseRecord(-milliseconds));
+        var earlierWait = TimeSpan.FromMilliseconds(-mark.Value * 1.05) + LeaseRecord.Resolution;
         Assert.All(new[] { mark.Hold, earlierMark.Hold, earlierWait }, wait =>
         {
-            Assert.True((wait - LeaseMark.Resolution) / Fast > lease / Slow, $"{wait} is too short");
-            Assert.True(wait < (lease * 1.21) + LeaseMark.Resolution, $"{wait} is longer than needed");
+            Assert.True((wait - LeaseRecord.Resolution) / Fast > lease / Slow, $"{wait} is too short");
+            Assert.True(wait < (lease * 1.21) + LeaseRecord.Resolution, $"{wait} is longer than needed");
         });
     }
 

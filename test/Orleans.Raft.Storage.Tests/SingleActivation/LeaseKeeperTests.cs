@@ -13,8 +13,8 @@ public sealed class LeaseKeeperTests : IAsyncLifetime
 {
     private static readonly SiloAddress Self = SiloAddress.New(IPEndPoint.Parse("127.0.0.1:1"), 1);
     private static readonly SiloAddress Other = SiloAddress.New(IPEndPoint.Parse("127.0.0.1:2"), 1);
-    private static readonly LeaseMark Mark = LeaseMark.Of(TimeSpan.FromMilliseconds(200));
-    private static readonly SiloStanding Own = new(Self.ToParsableString(), SiloStatus.Joining, Mark);
+    private static readonly LeaseRecord LeaseRecord = LeaseRecord.Of(TimeSpan.FromMilliseconds(200));
+    private static readonly MembershipLeaseRow Own = new(Self.ToParsableString(), SiloStatus.Joining, LeaseRecord);
 
     private readonly SiloLifecycleSubject _silo = new(NullLogger<SiloLifecycleSubject>.Instance);
     private readonly SiloLease _lease = SiloLeaseTests.Lease(TimeProvider.System, TimeSpan.FromMilliseconds(200));
@@ -24,7 +24,7 @@ public sealed class LeaseKeeperTests : IAsyncLifetime
         new LeaseKeeper(
             _cluster,
             _lease,
-            new Declarations(TimeProvider.System),
+            new DeathDeclarations(TimeProvider.System),
             _cluster,
             Self,
             TimeProvider.System,
@@ -59,8 +59,8 @@ public sealed class LeaseKeeperTests : IAsyncLifetime
         bool isTold
     )
     {
-        var mark = LeaseMark.Of(TimeSpan.FromMinutes(1)).DeclaredDead;
-        _cluster.Rows = [Own, new(Other.ToParsableString(), status, mark)];
+        var leaseRecord = LeaseRecord.Of(TimeSpan.FromMinutes(1)).DeclaredDead;
+        _cluster.Rows = [Own, new(Other.ToParsableString(), status, leaseRecord)];
         await _silo.OnStart(CancellationToken.None);
 
         // The questions go on although Orleans' read never ends.
@@ -79,7 +79,7 @@ public sealed class LeaseKeeperTests : IAsyncLifetime
     {
         private int _questions;
 
-        public SiloStanding[] Rows { get; set; } = [];
+        public MembershipLeaseRow[] Rows { get; set; } = [];
 
         public int Questions => Volatile.Read(ref _questions);
 
@@ -96,10 +96,10 @@ public sealed class LeaseKeeperTests : IAsyncLifetime
 
         public IAsyncEnumerable<ClusterMembershipSnapshot> MembershipUpdates => throw new NotSupportedException();
 
-        public Task<IReadOnlyList<SiloStanding>> ReadAsync(CancellationToken cancellationToken)
+        public Task<IReadOnlyList<MembershipLeaseRow>> ReadAsync(CancellationToken cancellationToken)
         {
             Interlocked.Increment(ref _questions);
-            return Task.FromResult<IReadOnlyList<SiloStanding>>(Rows);
+            return Task.FromResult<IReadOnlyList<MembershipLeaseRow>>(Rows);
         }
 
         public ValueTask Refresh(MembershipVersion minimumVersion, CancellationToken cancellationToken)

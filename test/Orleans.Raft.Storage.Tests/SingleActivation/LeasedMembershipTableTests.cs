@@ -64,7 +64,7 @@ public sealed class LeasedMembershipTableTests : IAsyncLifetime
 
         Assert.False(await KillAsync(others, One));
         var row = (await others.ReadAllAsync(None)).TryGet(One)!.Item1;
-        Assert.Equal(admits, new LeaseMark(row.FaultZone).IsDeclaredDead);
+        Assert.Equal(admits, new LeaseRecord(row.FaultZone).IsDeclaredDead);
     }
 
     [Theory]
@@ -95,7 +95,7 @@ public sealed class LeasedMembershipTableTests : IAsyncLifetime
     public async Task A_declaration_that_the_keeper_forgets_during_an_eviction_is_waited_for_anew()
     {
         var (_, lease) = await JoinAsync(One, TimeProvider.System, TimeSpan.FromSeconds(1));
-        var declarations = new Declarations(TimeProvider.System);
+        var declarations = new DeathDeclarations(TimeProvider.System);
         var (again, _) = Table(Other, TimeProvider.System, lease.Length, declarations);
 
         // The eviction notes it when it has written the mark, and again right before it asks what is left.
@@ -217,7 +217,7 @@ public sealed class LeasedMembershipTableTests : IAsyncLifetime
     }
 
     private static async Task<bool> IsDeclaredDeadAsync(LeasedMembershipTable table, SiloAddress silo) =>
-        new LeaseMark(Assert.Single((await table.ReadRowAsync(silo, None)).Members).Item1.FaultZone).IsDeclaredDead;
+        new LeaseRecord(Assert.Single((await table.ReadRowAsync(silo, None)).Members).Item1.FaultZone).IsDeclaredDead;
 
     private static async Task<SiloStatus> StatusAsync(LeasedMembershipTable table, SiloAddress silo) =>
         Assert.Single((await table.ReadRowAsync(silo, None)).Members).Item1.Status;
@@ -264,7 +264,7 @@ public sealed class LeasedMembershipTableTests : IAsyncLifetime
         SiloAddress silo,
         TimeProvider clock,
         TimeSpan length,
-        Declarations? declarations = null
+        DeathDeclarations? declarations = null
     )
     {
         var lease = SiloLeaseTests.Lease(clock, length);
@@ -274,7 +274,7 @@ public sealed class LeasedMembershipTableTests : IAsyncLifetime
         var table = new LeasedMembershipTable(
             inner,
             lease,
-            declarations ?? new Declarations(clock),
+            declarations ?? new DeathDeclarations(clock),
             silo,
             TimeProvider.System,
             NullLogger<LeasedMembershipTable>.Instance

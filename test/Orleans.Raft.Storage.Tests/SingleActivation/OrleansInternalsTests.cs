@@ -30,7 +30,7 @@ public sealed class OrleansInternalsTests
                     .AddRaftStreams("events")
             )
             .Build();
-        var all = host.Services.GetServices<OrleansReliance>().ToArray();
+        var all = host.Services.GetServices<OrleansInternalsDependency>().ToArray();
         Assert.Equal(
             [
                 "AddRaftStreams",
@@ -80,7 +80,10 @@ public sealed class OrleansInternalsTests
     )
     {
         var refusal = Assert.Throws<OrleansConfigurationException>(() =>
-            Check(new LogLines(), new OrleansReliance(OrleansInternals.Feature, _ => OrleansInternals.Compare(Find)))
+            Check(
+                new LogLines(),
+                new OrleansInternalsDependency(OrleansInternals.Feature, _ => OrleansInternals.Compare(Find))
+            )
         );
         Assert.Contains(told, refusal.Message, StringComparison.Ordinal);
         Assert.Contains(
@@ -93,7 +96,7 @@ public sealed class OrleansInternalsTests
             type.EndsWith($".{name}", StringComparison.Ordinal) ? instead : typeof(Silo).Assembly.GetType(type);
     }
 
-    private static void Check(LogLines log, params OrleansReliance[] reliances)
+    private static void Check(LogLines log, params OrleansInternalsDependency[] reliances)
     {
         var services = new ServiceCollection();
         services.AddSingleton<ILoggerFactory>(log).AddLogging();

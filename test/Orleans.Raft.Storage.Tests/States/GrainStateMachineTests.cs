@@ -46,15 +46,19 @@ public sealed class GrainStateMachineTests
         foreach (var kind in new[] { GrainCommandKind.Write, GrainCommandKind.Clear, GrainCommandKind.Delete })
         {
             var machine = new Machine();
-            var stale = machine.Send(GrainCommandKind.Write, 1, Expectation.Absent).Record!.Value.Version;
-            var current = machine.Send(GrainCommandKind.Write, 1, Expectation.Exactly(stale)).Record!.Value.Version;
+            var stale = machine.Send(GrainCommandKind.Write, 1, WritePrecondition.Absent).Record!.Value.Version;
+            var current = machine
+                .Send(GrainCommandKind.Write, 1, WritePrecondition.Exactly(stale))
+                .Record!.Value.Version;
             if (stored is Stored.Nothing)
             {
-                machine.Send(GrainCommandKind.Delete, 1, Expectation.Exactly(current));
+                machine.Send(GrainCommandKind.Delete, 1, WritePrecondition.Exactly(current));
             }
             else if (stored is Stored.Tombstone)
             {
-                current = machine.Send(GrainCommandKind.Clear, 1, Expectation.Exactly(current)).Record!.Value.Version;
+                current = machine
+                    .Send(GrainCommandKind.Clear, 1, WritePrecondition.Exactly(current))
+                    .Record!.Value.Version;
             }
 
             var before = machine.Read(1);
@@ -63,16 +67,16 @@ public sealed class GrainStateMachineTests
                 1,
                 passed switch
                 {
-                    Passed.Null => Expectation.Absent,
-                    Passed.Current => Expectation.Exactly(current),
-                    Passed.Stale => Expectation.Exactly(stale),
-                    Passed.Foreign => Expectation.Parse("from another provider"),
+                    Passed.Null => WritePrecondition.Absent,
+                    Passed.Current => WritePrecondition.Exactly(current),
+                    Passed.Stale => WritePrecondition.Exactly(stale),
+                    Passed.Foreign => WritePrecondition.Parse("from another provider"),
                     _ => throw new ArgumentOutOfRangeException(nameof(passed)),
                 }
             );
 
-            var success = kind is GrainCommandKind.Write ? GrainVerdict.Written : GrainVerdict.Cleared;
-            Assert.Equal(accepted ? success : GrainVerdict.Conflict, answer.Verdict);
+            var success = kind is GrainCommandKind.Write ? GrainResult.Written : GrainResult.Cleared;
+            Assert.Equal(accepted ? success : GrainResult.Conflict, answer.Result);
             if (!accepted)
             {
                 Assert.Equal(before?.Version, answer.Record?.Version);
@@ -84,7 +88,7 @@ public sealed class GrainStateMachineTests
     [Fact]
     public void The_ETag_is_the_commands_position_under_the_groups_incarnation_from_the_meta_group()
     {
-        var incarnation = GroupFacts.Initial(LocalGroup.Single).Incarnation;
+        var incarnation = GroupConstants.Initial(LocalGroup.Single).Incarnation;
         var answer = Decode(
             new LocalGroup(LocalGroup.Single).ApplyAlone(new CommandPosition(7, 500, 3), Write(1).Encode())
         );
@@ -104,9 +108,9 @@ public sealed class GrainStateMachineTests
         var reborn = new LocalGroup(LocalGroup.BirthOf(0, 1, cluster: 2));
         reborn.ApplyAlone(new CommandPosition(1, 1, 0), Write(1).Encode());
         var again = Machine
-            .Command(GrainCommandKind.Write, 1, Expectation.Exactly(etag), new OperationId(Process, 2))
+            .Command(GrainCommandKind.Write, 1, WritePrecondition.Exactly(etag), new OperationId(Process, 2))
             .Encode();
-        Assert.Equal(GrainVerdict.Conflict, Decode(reborn.ApplyAlone(new CommandPosition(1, 2, 0), again)).Verdict);
+        Assert.Equal(GrainResult.Conflict, Decode(reborn.ApplyAlone(new CommandPosition(1, 2, 0), again)).Result);
     }
 
     [Fact]
@@ -125,38 +129,38 @@ public sealed class GrainStateMachineTests
     {
         var machine = new LocalGroup(LocalGroup.BirthOf(2, 8));
         var position = new CommandPosition(1, 1, 0);
-        GrainVerdict Send(ushort slot, ushort groups) =>
-            Decode(machine.ApplyAlone(position, (Write(1) with { Slot = slot, Groups = groups }).Encode())).Verdict;
-        GrainVerdict Read(ushort slot, ushort groups) =>
-            Decode(machine.Query(GrainQuery.Get(slot, groups, Machine.Key(1)).Encode())).Verdict;
+        GrainResult Send(ushort slot, ushort groups) =>
+            Decode(machine.ApplyAlone(position, (Write(1) with { Slot = slot, Groups = groups }).Encode())).Result;
+        GrainResult Read(ushort slot, ushort groups) =>
+            Decode(machine.Query(GrainQuery.Get(slot, groups, Machine.Key(1)).Encode())).Result;
 
-        Assert.Equal(GrainVerdict.NotOwned, Read(slot: 1023, groups: 8));
-        Assert.Equal(GrainVerdict.NotOwned, Send(slot: 1023, groups: 8));
-        Assert.Equal(GrainVerdict.Written, Send(slot: 1024, groups: 8));
-        Assert.Equal(GrainVerdict.NotOwned, Send(slot: 1536, groups: 8));
-        Assert.Equal(GrainVerdict.NotOwned, Send(slot: 1024, groups: 9));
-        Assert.Equal(GrainVerdict.Read, Read(slot: 1024, groups: 8));
-        Assert.Equal(GrainVerdict.NotOwned, Read(slot: 512, groups: 4));
+        Assert.Equal(GrainResult.NotOwned, Read(slot: 1023, groups: 8));
+        Assert.Equal(GrainResult.NotOwned, Send(slot: 1023, groups: 8));
+        Assert.Equal(GrainResult.Written, Send(slot: 1024, groups: 8));
+        Assert.Equal(GrainResult.NotOwned, Send(slot: 1536, groups: 8));
+        Assert.Equal(GrainResult.NotOwned, Send(slot: 1024, groups: 9));
+        Assert.Equal(GrainResult.Read, Read(slot: 1024, groups: 8));
+        Assert.Equal(GrainResult.NotOwned, Read(slot: 512, groups: 4));
     }
 
     [Fact]
     public void Where_the_number_of_groups_is_not_named_owning_the_slot_is_enough()
     {
         var machine = new LocalGroup(LocalGroup.BirthOf(2, 8));
-        GrainVerdict Send(ushort slot) =>
+        GrainResult Send(ushort slot) =>
             Decode(
                 machine.ApplyAlone(
                     new CommandPosition(1, slot, 0),
                     (Write(slot) with { Slot = slot, Groups = 0 }).Encode()
                 )
-            ).Verdict;
+            ).Result;
 
-        Assert.Equal(GrainVerdict.Written, Send(1024));
-        Assert.Equal(GrainVerdict.NotOwned, Send(1023));
-        Assert.Equal(GrainVerdict.Written, Send(1535));
-        Assert.Equal(GrainVerdict.NotOwned, Send(1536));
+        Assert.Equal(GrainResult.Written, Send(1024));
+        Assert.Equal(GrainResult.NotOwned, Send(1023));
+        Assert.Equal(GrainResult.Written, Send(1535));
+        Assert.Equal(GrainResult.NotOwned, Send(1536));
         var query = GrainQuery.Get(1024, 0, Machine.Key(1024)).Encode();
-        Assert.Equal(GrainVerdict.Read, Decode(machine.Query(query)).Verdict);
+        Assert.Equal(GrainResult.Read, Decode(machine.Query(query)).Result);
     }
 
     [Fact]
@@ -166,7 +170,7 @@ public sealed class GrainStateMachineTests
         {
             var facts = Enumerable
                 .Range(0, groups)
-                .Select(index => GroupFacts.Initial(LocalGroup.BirthOf(index, groups)))
+                .Select(index => GroupConstants.Initial(LocalGroup.BirthOf(index, groups)))
                 .ToArray();
             for (ushort slot = 0; slot < SlotMap.Count; slot++)
             {
@@ -202,14 +206,16 @@ public sealed class GrainStateMachineTests
                         var kind = (GrainCommandKind)kindNumber;
                         var history = seen.TryGetValue(key, out var list) ? list : seen[key] = [];
                         var expectation =
-                            age >= history.Count ? Expectation.Absent : Expectation.Exactly(history[^(age + 1)]);
+                            age >= history.Count
+                                ? WritePrecondition.Absent
+                                : WritePrecondition.Exactly(history[^(age + 1)]);
                         var mayHappen = current.TryGetValue(key, out var now)
                             ? expectation.Version == now
                             : expectation.AcceptsAbsence;
 
                         var answer = machine.Send(kind, key, expectation);
                         Assert.Equal(answer.Encode(), replica.Send(kind, key, expectation).Encode());
-                        Assert.Equal(mayHappen, answer.Verdict is not GrainVerdict.Conflict);
+                        Assert.Equal(mayHappen, answer.Result is not GrainResult.Conflict);
                         if (!mayHappen)
                         {
                             continue;
@@ -241,14 +247,14 @@ public sealed class GrainStateMachineTests
     public void Of_many_writers_with_one_ETag_in_one_entry_exactly_one_wins()
     {
         var machine = new Machine();
-        var etag = machine.Send(GrainCommandKind.Write, 1, Expectation.Absent).Record!.Value.Version;
+        var etag = machine.Send(GrainCommandKind.Write, 1, WritePrecondition.Absent).Record!.Value.Version;
         machine.NextEntry();
         var verdicts = Enumerable
             .Range(0, 64)
-            .Select(_ => machine.Send(GrainCommandKind.Write, 1, Expectation.Exactly(etag)).Verdict)
+            .Select(_ => machine.Send(GrainCommandKind.Write, 1, WritePrecondition.Exactly(etag)).Result)
             .ToList();
-        Assert.Equal(GrainVerdict.Written, verdicts[0]);
-        Assert.All(verdicts.Skip(1), verdict => Assert.Equal(GrainVerdict.Conflict, verdict));
+        Assert.Equal(GrainResult.Written, verdicts[0]);
+        Assert.All(verdicts.Skip(1), verdict => Assert.Equal(GrainResult.Conflict, verdict));
     }
 
     [Fact]
@@ -257,13 +263,13 @@ public sealed class GrainStateMachineTests
         var machine = new Machine();
         foreach (var key in Enumerable.Range(0, 200).OrderBy(key => key * 7919 % 200))
         {
-            var written = machine.Send(GrainCommandKind.Write, key, Expectation.Absent).Record!.Value.Version;
+            var written = machine.Send(GrainCommandKind.Write, key, WritePrecondition.Absent).Record!.Value.Version;
             if (key % 5 == 0)
             {
                 machine.Send(
                     key % 2 == 0 ? GrainCommandKind.Clear : GrainCommandKind.Delete,
                     key,
-                    Expectation.Exactly(written)
+                    WritePrecondition.Exactly(written)
                 );
             }
         }
@@ -285,10 +291,10 @@ public sealed class GrainStateMachineTests
         var machine = new Machine();
         for (var key = 0; key < 9_000; key++)
         {
-            machine.Send(GrainCommandKind.Clear, key, Expectation.Absent);
+            machine.Send(GrainCommandKind.Clear, key, WritePrecondition.Absent);
         }
 
-        machine.Send(GrainCommandKind.Write, 9_000, Expectation.Absent);
+        machine.Send(GrainCommandKind.Write, 9_000, WritePrecondition.Absent);
         Assert.Equal([Machine.Key(9_000)], machine.ListAll(pageBytes: 1000));
         Assert.Equal(3, machine.Pages);
     }
@@ -296,7 +302,7 @@ public sealed class GrainStateMachineTests
     private static GrainAnswer Decode(ReadOnlyMemory<byte> answer) => GrainAnswer.Decode(Group, answer);
 
     private static GrainCommand Write(int key) =>
-        Machine.Command(GrainCommandKind.Write, key, Expectation.Absent, new OperationId(Process, 1));
+        Machine.Command(GrainCommandKind.Write, key, WritePrecondition.Absent, new OperationId(Process, 1));
 
     private sealed class Machine
     {
@@ -312,7 +318,7 @@ public sealed class GrainStateMachineTests
         public static GrainCommand Command(
             GrainCommandKind kind,
             int key,
-            Expectation expectation,
+            WritePrecondition expectation,
             OperationId operation
         )
         {
@@ -342,7 +348,7 @@ public sealed class GrainStateMachineTests
             _next = new CommandPosition(1, _next.Index + 1, 0);
         }
 
-        public GrainAnswer Send(GrainCommandKind kind, int key, Expectation expectation)
+        public GrainAnswer Send(GrainCommandKind kind, int key, WritePrecondition expectation)
         {
             var command = Command(kind, key, expectation, new OperationId(Process, ++_operations));
             var answer = GrainAnswer.Decode(Group, _machine.Apply(_next, command.Encode()));

@@ -63,16 +63,22 @@ public sealed class RaftSiloTests : IAsyncLifetime
             Assert.Equal("first", await control.ChangeAsync(AppendAsync, deadline, "It is busy.", default))
         );
         Assert.Equal(hasTime ? null : "It is busy. Nothing was changed.", failure?.Message);
-        Assert.Equal(hasTime ? "first, second" : "first", (await control.ReadAsync(default)).BackupNotes);
+        Assert.Equal(hasTime ? "first, second" : "first", (await control.ReadAsync(default)).BackupMetadata);
 
         async ValueTask<CatalogPlan<string>> AppendAsync(Catalog catalog)
         {
-            if (catalog.BackupNotes.Length == 0)
+            if (catalog.BackupMetadata.Length == 0)
             {
-                await control.ProposeAsync(new CatalogChange(null, [new CatalogStep.SetBackupNotes("first")]), default);
+                await control.ProposeAsync(
+                    new CatalogChange(null, [new CatalogStep.SetBackupMetadata("first")]),
+                    default
+                );
             }
 
-            return new(catalog.BackupNotes, [new CatalogStep.SetBackupNotes($"{catalog.BackupNotes}, second")]);
+            return new(
+                catalog.BackupMetadata,
+                [new CatalogStep.SetBackupMetadata($"{catalog.BackupMetadata}, second")]
+            );
         }
     }
 
@@ -163,9 +169,9 @@ public sealed class RaftSiloTests : IAsyncLifetime
         _nodes["Learner1"].Silo.Channels.Phase = SiloPhase.Stopping;
         await Until.TrueAsync(() => leader.Silo.Channels.To("Learner1")!.PeerPhase == SiloPhase.Stopping);
         var refused = await TransferAsync(leader, 1);
-        Assert.Equal(GroupOutcome.Types.Verdict.Refused, refused.Verdict);
+        Assert.Equal(GroupOutcome.Types.Result.Refused, refused.Result);
         Assert.Contains("Learner1 is stopping", refused.Reason, StringComparison.Ordinal);
-        Assert.Equal(GroupOutcome.Types.Verdict.NoVoter, (await TransferAsync(leader, 99)).Verdict);
+        Assert.Equal(GroupOutcome.Types.Result.NoVoter, (await TransferAsync(leader, 99)).Result);
     }
 
     [Theory]
@@ -253,7 +259,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
     {
         var (here, gone) = (_nodes["s2"], _nodes["s3"]);
         using var meter = new Meter(nameof(RaftSiloTests));
-        RaftFigures.Show(new RaftMetrics(meter), () => here.Silo);
+        RaftGauges.Show(new RaftMetrics(meter), () => here.Silo);
         var shown = new List<string>();
         using var listener = new MeterListener();
         listener.InstrumentPublished = (instrument, _) =>
@@ -327,7 +333,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
     {
         var silo = _nodes["s2"].Silo;
         await Until.TrueAsync(() =>
-            silo.Catalog.Current!.Silos.All(static binding => binding.Claim == HolderClaim.None)
+            silo.Catalog.Current!.Silos.All(static binding => binding.HolderSetting == HolderSetting.None)
         );
 
         // No replica leaves meanwhile, so each silo can make its request. All plan before the first is decided.
@@ -340,7 +346,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_change_of_the_catalog_is_in_an_entry_of_a_format_at_which_older_binaries_stop()
+    public async Task Catalog_changes_use_an_entry_format_that_older_releases_refuse_to_apply()
     {
         var leader = await LeaderAsync();
         var other = _nodes.Values.First(node => node != leader).Silo;
@@ -373,7 +379,9 @@ public sealed class RaftSiloTests : IAsyncLifetime
             FeatureLevel = FeatureLevels.Known + 1,
         };
         await silo.Control.ProposeAsync(new MetaCommand.Announce(later), default);
-        await Until.TrueAsync(() => silo.Catalog.Current!.Silos[..3].All(static binding => binding.Claim != default));
+        await Until.TrueAsync(() =>
+            silo.Catalog.Current!.Silos[..3].All(static binding => binding.HolderSetting != default)
+        );
         await silo.Control.ProposeAsync(
             new CatalogChange(null, [.. Names.Select(name => new CatalogStep.Retire(name))]),
             default
@@ -400,14 +408,15 @@ public sealed class RaftSiloTests : IAsyncLifetime
         await worker.StartAsync();
         var silo = _nodes["s2"].Silo;
         await Until.TrueAsync(() =>
-            worker.Silo.Progress.IsSettled && silo.Catalog.Current!.BindingOf("worker")?.Claim == HolderClaim.None
+            worker.Silo.Progress.IsSettled
+            && silo.Catalog.Current!.BindingOf("worker")?.HolderSetting == HolderSetting.None
         );
         await silo.Control.ProposeAsync(new CatalogChange(null, [new CatalogStep.Forget("worker")]), default);
         var forgottenAt = (await silo.Control.ReadAsync(default)).Version;
         await Until.TrueAsync(() =>
             silo.Catalog.Current is { } known
             && known.Version >= forgottenAt
-            && known.BindingOf("worker")?.Claim == HolderClaim.None
+            && known.BindingOf("worker")?.HolderSetting == HolderSetting.None
         );
         Assert.Null(worker.Silo.Progress.Waiting);
     }

@@ -12,7 +12,7 @@ public sealed class MemoryLogStorageTests
         var log = Filled(5);
         log.Append([Entry(2, 3), Entry(2, 4)]);
         Assert.Equal(4, log.LastIndex);
-        Assert.Equal([1L, 1L, 2L, 2L], Terms(log));
+        Assert.Equal([1L, 1L, 2L, 2L], IndexKeys(log));
     }
 
     [Theory]
@@ -121,7 +121,7 @@ public sealed class MemoryLogStorageTests
 
     private static Entry Entry(long term, long index) => new(term, index, EntryType.EntryNormal, default);
 
-    private static IEnumerable<long> Terms(MemoryLogStorage log)
+    private static IEnumerable<long> IndexKeys(MemoryLogStorage log)
     {
         var entries = new List<Entry>();
         log.TryRead(log.FirstIndex, log.LastIndex + 1, RaftConfig.NoLimit, entries);

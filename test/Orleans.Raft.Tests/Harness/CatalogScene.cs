@@ -33,7 +33,7 @@ internal sealed class CatalogScene
     public SiloBinding this[string silo] => Catalog.BindingOf(silo)!;
 
     /// <summary>A silo introduces itself, and declares its claim where the level allows that.</summary>
-    public void Start(string silo, HolderClaim claim = HolderClaim.None, int level = FeatureLevels.Known)
+    public void Start(string silo, HolderSetting holderSetting = HolderSetting.None, int level = FeatureLevels.Known)
     {
         var known = Catalog.BindingOf(silo);
         var binding = new SiloBinding(
@@ -49,7 +49,7 @@ internal sealed class CatalogScene
         Assert.Null(Apply(new MetaCommand.Announce(binding)));
         if (Catalog.FeatureLevel >= FeatureLevels.Holders && level >= FeatureLevels.Holders)
         {
-            Do(new CatalogStep.Declare(silo, binding.Process, claim));
+            Do(new CatalogStep.Declare(silo, binding.Process, holderSetting));
         }
     }
 

@@ -13,7 +13,7 @@ internal sealed class HeldUpSumMachine(Func<Task> takes, Func<Task> answers, Fun
 
     public ReadOnlyMemory<byte> Query(IStateReader rows, ReadOnlyMemory<byte> query) => _machine.Query(rows, query);
 
-    public async ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReplicaPlace place, ReadOnlyMemory<byte> query)
+    public async ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReplicaRowsLocation place, ReadOnlyMemory<byte> query)
     {
         await answers();
         var answer = new byte[answerBytes()];
@@ -23,11 +23,11 @@ internal sealed class HeldUpSumMachine(Func<Task> takes, Func<Task> answers, Fun
 
     public byte[] Reduce(byte[] key, byte[] value) => value;
 
-    public Task ProjectAsync(ReplicaPlace place, IReadOnlyList<DecidedRow> rows) => takes();
+    public Task ProjectAsync(ReplicaRowsLocation place, IReadOnlyList<DecidedRow> rows) => takes();
 
-    public Task ForgetAsync(ReplicaPlace place, CancellationToken cancellationToken) => forgets();
+    public Task ForgetAsync(ReplicaRowsLocation place, CancellationToken cancellationToken) => forgets();
 
-    public void Attach(ReplicaPlace place)
+    public void Attach(ReplicaRowsLocation place)
     {
         // There is nothing to look after.
     }

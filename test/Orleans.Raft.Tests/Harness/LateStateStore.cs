@@ -4,7 +4,7 @@ namespace Orleans.Raft.Tests.Hosting;
 /// A state store in memory that can fall behind: what is written then is neither seen nor done until it is let go, in
 /// order. A crash loses it.
 /// </summary>
-internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore, IStateDebt, IColdRows
+internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore, IStateStoreBacklog, IColdRows
 {
     private readonly Queue<(Func<ValueTask> Write, TaskCompletionSource Done)> _held = new();
 
@@ -28,7 +28,7 @@ internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore, ISta
 
     bool IColdRows.IsSlow => IsCold is not null;
 
-    public HeadTable? Heads { get; set; }
+    public RowPrefixCache? Heads { get; set; }
 
     public int RowsPerRead { get; set; } = 1;
 

@@ -472,7 +472,7 @@ internal sealed class MiniCluster
             Metrics = _metrics,
         };
 
-    private sealed class Outlet(MiniCluster cluster, int silo) : IFrameOutlet
+    private sealed class Outlet(MiniCluster cluster, int silo) : IFrameSender
     {
         public bool TrySend(string to, in ChannelFrame frame)
         {

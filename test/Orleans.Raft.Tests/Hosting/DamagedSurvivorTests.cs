@@ -30,14 +30,14 @@ public sealed class DamagedSurvivorTests
     [Fact]
     public async Task Each_group_continues_from_the_intact_replica()
     {
-        var plan = new ClusterRecovery([await SurviveAsync(1, isNoted: true), await SurviveAsync(2)]).Describe();
+        var plan = new ClusterRecovery([await SurviveAsync(1, isRecorded: true), await SurviveAsync(2)]).Describe();
         Assert.Contains("$meta/0 continues from the replica on s2", plan);
         Assert.Contains("orders/0 continues from the replica on s2", plan);
         Assert.DoesNotContain("DAMAGED", plan);
     }
 
     [Fact]
-    public async Task A_mark_that_only_the_catalog_has_counts_too()
+    public async Task A_damage_flag_that_only_the_catalog_has_counts_too()
     {
         var plan = new ClusterRecovery([await SurviveAsync(1, isMarked: true), await SurviveAsync(2)]).Describe();
         Assert.Contains("orders/0 continues from the replica on s2", plan);
@@ -46,9 +46,9 @@ public sealed class DamagedSurvivorTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_recovery_from_the_damaged_replica_says_so(bool isNoted)
+    public async Task A_recovery_from_the_damaged_replica_says_so(bool isRecorded)
     {
-        var silo = await SurviveAsync(1, isNoted, isMarked: !isNoted);
+        var silo = await SurviveAsync(1, isRecorded, isMarked: !isRecorded);
         Assert.Matches("orders/0 continues from the replica on s1.*DAMAGED", new ClusterRecovery([silo]).Describe());
 
         var alone = new SurvivorRecovery(silo.Silo, silo.Store, silo.States);
@@ -56,8 +56,8 @@ public sealed class DamagedSurvivorTests
         Assert.Contains("the replica of orders/0 DAMAGED", alone.Describe());
     }
 
-    // isNoted: the silo has noted the damage beside its logs. isMarked: its catalog marks replica 1 of orders/0.
-    private async Task<SurvivorDirectory> SurviveAsync(int number, bool isNoted = false, bool isMarked = false)
+    // isRecorded: the silo has noted the damage beside its logs. isMarked: its catalog marks replica 1 of orders/0.
+    private async Task<SurvivorDirectory> SurviveAsync(int number, bool isRecorded = false, bool isMarked = false)
     {
         var (store, states, replica) = (_stores[number - 1], new MemoryStateStore(), new ReplicaId(number));
         var (meta, orders) = (
@@ -65,7 +65,7 @@ public sealed class DamagedSurvivorTests
             await store.OpenAsync(First, default)
         );
         var members = ConfState.Of(_genesis.Silos.Select(static silo => silo.Replica));
-        var (batch, damaged) = (new WriteBatch(), isNoted ? replica : ReplicaId.None);
+        var (batch, damaged) = (new WriteBatch(), isRecorded ? replica : ReplicaId.None);
         batch.SetMetadata(meta, MetaCodec.Encode(new MetaRecord(_genesis, [], replica, []) { Damaged = damaged }));
         batch.SetMetadata(orders, MetaCodec.Encode(new GroupRecord(Orders, replica, []) { Damaged = damaged }));
         foreach (var log in (GroupLog[])[meta, orders])

@@ -16,7 +16,7 @@ public sealed class LeavingSilosTests
     private readonly LocalSilos _local = new(2);
 
     [Fact]
-    public async Task A_silo_that_dies_between_the_end_of_its_meta_replica_and_the_note_of_it_keeps_its_other_replicas()
+    public async Task A_silo_that_dies_between_the_end_of_its_meta_replica_and_the_record_of_it_keeps_its_other_replicas()
     {
         var silos = new[] { Build(0), Build(1) };
         await Task.WhenAll(silos.Select(silo => silo.StartAsync()));

@@ -188,8 +188,10 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
     {
         await LiveAsync(Survivor, saved: 0, new MetaCommand.Create(Orders));
         var log = await BearOrdersAsync(Survivor);
-        var whole = WholeNote.Of(new ReplicaHome(_disk.Identity.StoreId, Survivor.Value), log.Generation);
-        await NoteAsync(isOfAnother ? WholeNote.Of(new ReplicaHome(Guid.NewGuid(), 2), 7) : WholeNote.Partial);
+        var whole = CompletenessRow.Of(new ReplicaStoreId(_disk.Identity.StoreId, Survivor.Value), log.Generation);
+        await NoteAsync(
+            isOfAnother ? CompletenessRow.Of(new ReplicaStoreId(Guid.NewGuid(), 2), 7) : CompletenessRow.Partial
+        );
         var shown = await RaftRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
         Assert.Contains("replica 1 is no full copy", shown, StringComparison.Ordinal);
         Assert.Contains("Take another silo", shown, StringComparison.Ordinal);
@@ -203,13 +205,13 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
         shown = await RaftRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
         Assert.Equal(usual, shown.Split("type: ")[1]);
 
-        await NoteAsync(WholeNote.Partial);
+        await NoteAsync(CompletenessRow.Partial);
         await RaftRecovery.FromSurvivorAsync(this, this, Settings, phrase, CancellationToken.None);
 
         async Task NoteAsync(byte[] note)
         {
             var batch = new StateBatch(_states, log.Generation);
-            batch.Put(StateKeys.OfLocal(WholeNote.Key), note);
+            batch.Put(StateKeys.OfLocal(CompletenessRow.Key), note);
             await _states.WriteAsync(batch);
         }
     }

@@ -244,7 +244,7 @@ public sealed class HostingHistoryTests(ITestOutputHelper output)
             // Version 4, like the product's marks for checksums. Version 7 marks an audit, and gives no checksum.
             bytes[7] = 0x40;
             var mark = new Guid(bytes);
-            _ = _cluster.Silos[silo].Replica!.MarkAsync(mark);
+            _ = _cluster.Silos[silo].Replica!.ProposeChecksumAsync(mark);
             _cluster.Settle();
             return mark;
         }

@@ -116,11 +116,11 @@ public sealed class RefereeTests
                 Nonce = nonce.ToBytes(),
                 Answers_ = { answer },
             }.ToByteArray(),
-            ClientCodec.Encode(new AnswersBody(1, nonce, [new CommandAnswer(2, true, data.Memory)]))
+            ClientCodec.Encode(new CommandAnswersMessage(1, nonce, [new CommandAnswer(2, true, data.Memory)]))
         );
         Assert.Equal(
             new Schema.Query { Request = 300, Data = data }.ToByteArray(),
-            ClientCodec.Encode(new QueryBody(300, data.Memory))
+            ClientCodec.Encode(new QueryMessage(300, data.Memory))
         );
         Assert.Equal(
             new Schema.QueryAnswer
@@ -131,7 +131,7 @@ public sealed class RefereeTests
                 Term = 4,
                 Data = data,
             }.ToByteArray(),
-            ClientCodec.Encode(new QueryAnswerBody(300, 2, new ReplicaId(3), 4, data.Memory))
+            ClientCodec.Encode(new QueryAnswerMessage(300, 2, new ReplicaId(3), 4, data.Memory))
         );
     }
 

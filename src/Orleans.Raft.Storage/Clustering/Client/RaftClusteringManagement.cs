@@ -70,7 +70,7 @@ internal sealed class RaftClusteringManagement(ClusteringNode node, ILogger<Raft
             Name = string.Equals(newName, old.Name, StringComparison.OrdinalIgnoreCase) ? old.Name : newName,
             Address = newAddress ?? "",
         };
-        var wait = new ReplacementWait(node, old.Name, request.Name, logger);
+        var wait = new VoterReplacementWait(node, old.Name, request.Name, logger);
         await using var progress = node.Time.CreateTimer(_ => wait.Log(), state: null, BetweenLogs, BetweenLogs);
         await node
             .Client.AskAsync(FrameKind.Replace, request.Encode(), cancellationToken, answer =>

@@ -9,7 +9,7 @@ using Orleans.Raft.Cluster;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Stands between Orleans' probes and the membership table. It keeps a <see cref="Contact"/> for each other silo, and
+/// Stands between Orleans' probes and the membership table. It keeps a <see cref="SiloContact"/> for each other silo, and
 /// puts each vote before the <see cref="EvictionRules"/>. To Orleans a refused vote is a write that lost a race, so it
 /// votes again after the next failed probe.
 /// </summary>
@@ -72,7 +72,7 @@ internal sealed partial class EvictionGate(
             if (reprieve is { } reason && reason != watched.Logged)
             {
                 watched.Logged = reason;
-                var level = reason is Reprieve.RecentlyHeard ? LogLevel.Information : LogLevel.Warning;
+                var level = reason is EvictionDelayReason.RecentlyHeard ? LogLevel.Information : LogLevel.Warning;
                 LogWithheld(level, row.SiloName, silo, Describe(reason));
             }
 
@@ -94,7 +94,7 @@ internal sealed partial class EvictionGate(
     {
         lock (_lock)
         {
-            return _silos.GetValueOrDefault(silo)?.Contact.Silence ?? TimeSpan.Zero;
+            return _silos.GetValueOrDefault(silo)?.SiloContact.Silence ?? TimeSpan.Zero;
         }
     }
 
@@ -116,15 +116,17 @@ internal sealed partial class EvictionGate(
         }
     }
 
-    private static string Describe(Reprieve reason) =>
+    private static string Describe(EvictionDelayReason reason) =>
         reason switch
         {
-            Reprieve.RecentlyHeard => "it has not been silent for RaftClusteringOptions.EvictAfter",
-            Reprieve.VoterAnswers => "it answers on its clustering port, so it gets a minute. Check its silo port",
-            Reprieve.Breakpoint => "it may stand at a breakpoint. Resume or end its process",
-            Reprieve.TableNeedsIt => "the other voters that run are no majority. Start the missing voters",
-            Reprieve.GroupNeedsIt => "a Raft group has no majority without it, so it gets a minute",
-            Reprieve.TooManyEvicted => "a third of the silos were just evicted and are not back, so it gets a minute",
+            EvictionDelayReason.RecentlyHeard => "it has not been silent for RaftClusteringOptions.EvictAfter",
+            EvictionDelayReason.VoterAnswers =>
+                "it answers on its clustering port, so it gets a minute. Check its silo port",
+            EvictionDelayReason.Breakpoint => "it may stand at a breakpoint. Resume or end its process",
+            EvictionDelayReason.TableNeedsIt => "the other voters that run are no majority. Start the missing voters",
+            EvictionDelayReason.GroupNeedsIt => "a Raft group has no majority without it, so it gets a minute",
+            EvictionDelayReason.TooManyEvicted =>
+                "a third of the silos were just evicted and are not back, so it gets a minute",
         };
 
     private bool IsJudged(MembershipEntry entry)
@@ -145,7 +147,7 @@ internal sealed partial class EvictionGate(
             _silos[silo] = watched = new Watched { LookedAt = now };
         }
 
-        watched.Contact = watched.Contact.After(
+        watched.SiloContact = watched.SiloContact.After(
             node.Time.GetElapsedTime(watched.LookedAt, now),
             connections.AreKnown ? connections.SilenceOf(silo) : null,
             hasWitness: storage?.Invoke()?.Peers.IsCut(name) is true,
@@ -155,19 +157,25 @@ internal sealed partial class EvictionGate(
         return watched;
     }
 
-    private EvictionCase CaseOf_NeedsLock(SiloAddress silo, SiloRow row, TableView table, Watched watched)
+    private EvictionFacts CaseOf_NeedsLock(SiloAddress silo, SiloRow row, TableView table, Watched watched)
     {
         // Orleans also votes against a silo that answers, if that has been joining for too long.
         var now = node.Time.GetUtcNow();
         var isOverdue = row.Status < (int)SiloStatus.Active && now.UtcTicks - row.StartTime > _longestJoin.Ticks;
-        return new EvictionCase(table, row, watched.Contact, HeardIn(table), isOverdue ? null : settings.EvictAfter)
+        return new EvictionFacts(
+            table,
+            row,
+            watched.SiloContact,
+            HeardIn(table),
+            isOverdue ? null : settings.EvictAfter
+        )
         {
             Now = now,
             SuspectedFor = node.Time.GetElapsedTime(watched.FirstVote),
             MayBeDebugged = row.UpdateZone == Debugged || IsOnDevelopersMachine(silo.Endpoint.Address),
             Silent =
             [
-                .. from one in _silos where one.Value.Contact.Silence > Overdue select one.Key.ToParsableString(),
+                .. from one in _silos where one.Value.SiloContact.Silence > Overdue select one.Key.ToParsableString(),
             ],
             Groups = storage?.Invoke()?.Catalog is { } catalog
                 ? CatalogGroups
@@ -201,7 +209,7 @@ internal sealed partial class EvictionGate(
 
     private sealed class Watched
     {
-        public Contact Contact { get; set; }
+        public SiloContact SiloContact { get; set; }
 
         public bool IsMissed { get; set; }
 
@@ -211,6 +219,6 @@ internal sealed partial class EvictionGate(
 
         public long? LastVote { get; set; }
 
-        public Reprieve? Logged { get; set; }
+        public EvictionDelayReason? Logged { get; set; }
     }
 }

@@ -13,15 +13,15 @@ internal static class EvictionRules
     private static readonly TimeSpan Lately = TimeSpan.FromMinutes(5);
 
     /// <summary>Why the eviction has to wait; null if it may proceed.</summary>
-    public static Reprieve? Judge(EvictionCase facts)
+    public static EvictionDelayReason? Judge(EvictionFacts facts)
     {
-        var contact = facts.Contact;
+        var contact = facts.SiloContact;
         var answers = facts.Heard.Any(voter => IsOn(voter, facts.Target));
 
         // The table lists replicas that do not vote yet. If it has long worked without the target, it does not need it.
         if (TableNeeds(facts) && (answers || facts.SuspectedFor < LongSilence))
         {
-            return Reprieve.TableNeedsIt;
+            return EvictionDelayReason.TableNeedsIt;
         }
 
         // A firewall can reset connections too, and only a voter has a second port that would show it.
@@ -30,14 +30,14 @@ internal static class EvictionRules
             && !answers
             && (
                 facts.Table.Voters.Values.Any(voter => IsOn(voter, facts.Target))
-                || JudgeLoss(facts) is not Reprieve.GroupNeedsIt
+                || JudgeLoss(facts) is not EvictionDelayReason.GroupNeedsIt
             );
         return facts.EvictAfter is null || hasCrashed ? null
-            : contact.Silence < facts.EvictAfter ? Reprieve.RecentlyHeard
-            : contact.IsOpen && facts.MayBeDebugged ? Reprieve.Breakpoint
+            : contact.Silence < facts.EvictAfter ? EvictionDelayReason.RecentlyHeard
+            : contact.IsOpen && facts.MayBeDebugged ? EvictionDelayReason.Breakpoint
             : contact.Silence >= LongSilence ? null
             // After a network fault, the voters' links are back long before TCP resends on Orleans' connections.
-            : answers ? Reprieve.VoterAnswers
+            : answers ? EvictionDelayReason.VoterAnswers
             : contact.IsOpen ? JudgeLoss(facts)
             : null;
     }
@@ -61,7 +61,7 @@ internal static class EvictionRules
             )
         < table.Voters.Count;
 
-    private static bool TableNeeds(EvictionCase facts)
+    private static bool TableNeeds(EvictionFacts facts)
     {
         var table = facts.Table;
         var target = facts.Target;
@@ -71,7 +71,7 @@ internal static class EvictionRules
         return table.Voters.Values.Any(voter => IsOn(voter, target)) && left < Majority(table.Voters.Count);
     }
 
-    private static Reprieve? JudgeLoss(EvictionCase facts)
+    private static EvictionDelayReason? JudgeLoss(EvictionFacts facts)
     {
         var living = Living(facts.Table).Select(static row => row.SiloName).ToHashSet();
         var evicted = facts
@@ -83,8 +83,8 @@ internal static class EvictionRules
             .Where(row => row.Silo != facts.Target.Silo && !facts.Silent.Contains(row.Silo))
             .Select(static row => row.SiloName)
             .ToHashSet();
-        return facts.Groups.Any(NeedsTarget) ? Reprieve.GroupNeedsIt
-            : 3 * evicted >= evicted + living.Count ? Reprieve.TooManyEvicted
+        return facts.Groups.Any(NeedsTarget) ? EvictionDelayReason.GroupNeedsIt
+            : 3 * evicted >= evicted + living.Count ? EvictionDelayReason.TooManyEvicted
             : null;
 
         // A group of one or two replicas tolerates no loss, and would delay every eviction.

@@ -40,7 +40,7 @@ internal static class PreviewTable
         var former = await store.OpenAsync(LogGroup, cancellationToken).ConfigureAwait(false);
         var saved = await store.OpenAsync(StateGroup, cancellationToken).ConfigureAwait(false);
         var batch = new WriteBatch();
-        var note = Schema.VoterMetadata.Parser.ParseFrom(former.Metadata.Span);
+        var voterMetadata = Schema.VoterMetadata.Parser.ParseFrom(former.Metadata.Span);
         var control = await store.OpenAsync(CatalogGroups.MetaId, cancellationToken).ConfigureAwait(false);
 
         // A voter that was added and has no saved state yet joins anew, with the place that it was given. Even such a
@@ -51,7 +51,7 @@ internal static class PreviewTable
             await SaveAsync(states, control, former.Reader, state, catalog, cluster, cancellationToken)
                 .ConfigureAwait(false);
             CopyLog(batch, former.Reader, control);
-            batch.SetMetadata(control, MetaCodec.Encode(RecordOf(catalog, note)));
+            batch.SetMetadata(control, MetaCodec.Encode(RecordOf(catalog, voterMetadata)));
         }
 
         if (former.Reader.InitialState.HardState != default)
@@ -84,11 +84,11 @@ internal static class PreviewTable
             state.Removed.Select(static replica => new ReplicaId(replica.ToNumber()))
         );
 
-    private static MetaRecord RecordOf(Catalog catalog, Schema.VoterMetadata note) =>
+    private static MetaRecord RecordOf(Catalog catalog, Schema.VoterMetadata voterMetadata) =>
         new(
             new Genesis(catalog.Cluster, catalog.Silos),
             [],
-            new ReplicaId(note.Replica.ToNumber()),
+            new ReplicaId(voterMetadata.Replica.ToNumber()),
             catalog.PlacementOf(CatalogGroups.MetaId)!.Replicas
         )
         {

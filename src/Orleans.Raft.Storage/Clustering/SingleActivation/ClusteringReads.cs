@@ -7,17 +7,17 @@ namespace Orleans.Raft.Storage.SingleActivation;
 internal sealed class ClusteringReads(ClusteringNode node) : IMembershipReads
 {
     /// <inheritdoc/>
-    public async Task<IReadOnlyList<SiloStanding>> ReadAsync(CancellationToken cancellationToken)
+    public async Task<IReadOnlyList<MembershipLeaseRow>> ReadAsync(CancellationToken cancellationToken)
     {
         try
         {
             var table = await node.Client.ReadAsync(isLinearizable: true, cancellationToken).ConfigureAwait(false);
             return
             [
-                .. table.Rows.Values.Select(static row => new SiloStanding(
+                .. table.Rows.Values.Select(static row => new MembershipLeaseRow(
                     row.Silo,
                     (SiloStatus)row.Status,
-                    new LeaseMark(row.FaultZone)
+                    new LeaseRecord(row.FaultZone)
                 )),
             ];
         }

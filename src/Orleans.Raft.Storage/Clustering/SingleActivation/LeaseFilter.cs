@@ -13,7 +13,7 @@ namespace Orleans.Raft.Storage.SingleActivation;
 internal sealed class LeaseFilter : IIncomingGrainCallFilter
 {
     private readonly SiloLease _lease;
-    private readonly RangeRecoveries _recoveries;
+    private readonly DirectoryRangeGuard _recoveries;
     private readonly Deactivations _deactivations;
     private readonly DeepCopier<Response> _copier;
     private readonly Action<Task<Response>, object?> _respond;
@@ -23,7 +23,7 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
 
     public LeaseFilter(
         SiloLease lease,
-        RangeRecoveries recoveries,
+        DirectoryRangeGuard recoveries,
         Deactivations deactivations,
         DeepCopier copier,
         IServiceProvider services

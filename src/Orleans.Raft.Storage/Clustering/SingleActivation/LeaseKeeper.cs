@@ -17,7 +17,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
 
     private readonly IMembershipReads _reads;
     private readonly SiloLease _lease;
-    private readonly Declarations _declarations;
+    private readonly DeathDeclarations _declarations;
     private readonly IClusterMembershipService _membership;
     private readonly SiloAddress _self;
     private readonly string _silo;
@@ -39,7 +39,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
     public LeaseKeeper(
         IMembershipReads reads,
         SiloLease lease,
-        Declarations declarations,
+        DeathDeclarations declarations,
         IClusterMembershipService membership,
         SiloAddress self,
         TimeProvider time,
@@ -80,7 +80,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
 
     private Task Start(CancellationToken cancellationToken)
     {
-        var hold = LeaseMark.Of(_lease.Length).Hold;
+        var hold = LeaseRecord.Of(_lease.Length).Hold;
         LogSum(_lease.Length, hold);
         _keeping = Task.Run(KeepAsync, CancellationToken.None);
         return Task.CompletedTask;
@@ -107,7 +107,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
             }
             catch (Exception failure)
             {
-                _lease.NoteFailure(failure.Message);
+                _lease.RecordFailure(failure.Message);
                 LogTrouble(failure);
                 pause = failure is TimeoutException ? pause / QuestionsInLease : pause;
             }
@@ -131,7 +131,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
         {
             _lease.End("The membership table no longer has this silo.");
         }
-        else if (own is { Mark.IsDeclaredDead: true } or { Status: SiloStatus.Stopping or SiloStatus.Dead })
+        else if (own is { LeaseRecord.IsDeclaredDead: true } or { Status: SiloStatus.Stopping or SiloStatus.Dead })
         {
             _lease.End("This silo was declared dead.");
         }
@@ -161,9 +161,9 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
     /// If this silo was declared dead, writes its own status <c>Dead</c>, which frees its grains at once. Otherwise
     /// refreshes Orleans' view. Orleans stops any silo that finds itself dead in the table.
     /// </summary>
-    private async Task EndAsync(SiloStanding? own)
+    private async Task EndAsync(MembershipLeaseRow? own)
     {
-        if (own is { Mark.IsDeclaredDead: true, Status: not SiloStatus.Dead })
+        if (own is { LeaseRecord.IsDeclaredDead: true, Status: not SiloStatus.Dead })
         {
             await _membership.TryKill(_self).WaitAsync(_stopping.Token).ConfigureAwait(false);
         }
@@ -173,11 +173,11 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
         }
     }
 
-    private async Task<TimeSpan> FollowAsync(IReadOnlyList<SiloStanding> silos, TimeSpan pause)
+    private async Task<TimeSpan> FollowAsync(IReadOnlyList<MembershipLeaseRow> silos, TimeSpan pause)
     {
         var declared = silos
-            .Where(silo => silo.Mark.IsDeclaredDead && silo.Status is not SiloStatus.Dead && silo.Silo != _silo)
-            .Select(static silo => (Address: SiloAddress.FromParsableString(silo.Silo), silo.Mark))
+            .Where(silo => silo.LeaseRecord.IsDeclaredDead && silo.Status is not SiloStatus.Dead && silo.Silo != _silo)
+            .Select(static silo => (Address: SiloAddress.FromParsableString(silo.Silo), silo.LeaseRecord))
             .ToList();
         _declarations.Keep([
             .. silos
@@ -190,9 +190,9 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
             _membership.Refresh(default, _stopping.Token).AsTask().Ignore();
         }
 
-        foreach (var (silo, mark) in declared)
+        foreach (var (silo, leaseRecord) in declared)
         {
-            _declarations.Note(silo, mark);
+            _declarations.Record(silo, leaseRecord);
             var remaining = _declarations.Remaining(silo);
             if (remaining == TimeSpan.Zero)
             {
@@ -208,8 +208,8 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
     }
 
     // When a silo writes its own status Dead, Orleans ends its process before the silo has told the other silos.
-    private bool HasEndedUnnoticed(SiloStanding silo) =>
-        silo is { Mark.IsDeclaredDead: true, Status: SiloStatus.Dead }
+    private bool HasEndedUnnoticed(MembershipLeaseRow silo) =>
+        silo is { LeaseRecord.IsDeclaredDead: true, Status: SiloStatus.Dead }
         && _membership.CurrentSnapshot.GetSiloStatus(SiloAddress.FromParsableString(silo.Silo))
             is not (SiloStatus.Dead or SiloStatus.None);
 

@@ -16,7 +16,7 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
 
     private readonly IMembershipTable _table;
     private readonly SiloLease _lease;
-    private readonly Declarations _declarations;
+    private readonly DeathDeclarations _declarations;
     private readonly SiloAddress _self;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
@@ -32,7 +32,7 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
     public LeasedMembershipTable(
         IMembershipTable table,
         SiloLease lease,
-        Declarations declarations,
+        DeathDeclarations declarations,
         SiloAddress self,
         TimeProvider time,
         ILogger<LeasedMembershipTable> logger
@@ -59,7 +59,7 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
         if (entry.SiloAddress.Equals(_self))
         {
             // Changes the entry itself, not a copy, because Orleans keeps this object.
-            entry.FaultZone = LeaseMark.Of(_lease.Length).Value;
+            entry.FaultZone = LeaseRecord.Of(_lease.Length).Value;
 
             // Set before the insert is answered: if the answer is lost, Orleans finds the row and does not insert it
             // again.
@@ -77,7 +77,7 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
         CancellationToken cancellationToken
     )
     {
-        var mark = new LeaseMark(entry.FaultZone);
+        var leaseRecord = new LeaseRecord(entry.FaultZone);
         if (entry.SiloAddress.Equals(_self))
         {
             // Other silos no longer ask a stopping silo for its grains when they recover a range, so the lease must end
@@ -87,20 +87,20 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
                 _lease.End($"This silo is {entry.Status}.");
             }
         }
-        else if (_hasJoined && !mark.IsDeclaredDead && !_lease.MaySuspect)
+        else if (_hasJoined && !leaseRecord.IsDeclaredDead && !_lease.MaySuspect)
         {
             // Drops the vote. Orleans votes again after each further failed probe.
             return Task.FromResult(false);
         }
-        else if (mark.HasLease && entry.Status is SiloStatus.Dead)
+        else if (leaseRecord.HasLease && entry.Status is SiloStatus.Dead)
         {
             return !_hasJoined ? EvictAsync(entry.SiloAddress, cancellationToken)
                 : _declarations.Remaining(entry.SiloAddress) == TimeSpan.Zero
                     ? _table.UpdateRowAsync(entry, etag, tableVersion, cancellationToken)
-                : mark.IsDeclaredDead ? Task.FromResult(false)
+                : leaseRecord.IsDeclaredDead ? Task.FromResult(false)
                 : DeclareAsync(entry, etag, cancellationToken);
         }
-        else if (mark.IsDeclaredDead)
+        else if (leaseRecord.IsDeclaredDead)
         {
             // Drops the vote: it adds nothing, and Orleans stops any silo that finds a row with enough votes whose
             // status is not Dead.
@@ -199,7 +199,7 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
                 found.TryGet(entry.SiloAddress) is not { } row
                 || row.Item2 != etag
                 || found.TryGet(_self) is not { } own
-                || new LeaseMark(own.Item1.FaultZone).IsDeclaredDead
+                || new LeaseRecord(own.Item1.FaultZone).IsDeclaredDead
                 || !_lease.MaySuspect
                 || !Admits(entry, found.Version)
                 || await MarkAsync(found, row, cancellationToken).ConfigureAwait(false);
@@ -220,12 +220,12 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
     {
         var declared = found
             .Members.Select(static member => member.Item1)
-            .Where(static row => row.Status is not SiloStatus.Dead && new LeaseMark(row.FaultZone).IsDeclaredDead)
+            .Where(static row => row.Status is not SiloStatus.Dead && new LeaseRecord(row.FaultZone).IsDeclaredDead)
             .ToList();
         foreach (var row in declared)
         {
             // Notes all declarations before the first wait, so that the waits overlap.
-            _declarations.Note(row.SiloAddress, new LeaseMark(row.FaultZone));
+            _declarations.Record(row.SiloAddress, new LeaseRecord(row.FaultZone));
             LogDeclared(row.SiloName, row.SiloAddress, _declarations.Remaining(row.SiloAddress));
         }
 
@@ -251,13 +251,13 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
                 return false;
             }
 
-            if (!new LeaseMark(row.Item1.FaultZone).IsDeclaredDead)
+            if (!new LeaseRecord(row.Item1.FaultZone).IsDeclaredDead)
             {
                 await MarkAsync(found, row, cancellationToken).ConfigureAwait(false);
                 continue;
             }
 
-            _declarations.Note(silo, new LeaseMark(row.Item1.FaultZone));
+            _declarations.Record(silo, new LeaseRecord(row.Item1.FaultZone));
             var remaining = _declarations.Remaining(silo);
             if (remaining == Timeout.InfiniteTimeSpan)
             {
@@ -291,19 +291,19 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
     )
     {
         var (entry, etag) = row;
-        var mark = new LeaseMark(entry.FaultZone).DeclaredDead;
+        var leaseRecord = new LeaseRecord(entry.FaultZone).DeclaredDead;
 
         // Clears the votes: Orleans stops a silo that finds enough votes in a row that is not Dead (see
         // UpdateRowAsync).
-        entry.FaultZone = mark.Value;
+        entry.FaultZone = leaseRecord.Value;
         entry.SuspectTimes = [];
         if (!await _table.UpdateRowAsync(entry, etag, found.Version.Next(), cancellationToken).ConfigureAwait(false))
         {
             return false;
         }
 
-        _declarations.Note(entry.SiloAddress, mark);
-        LogDeclared(entry.SiloName, entry.SiloAddress, mark.Hold);
+        _declarations.Record(entry.SiloAddress, leaseRecord);
+        LogDeclared(entry.SiloName, entry.SiloAddress, leaseRecord.Hold);
         return true;
     }
 

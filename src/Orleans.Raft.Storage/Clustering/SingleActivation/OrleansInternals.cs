@@ -58,7 +58,7 @@ internal static class OrleansInternals
         ],
     };
 
-    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
         Compare(typeof(Silo).Assembly.GetType);
 
@@ -66,7 +66,7 @@ internal static class OrleansInternals
     /// <exception cref="OrleansConfigurationException">This release of Orleans differs.</exception>
     public static Func<GrainId, IGrainContext?> ActivationLookup(IServiceProvider services) =>
         LocalActivations.LookupOf(services)
-        ?? throw OrleansCheck.Unsupported((Feature, LocalActivations.FindDifferences(services).First()));
+        ?? throw OrleansInternalsCheck.Unsupported((Feature, LocalActivations.FindDifferences(services).First()));
 
     /// <summary>Compares the names and signatures with the types that a function finds by their full names.</summary>
     public static IEnumerable<string> Compare(Func<string, Type?> find)

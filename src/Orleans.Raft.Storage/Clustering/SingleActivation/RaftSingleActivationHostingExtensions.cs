@@ -90,7 +90,7 @@ public static class RaftSingleActivationHostingExtensions
             services.GetRequiredService<LeaseMetrics>(),
             services.GetRequiredService<ILogger<SiloLease>>()
         ));
-        services.AddSingleton(static services => new Declarations(
+        services.AddSingleton(static services => new DeathDeclarations(
             services.GetRequiredKeyedService<TimeProvider>(typeof(SiloLease))
         ));
         services.AddSingleton<IMembershipReads>(static services => new ClusteringReads(
@@ -99,7 +99,7 @@ public static class RaftSingleActivationHostingExtensions
         services.AddSingleton(static services => new LeaseKeeper(
             services.GetRequiredService<IMembershipReads>(),
             services.GetRequiredService<SiloLease>(),
-            services.GetRequiredService<Declarations>(),
+            services.GetRequiredService<DeathDeclarations>(),
             services.GetRequiredService<IClusterMembershipService>(),
             services.GetRequiredService<ILocalSiloDetails>().SiloAddress,
             SiloTime.Of(services),
@@ -108,7 +108,7 @@ public static class RaftSingleActivationHostingExtensions
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static services =>
             services.GetRequiredService<LeaseKeeper>()
         );
-        services.AddSingleton(static services => new RangeRecoveries(
+        services.AddSingleton(static services => new DirectoryRangeGuard(
             services.GetRequiredService<IClusterMembershipService>(),
             services.GetRequiredService<ILocalSiloDetails>().SiloAddress,
             services.GetRequiredService<Deactivations>()
@@ -119,7 +119,7 @@ public static class RaftSingleActivationHostingExtensions
                 new LeasedMembershipTable(
                     table,
                     services.GetRequiredService<SiloLease>(),
-                    services.GetRequiredService<Declarations>(),
+                    services.GetRequiredService<DeathDeclarations>(),
                     services.GetRequiredService<ILocalSiloDetails>().SiloAddress,
                     SiloTime.Of(services),
                     services.GetRequiredService<ILogger<LeasedMembershipTable>>()

@@ -140,7 +140,7 @@ internal sealed partial class SiloLease
     }
 
     /// <summary>Notes why there was no confirmation.</summary>
-    public void NoteFailure(string failure)
+    public void RecordFailure(string failure)
     {
         lock (_lock)
         {

@@ -15,7 +15,7 @@ namespace Orleans.Raft.Storage.Clustering;
 internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMachine, ILeveledStateMachine
 {
     // The protobuf tag of a bytes field whose number is reserved in the catalog's commands.
-    private const byte Mark = (15 << 3) | 2;
+    private const byte Tag = (15 << 3) | 2;
 
     private readonly MetaMachine _catalog;
     private readonly string? _cluster;
@@ -41,7 +41,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     public event Action<string>? Changed;
 
     /// <summary>The query for the table.</summary>
-    public static ReadOnlyMemory<byte> TableQuery { get; } = new byte[] { Mark };
+    public static ReadOnlyMemory<byte> TableQuery { get; } = new byte[] { Tag };
 
     /// <summary>The table as applied here; read from any thread.</summary>
     public TableView View { get; private set; }
@@ -53,12 +53,12 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     public int FeatureLevel => _catalog.FeatureLevel;
 
     /// <summary>Marks a command of the table, so that it can be proposed to the group.</summary>
-    public static byte[] Wrap(ReadOnlySpan<byte> command) => [Mark, .. command];
+    public static byte[] Wrap(ReadOnlySpan<byte> command) => [Tag, .. command];
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command)
     {
-        if (command.IsEmpty || command.Span[0] != Mark)
+        if (command.IsEmpty || command.Span[0] != Tag)
         {
             var answer = _catalog.Apply(position, command);
             Publish();
@@ -78,7 +78,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Query(ReadOnlyMemory<byte> query) =>
-        query.Span is [Mark, ..] ? View.Encode() : _catalog.Query(query);
+        query.Span is [Tag, ..] ? View.Encode() : _catalog.Query(query);
 
     /// <inheritdoc/>
     public void Snapshot(IBufferWriter<byte> output)

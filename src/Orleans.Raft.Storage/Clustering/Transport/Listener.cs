@@ -143,13 +143,18 @@ internal sealed partial class Listener(
         }
     }
 
-    private StepLimit RestOfHandshake(long begun)
+    private ConnectionStepTimeout RestOfHandshake(long begun)
     {
         var rest = TransportLimits.HandshakeTime - time.GetElapsedTime(begun);
-        return new StepLimit(rest > TimeSpan.Zero ? rest : TimeSpan.Zero, LateHandshake, time, _stopping.Token);
+        return new ConnectionStepTimeout(
+            rest > TimeSpan.Zero ? rest : TimeSpan.Zero,
+            LateHandshake,
+            time,
+            _stopping.Token
+        );
     }
 
-    private async Task SecureAsync(SslStream ssl, StepLimit limit)
+    private async Task SecureAsync(SslStream ssl, ConnectionStepTimeout limit)
     {
         try
         {

@@ -24,7 +24,7 @@ internal static class VoterPlanner
     /// <summary>The next step for the voters' group, or what stands in its way.</summary>
     /// <param name="picture">The group.</param>
     /// <param name="unchangedFor">How long the catalog has had the same placement.</param>
-    public static VoterPlan Plan(VoterPicture picture, TimeSpan unchangedFor)
+    public static VoterPlan Plan(ObservedVoters picture, TimeSpan unchangedFor)
     {
         var left = Array.Find(picture.All, static one =>
             one
@@ -49,7 +49,7 @@ internal static class VoterPlanner
     /// <summary>The spares that run, with the one first that is the best successor of a voter.</summary>
     /// <param name="picture">The group.</param>
     /// <param name="others">The voters that stay.</param>
-    public static IEnumerable<Candidate> RankSpares(VoterPicture picture, Candidate[] others) =>
+    public static IEnumerable<EligibleVoter> RankSpares(ObservedVoters picture, EligibleVoter[] others) =>
         picture
             .All.Where(static one => one is { IsSpare: true, IsRunning: true })
             .OrderBy(one =>
@@ -77,7 +77,7 @@ internal static class VoterPlanner
         return new SiloObservation(report, IsGone: report is null);
     }
 
-    private static VoterPlan Decide(VoterPicture picture, TimeSpan unchangedFor)
+    private static VoterPlan Decide(ObservedVoters picture, TimeSpan unchangedFor)
     {
         // A restored voter removes its own replica and adds it again. In between, the group only seems to lack one.
         if (
@@ -110,15 +110,15 @@ internal static class VoterPlanner
     }
 
     // The record lets a later leader go on at once, also in the rolling restart that takes the dead out of the list.
-    private static IEnumerable<CatalogStep> RecordDeaths(VoterPicture picture) =>
+    private static IEnumerable<CatalogStep> RecordDeaths(ObservedVoters picture) =>
         picture
             .All.Where(one => one.Binding.IsDead ? one.IsRunning : one.IsPlaced && picture.IsDead(one))
             .Select(static one => new CatalogStep.SetDead(one.Name, !one.Binding.IsDead));
 
-    private static VoterPlan RepairOrFollow(VoterPicture picture)
+    private static VoterPlan RepairOrFollow(ObservedVoters picture)
     {
         var living = Array.FindAll(picture.Voters, one => !picture.IsDead(one));
-        Candidate[] concerned =
+        EligibleVoter[] concerned =
         [
             .. living,
             .. picture.All.Where(one => !one.IsPlaced && !one.Seen.IsDown && living.Any(voter => voter.Lists(one))),
@@ -143,7 +143,7 @@ internal static class VoterPlanner
             : next;
     }
 
-    private static VoterPlan WaitForAgreement(Candidate[] silos)
+    private static VoterPlan WaitForAgreement(EligibleVoter[] silos)
     {
         var lists = silos.Where(static one => one.List is not null).GroupBy(static one => one.List);
         return VoterPlan.Wait(
@@ -153,7 +153,7 @@ internal static class VoterPlanner
     }
 
     // Needs no agreement: without the dead voter, the others may be unable to restart with a new list.
-    private static VoterPlan Repair(VoterPicture picture, Candidate[] living)
+    private static VoterPlan Repair(ObservedVoters picture, EligibleVoter[] living)
     {
         var dead = Array.Find(picture.Voters, picture.IsDead);
         if (dead is null && int.IsOddInteger(picture.Voters.Length))
@@ -169,12 +169,12 @@ internal static class VoterPlanner
             );
     }
 
-    private static Candidate? FindSuccessor(VoterPicture picture, Candidate[] others) =>
+    private static EligibleVoter? FindSuccessor(ObservedVoters picture, EligibleVoter[] others) =>
         RankSpares(picture, others).FirstOrDefault(one => !one.IsResting && picture.IsSettled(one));
 
     // A move can get stuck on a silo that was to stay or to come. That silo's place goes to a spare, or back to a voter
     // that was to leave.
-    private static VoterPlan Redirect(VoterPicture picture, TimeSpan unchangedFor)
+    private static VoterPlan Redirect(ObservedVoters picture, TimeSpan unchangedFor)
     {
         var isOverdue = unchangedFor >= picture.Settings.DeadAfter && unchangedFor >= LeastCatchUpTime;
         var lost = Array.Find(picture.Voters, picture.IsDead)
@@ -187,7 +187,7 @@ internal static class VoterPlanner
             };
     }
 
-    private static VoterPlan CallOff(VoterPicture picture, Candidate lost, string reason)
+    private static VoterPlan CallOff(ObservedVoters picture, EligibleVoter lost, string reason)
     {
         if (FindSuccessor(picture, [.. picture.Voters.Except([lost])]) is { } spare)
         {
@@ -207,7 +207,7 @@ internal static class VoterPlanner
             : VoterPlan.Wait($"{reason}, and there is no spare. Start a silo listed in its own Voters");
     }
 
-    private static VoterPlan Keep(Candidate[] kept, Candidate[] leave, string reason) =>
+    private static VoterPlan Keep(EligibleVoter[] kept, EligibleVoter[] leave, string reason) =>
         new()
         {
             Steps =
@@ -218,14 +218,14 @@ internal static class VoterPlanner
             Move = $"the membership table stays on {Name(kept)}: {reason}",
         };
 
-    private static bool Lags(VoterPicture picture, Candidate silo) =>
+    private static bool Lags(ObservedVoters picture, EligibleVoter silo) =>
         picture.IsComing(silo)
         && !(
             silo.Seen.Report?.Replicas.FirstOrDefault() is { Applied: > 0 and var applied }
             && applied + MembershipPlanner.MaxLag >= picture.Leader!.Applied
         );
 
-    private static VoterPlan Follow(VoterPicture picture, VoteReport agreed, Candidate[] concerned)
+    private static VoterPlan Follow(ObservedVoters picture, VoteReport agreed, EligibleVoter[] concerned)
     {
         var spares = Array.FindAll(concerned, static one =>
             one is { IsSpare: true, IsRunning: true, IsResting: false }
@@ -258,16 +258,16 @@ internal static class VoterPlanner
     }
 
     // A spare may be the last silo of a rolling restart. But one that stays away must not hold up the others.
-    private static bool MayBeRestarting(VoterPicture picture, Candidate spare) =>
+    private static bool MayBeRestarting(ObservedVoters picture, EligibleVoter spare) =>
         spare.IsRunning ? !picture.IsSettled(spare)
         : spare.Seen.IsDown ? spare.Seen.DownFor < picture.Settings.SettleTime
         : spare.Vote?.ListedTicks < picture.Settings.SettleTime.Ticks;
 
     // The number of voters never becomes even, and falls only if the configuration says so.
-    private static List<Candidate> Choose(VoterPicture picture, VoteReport agreed, Candidate[] pool)
+    private static List<EligibleVoter> Choose(ObservedVoters picture, VoteReport agreed, EligibleVoter[] pool)
     {
         var count = Math.Min(agreed.Count, Math.Max(picture.Voters.Length, VoterList.LargestCount(pool.Length)));
-        var chosen = new List<Candidate>();
+        var chosen = new List<EligibleVoter>();
         while (chosen.Count < count)
         {
             chosen.Add(
@@ -290,12 +290,12 @@ internal static class VoterPlanner
     }
 
     // Null if the list itself is the reason.
-    private static string? ExplainChoice(VoterPicture picture, VoteReport agreed, Candidate[] leave) =>
+    private static string? ExplainChoice(ObservedVoters picture, VoteReport agreed, EligibleVoter[] leave) =>
         agreed.Count != picture.Voters.Length || leave.Any(one => !agreed.Candidates.Contains(one.Name)) ? null
         : leave.All(static one => one.Declines) ? $"RaftOptions.HoldsReplicas is false on {Name(leave)}"
         : "that spreads the voters over more zones";
 
-    private static VoterPlan Move(Candidate[] add, Candidate[] leave, string reason)
+    private static VoterPlan Move(EligibleVoter[] add, EligibleVoter[] leave, string reason)
     {
         var change = new PlacementChange(
             CatalogGroups.MetaId,
@@ -314,6 +314,6 @@ internal static class VoterPlanner
         };
     }
 
-    private static string Name(IEnumerable<Candidate> silos) =>
+    private static string Name(IEnumerable<EligibleVoter> silos) =>
         string.Join(", ", silos.Select(static one => one.Name).Order(StringComparer.Ordinal));
 }

@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Engine;
 internal sealed class EngineDirectory(WalPaths paths, bool acceptsMissingLocks, TimeProvider time) : IDataDirectory
 {
     private readonly PhysicalFileSystem _files = PhysicalFileSystem.Instance;
-    private readonly EvidenceFolder _evidence = new(paths, time);
+    private readonly DamageReportFolder _evidence = new(paths, time);
 
     public Guid? ReadStoreId()
     {

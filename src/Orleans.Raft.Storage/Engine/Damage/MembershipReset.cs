@@ -28,7 +28,7 @@ internal static class MembershipReset
             return;
         }
 
-        OwnFiles.DeleteStores(new WalPaths(folder));
+        EngineOwnedFiles.DeleteStores(new WalPaths(folder));
 
         // Synced, because a request that came back after a power cut would discard a copy that has voted.
         File.Delete(request);

@@ -43,7 +43,7 @@ internal static class OpenFiles
     public static void ReadLimit() => _limits = File.Exists(Limits) ? File.ReadAllLines(Limits) : [];
 
     /// <summary>Whether an error has the system's words for EMFILE or ENFILE. If so, it notes the shortage.</summary>
-    public static bool NoteIfNamedBy(string error)
+    public static bool RecordIfNamedBy(string error)
     {
         var isNamed =
             error.Contains("Too many open files", StringComparison.Ordinal)
@@ -67,7 +67,7 @@ internal static class OpenFiles
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
             // Any other cause is reported by the write that meets it.
-            return NoteIfNamedBy(failure.Message);
+            return RecordIfNamedBy(failure.Message);
         }
     }
 

@@ -26,7 +26,7 @@ internal static class Quota
     // Longer than the pause between RocksDB's attempts. A compaction may need more room than the test file.
     private static readonly TimeSpan RefusalLifetime = TimeSpan.FromSeconds(5);
 
-    private static readonly ConcurrentDictionary<string, Mark> Marked = new(StringComparer.Ordinal);
+    private static readonly ConcurrentDictionary<string, QuotaState> Marked = new(StringComparer.Ordinal);
 
     /// <summary>Whether an error has the system's words for EDQUOT, which differ a little between systems.</summary>
     public static bool IsNamedBy(string error) => error.Contains("quota exceeded", StringComparison.OrdinalIgnoreCase);
@@ -38,9 +38,9 @@ internal static class Quota
     /// <summary>Marks a data directory if its volume reports room and refuses a file all the same.</summary>
     public static void Test(string directory, long reportedFree)
     {
-        if (reportedFree >= FreeToTest && Measure(directory) is { } mark)
+        if (reportedFree >= FreeToTest && Measure(directory) is { } state)
         {
-            Marked.TryAdd(RootOf(directory), mark);
+            Marked.TryAdd(RootOf(directory), state);
         }
     }
 
@@ -79,12 +79,12 @@ internal static class Quota
         }
     }
 
-    private static Mark? Renew(string directory, Mark mark)
+    private static QuotaState? Renew(string directory, QuotaState state)
     {
-        var testing = mark with { At = Stopwatch.GetTimestamp(), Lifetime = TestInterval };
-        if (Stopwatch.GetElapsedTime(mark.At) < mark.Lifetime || !Marked.TryUpdate(directory, testing, mark))
+        var testing = state with { At = Stopwatch.GetTimestamp(), Lifetime = TestInterval };
+        if (Stopwatch.GetElapsedTime(state.At) < state.Lifetime || !Marked.TryUpdate(directory, testing, state))
         {
-            return mark;
+            return state;
         }
 
         // A refusal that has arrived meanwhile stays.
@@ -95,7 +95,7 @@ internal static class Quota
         return measured;
     }
 
-    private static Mark? Measure(string directory) =>
+    private static QuotaState? Measure(string directory) =>
         IsRefused(directory, TestBytes)
             ? new(IsRefused(directory, LittleBytes) ? 0 : LittleBytes, Stopwatch.GetTimestamp(), TestInterval)
             : null;
@@ -103,5 +103,5 @@ internal static class Quota
     private static string RootOf(string directory) =>
         Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory)) + Path.DirectorySeparatorChar;
 
-    private sealed record Mark(long Room, long At, TimeSpan Lifetime);
+    private sealed record QuotaState(long Room, long At, TimeSpan Lifetime);
 }

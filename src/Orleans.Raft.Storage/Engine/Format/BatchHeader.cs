@@ -12,7 +12,7 @@ internal enum BatchFlags : uint
     Carry = 1,
 
     /// <summary>Holds no records; marks everything before as durable.</summary>
-    Mark = 2,
+    Marker = 2,
 
     /// <summary>A mark written by a clean close.</summary>
     Close = 4,

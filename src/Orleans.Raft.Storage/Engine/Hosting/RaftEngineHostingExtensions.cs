@@ -69,7 +69,7 @@ public static class RaftEngineHostingExtensions
         return services;
     }
 
-    /// <summary>Called by name from <c>RemainingEngine</c>.</summary>
+    /// <summary>Called by name from <c>FallbackEngine</c>.</summary>
     internal static StorageEngine CreateUnregistered(IServiceProvider services)
     {
         var options = new RaftEngineOptions();

@@ -16,7 +16,7 @@ public static class EngineInspector
     {
         ArgumentException.ThrowIfNullOrEmpty(directory);
         var paths = new WalPaths(Path.GetFullPath(directory));
-        var findings = new Findings();
+        var findings = new InspectionFindings();
         var report = new EngineReport { Directory = paths.Directory };
         findings.Try(() =>
         {
@@ -41,7 +41,7 @@ public static class EngineInspector
         return log.ReadEntries(group);
     }
 
-    private static EngineReport Inspect(WalPaths paths, Findings findings)
+    private static EngineReport Inspect(WalPaths paths, InspectionFindings findings)
     {
         using var log = new LogInspection(paths);
         var report = log.Describe(findings);

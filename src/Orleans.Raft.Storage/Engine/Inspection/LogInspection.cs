@@ -36,7 +36,7 @@ internal sealed class LogInspection : IDisposable
     }
 
     /// <summary>Describes the log, and adds all findings about it.</summary>
-    public EngineReport Describe(Findings findings)
+    public EngineReport Describe(InspectionFindings findings)
     {
         findings.Try(Recover);
         var report = new EngineReport
@@ -127,7 +127,7 @@ internal sealed class LogInspection : IDisposable
     }
 
     /// <summary>Reads one segment on its own, so that the report lists every segment even if recovery fails.</summary>
-    private SegmentReport Describe(ManifestEntry listed, Findings findings)
+    private SegmentReport Describe(ManifestEntry listed, InspectionFindings findings)
     {
         var path = _paths.Segment(listed.Segment);
         var report = new SegmentReport(listed.Segment, Path.GetFileName(path), 0);
@@ -172,7 +172,7 @@ internal sealed class LogInspection : IDisposable
         };
     }
 
-    private string DescribeIndex(ManifestEntry listed, Findings findings)
+    private string DescribeIndex(ManifestEntry listed, InspectionFindings findings)
     {
         var path = _paths.Index(listed.Segment);
         if (listed.IndexChecksum == 0)

@@ -9,7 +9,7 @@ internal static class StateInspection
         string path,
         Guid storeId,
         IReadOnlyList<GroupReport> groups,
-        Findings findings
+        InspectionFindings findings
     )
     {
         var tables = RocksStateStore.CheckFiles(path);
@@ -40,7 +40,7 @@ internal static class StateInspection
         RocksDb database,
         string path,
         IReadOnlyList<GroupReport> groups,
-        Findings findings
+        InspectionFindings findings
     )
     {
         SortedDictionary<long, GenerationReport> generations = [];
@@ -67,7 +67,7 @@ internal static class StateInspection
 
         // An iterator that meets a damaged block ends as if there were no more rows; only this call reports it.
         Native.Instance.rocksdb_iter_get_error(iterator.Handle);
-        Note(generations, groups, findings);
+        Record(generations, groups, findings);
         return [.. generations.Values];
 
         GenerationReport Of(long generation) =>
@@ -79,10 +79,10 @@ internal static class StateInspection
                 };
     }
 
-    private static void Note(
+    private static void Record(
         SortedDictionary<long, GenerationReport> generations,
         IReadOnlyList<GroupReport> groups,
-        Findings findings
+        InspectionFindings findings
     )
     {
         foreach (var group in groups)

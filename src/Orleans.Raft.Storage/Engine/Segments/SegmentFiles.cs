@@ -123,7 +123,7 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
         foreach (var name in files.ListFiles(paths.LogDirectory))
         {
             if (
-                !OwnFiles.IsSegment(name)
+                !EngineOwnedFiles.IsSegment(name)
                 || !long.TryParse(Path.GetFileNameWithoutExtension(name), out var id)
                 || id <= last
             )
@@ -162,14 +162,14 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
             .ToHashSet();
         foreach (var name in files.ListFiles(paths.LogDirectory))
         {
-            if (listed.Contains(name) || name == Manifest.Name || !OwnFiles.IsOfLog(name))
+            if (listed.Contains(name) || name == Manifest.Name || !EngineOwnedFiles.IsOfLog(name))
             {
                 continue;
             }
 
             var path = paths.InLog(name);
             var size = SizeOf(path);
-            var isSegment = name.StartsWith(SparePrefix, StringComparison.Ordinal) || OwnFiles.IsSegment(name);
+            var isSegment = name.StartsWith(SparePrefix, StringComparison.Ordinal) || EngineOwnedFiles.IsSegment(name);
             TakeIn(path, size, keep: isSegment && size == segmentBytes && _spares.Count == 0);
         }
     }

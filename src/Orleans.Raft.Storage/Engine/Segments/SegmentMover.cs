@@ -64,7 +64,7 @@ internal sealed class SegmentMover(WalLog log, Func<MoveRequest, bool> commit)
         }
         catch (IOException)
         {
-            log.NoteUnreadable(group, index);
+            log.RecordUnreadable(group, index);
         }
         finally
         {

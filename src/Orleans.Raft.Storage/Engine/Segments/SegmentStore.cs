@@ -97,7 +97,7 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
     }
 
     /// <summary>Writer: notes an entry's metadata in the active segment.</summary>
-    public void Note(in IndexItem item) => _items.Add(item);
+    public void Record(in IndexItem item) => _items.Add(item);
 
     /// <summary>
     /// Writer: goes on to the next segment, which has room for the carried state and a batch of the given size.
@@ -152,7 +152,7 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
         }
     }
 
-    public SegmentFigures GetFigures()
+    public SegmentStatistics GetFigures()
     {
         lock (_lock)
         {
@@ -163,7 +163,7 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
                 retired += segment.Id < _segments[0].Id ? segment.Size + segment.IndexBytes : 0;
             }
 
-            return new SegmentFigures(
+            return new SegmentStatistics(
                 _segments.Count,
                 Used_NeedsLock(pendingIndexes: false) + (_ready?.Size ?? 0) + retired + files.SpareBytes,
                 Live_NeedsLock()
@@ -253,4 +253,4 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
 /// <param name="SegmentCount">Segments in use.</param>
 /// <param name="TotalBytes">Bytes of all files: segments, their indexes, ready and spare ones.</param>
 /// <param name="LiveBytes">Bytes of records whose entries can be read.</param>
-internal readonly record struct SegmentFigures(int SegmentCount, long TotalBytes, long LiveBytes);
+internal readonly record struct SegmentStatistics(int SegmentCount, long TotalBytes, long LiveBytes);

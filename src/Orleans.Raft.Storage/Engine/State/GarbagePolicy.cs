@@ -93,7 +93,7 @@ internal sealed class GarbagePolicy(long leastBytes)
             ? TimeSpan.Zero
             : TimeSpan.FromTicks(Math.Clamp(4 * _doubt.Ticks, FirstDoubt.Ticks, LongestDoubt.Ticks));
         _freed = 0;
-        _restUntil = now + Spacing.After(duration);
+        _restUntil = now + WorkPause.After(duration);
         _doubtUntil = now + _doubt;
     }
 }

@@ -125,7 +125,7 @@ internal sealed class QuotaListener : IDisposable
             {
                 Quota.OnRefused(_dataDirectory);
             }
-            else if (!_isWaiting || !OpenFiles.NoteIfNamedBy(error.Message))
+            else if (!_isWaiting || !OpenFiles.RecordIfNamedBy(error.Message))
             {
                 return;
             }

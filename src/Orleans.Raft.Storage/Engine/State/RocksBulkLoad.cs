@@ -12,7 +12,7 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
 
     /// <summary>Deletes the files of loads that a crash has interrupted. Call it with the database's lock.</summary>
     private static void DeleteUnfinishedLoads(string path) =>
-        Array.ForEach(OwnFiles.OfState(path, LoadPrefix + "*"), File.Delete);
+        Array.ForEach(EngineOwnedFiles.OfState(path, LoadPrefix + "*"), File.Delete);
 
     /// <summary>
     /// Writes sorted rows into table files, and hands each finished file to the database. No other key lies in a new

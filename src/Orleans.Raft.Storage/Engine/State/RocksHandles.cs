@@ -108,13 +108,13 @@ internal sealed class RocksHandles : IDisposable
 
     public QuotaListener Quota { get; }
 
-    /// <summary>The database's debt, from 0 to 1 (<see cref="IStateDebt"/>).</summary>
+    /// <summary>The database's debt, from 0 to 1 (<see cref="IStateStoreBacklog"/>).</summary>
     /// <param name="level0">Files in level 0.</param>
     /// <param name="pendingBytes">Bytes that compactions have to rewrite until all levels have their sizes.</param>
     public double DebtOf(long level0, long pendingBytes) =>
         Math.Max(
-            IStateDebt.Between(level0, Level0Free, Level0Most),
-            IStateDebt.Between((double)pendingBytes / _fileBytes, PendingFilesFree, PendingFilesMost)
+            IStateStoreBacklog.Between(level0, Level0Free, Level0Most),
+            IStateStoreBacklog.Between((double)pendingBytes / _fileBytes, PendingFilesFree, PendingFilesMost)
         );
 
     public void Dispose()

@@ -3,7 +3,7 @@ using RocksDbSharp;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <content>What the store tells replicas about its load: how far compaction lags, and which reads are slow.</content>
-internal sealed partial class RocksStateStore : IStateDebt, IColdRows
+internal sealed partial class RocksStateStore : IStateStoreBacklog, IColdRows
 {
     // Reads only memtables and cached blocks.
     private const int CacheTier = 1;
@@ -33,7 +33,7 @@ internal sealed partial class RocksStateStore : IStateDebt, IColdRows
     public bool IsSlow => _speed.IsSlow;
 
     /// <inheritdoc/>
-    public HeadTable? Heads => _cache.Heads;
+    public RowPrefixCache? Heads => _cache.Heads;
 
     /// <inheritdoc/>
     public double? CacheHits => _cache.Hits;

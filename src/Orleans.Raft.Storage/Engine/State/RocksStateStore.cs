@@ -11,7 +11,12 @@ namespace Orleans.Raft.Storage.Engine;
 /// docs/internals/safety.md#applied-index), without a log of its own. One thread writes, so a stalled database stalls
 /// only that thread.
 /// </summary>
-internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJointViews, IDamageWitness, ISizedStates
+internal sealed partial class RocksStateStore
+    : IStateStore,
+        ISharedRows,
+        IMultiViewStore,
+        IDamageReporter,
+        ISizedStateStore
 {
     // Reads only flushed data. RocksDB's own log is off, so that is what survives a crash.
     private const int PersistedTier = 2;
@@ -32,21 +37,21 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
     private readonly long _fileBytes;
     private readonly RocksHandles _handles;
     private readonly RocksDb _database;
-    private readonly UseGate _gate;
-    private readonly RoomWatch _room;
+    private readonly DatabaseCloseGuard _gate;
+    private readonly FreeSpaceMonitor _room;
     private readonly ReadOptions _persisted = new ReadOptions().SetReadTier(PersistedTier);
     private readonly WriteOptions _writeOptions = new WriteOptions().DisableWal(1);
     private readonly SemaphoreSlim _flushing = new(1);
     private readonly StateOverlay _overlay;
     private readonly SpaceReclaimer _reclaimer;
-    private readonly KeyGaps _gaps = new();
+    private readonly DeletedKeyRanges _gaps = new();
     private readonly Thread _writer;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private readonly ReadOptions _cached = new ReadOptions().SetReadTier(CacheTier);
     private readonly RowReaders _readers = new();
-    private readonly ReadSpeed _speed = new(TimeProvider.System);
-    private readonly CacheWatch _cache;
+    private readonly SlowReadDetector _speed = new(TimeProvider.System);
+    private readonly CacheMonitor _cache;
     private volatile float _debt;
 
     // When the debt is to be measured again; long.MaxValue during a measurement.
@@ -60,14 +65,14 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
 
     private RocksStateStore(string path, RocksHandles handles, RocksDb database, RaftEngineOptions options)
     {
-        _room = new RoomWatch(PhysicalFileSystem.Instance, path, options.ReserveBytes);
+        _room = new FreeSpaceMonitor(PhysicalFileSystem.Instance, path, options.ReserveBytes);
         _overlay = new StateOverlay { MaxBytes = options.StatePendingBytes };
         _path = path;
         _fileBytes = options.StateFileBytes;
-        _cache = new CacheWatch(options.StateMemoryBytes);
+        _cache = new CacheMonitor(options.StateMemoryBytes);
         _handles = handles;
         _database = database;
-        _gate = new UseGate(path);
+        _gate = new DatabaseCloseGuard(path);
         _reclaimer = new SpaceReclaimer(path, database, _gate, options);
         Native.Instance.rocksdb_writeoptions_set_no_slowdown(_writeOptions.Handle, 1);
         _writer = new Thread(Write) { IsBackground = true, Name = "raft-state-writer" };
@@ -116,7 +121,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
     /// <summary>Opens the database of a store, making it where there is none.</summary>
     public static RocksStateStore Open(string path, Guid storeId, RaftEngineOptions options)
     {
-        OwnFiles.RefuseLookalikes(path);
+        EngineOwnedFiles.RefuseLookalikes(path);
         var tables = CheckFiles(path);
         PhysicalFileSystem.Instance.CreateDirectory(path);
         var handles = new RocksHandles(path, options);
@@ -126,7 +131,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
             database = RocksDb.Open(handles.Options, path);
             var store = new RocksStateStore(path, handles, database, options);
             handles.Quota.Start(store.RepeatFlush);
-            store.Claim(storeId, tables);
+            store.BindToStore(storeId, tables);
             DeleteUnfinishedLoads(path);
             store._writer.Start();
             store._reclaimer.Start();
@@ -306,11 +311,11 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
 
     private CorruptionException Met(string what, RocksDbException e)
     {
-        NoteIfDamage(e);
+        RecordIfDamage(e);
         return Unreadable(_path, what, e);
     }
 
-    private void NoteIfDamage(Exception cause) =>
+    private void RecordIfDamage(Exception cause) =>
         Damage ??= cause is RocksDbException e && StateScrub.IsDamage(e) ? $"{_path}: {e.Message}" : null;
 
     /// <summary>Why a database can't be opened: damage, or anything else.</summary>
@@ -347,10 +352,10 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
         try
         {
             var began = Stopwatch.GetTimestamp();
-            var blocks = CacheWatch.CountBlockReads();
+            var blocks = CacheMonitor.CountBlockReads();
             var value = Read(whole, options);
             _speed.OnRead(began);
-            _cache.OnLookup(hasReadFile: CacheWatch.CountBlockReads() != blocks);
+            _cache.OnLookup(hasReadFile: CacheMonitor.CountBlockReads() != blocks);
             _reclaimer.OnRead();
             return value;
         }
@@ -408,7 +413,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
             return 0;
         }
 
-        var tables = OwnFiles.OfState(path, "*.sst").Length;
+        var tables = EngineOwnedFiles.OfState(path, "*.sst").Length;
         var current = Path.Combine(path, "CURRENT");
         if (tables > 0 && !File.Exists(current))
         {
@@ -427,8 +432,8 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
     /// <summary>The error if the database is not this store's; null if it is, or if it is still unused.</summary>
     internal static CorruptionException? CheckOwner(RocksDb database, string path, Guid storeId, int tables)
     {
-        var mark = database.Get(StateKeys.Owner);
-        var found = mark switch
+        var ownerRow = database.Get(StateKeys.Owner);
+        var found = ownerRow switch
         {
             null => IsUnused(database, tables) ? null : $"no mark of a store, and {tables} files of rows",
             var owner => new Guid(owner) == storeId ? null : $"that of store {new Guid(owner):N}",
@@ -437,7 +442,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
             ? null
             : new CorruptionException(path, 0, $"the state of store {storeId:N}", found)
             {
-                IsForeign = mark is not null,
+                IsForeign = ownerRow is not null,
             };
     }
 
@@ -452,7 +457,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
         return tables <= 1 && isEmpty;
     }
 
-    private void Claim(Guid storeId, int tables)
+    private void BindToStore(Guid storeId, int tables)
     {
         if (CheckOwner(_database, _path, storeId, tables) is { } damage)
         {
@@ -505,7 +510,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
 
     private void Write()
     {
-        var taken = new List<TakenRows>();
+        var taken = new List<FlushingRows>();
         try
         {
             while (_overlay.TryTake(taken))
@@ -536,7 +541,12 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
         }
     }
 
-    private static void Add(RocksDbSharp.WriteBatch into, long generation, PendingRows rows, KeyGaps.Writing writing)
+    private static void Add(
+        RocksDbSharp.WriteBatch into,
+        long generation,
+        PendingRows rows,
+        DeletedKeyRanges.Writing writing
+    )
     {
         if (rows.HidesStored)
         {
@@ -622,14 +632,15 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
         (
             refusal.Message.Contains("No space left on device", StringComparison.Ordinal)
             || Quota.IsNamedBy(refusal.Message)
-            || OpenFiles.NoteIfNamedBy(refusal.Message)
+            || OpenFiles.RecordIfNamedBy(refusal.Message)
         ) && !_overlay.IsClosed;
 
     /// <summary>
     /// True if a read could not open a table file for lack of a descriptor, and the store is still open. The read then
     /// waits, as for a disk that hangs: a replica that could not read a row for a command would stop for good.
     /// </summary>
-    private bool MayGetFile(RocksDbException refusal) => OpenFiles.NoteIfNamedBy(refusal.Message) && !_overlay.IsClosed;
+    private bool MayGetFile(RocksDbException refusal) =>
+        OpenFiles.RecordIfNamedBy(refusal.Message) && !_overlay.IsClosed;
 
     /// <summary>How often flushing or merging files has failed.</summary>
     private long CountBackgroundErrors() => ReadNumber("rocksdb.background-errors");
@@ -639,7 +650,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IJoint
 
     private LogStoreException Fail(Exception cause)
     {
-        NoteIfDamage(cause);
+        RecordIfDamage(cause);
         var failure = new LogStoreException(
             $"{_path}: the state store stopped: {cause.Message} What was not flushed is applied again from the log "
                 + $"after a restart. Check the disk and restart the silo.",

@@ -18,7 +18,7 @@ internal sealed partial class RocksStateStore
     /// <param name="snapshot">The database at that moment.</param>
     /// <param name="options">Read from the snapshot.</param>
     /// <param name="pending">What was not in the database yet at that moment; null for nothing.</param>
-    /// <param name="number">That of the store's <see cref="KeyGaps"/>, from before the snapshot.</param>
+    /// <param name="number">That of the store's <see cref="DeletedKeyRanges"/>, from before the snapshot.</param>
     /// <param name="held">Holds the database open; null if a view that is disposed later owns the snapshot.</param>
     private sealed class RocksView(
         RocksStateStore store,
@@ -27,10 +27,10 @@ internal sealed partial class RocksStateStore
         ReadOptions options,
         PendingView? pending,
         long number,
-        UseGate.Use? held
+        DatabaseCloseGuard.Use? held
     ) : IStateView, IBackwardView, IUncachedView
     {
-        private readonly KeyGaps.Gap[] _gaps = store._gaps.All;
+        private readonly DeletedKeyRanges.Gap[] _gaps = store._gaps.All;
         private int _isDisposed;
         private bool _bypassesCache;
         private AppliedState? _applied = pending?.Applied;
@@ -79,9 +79,9 @@ internal sealed partial class RocksStateStore
         {
             var first = RowKey(from);
             var end = to.IsEmpty ? StateKeys.FirstRow(generation + 1) : RowKey(to);
-            var parts = KeyGaps.Around(_gaps, number, first, end);
+            var parts = DeletedKeyRanges.Around(_gaps, number, first, end);
             var last = default(byte[]);
-            var skipped = KeyGaps.SkippedDeletions;
+            var skipped = DeletedKeyRanges.SkippedDeletions;
             var seeks = 0;
             foreach (var part in isBackward ? parts.Reverse() : parts)
             {
@@ -101,8 +101,8 @@ internal sealed partial class RocksStateStore
             // After a change of threads the count is wrong, which at worst reports a gap that saves nothing.
             void OnReached(byte[]? key)
             {
-                var now = KeyGaps.SkippedDeletions;
-                if (now - skipped >= KeyGaps.LeastDeletions || seeks > 1)
+                var now = DeletedKeyRanges.SkippedDeletions;
+                if (now - skipped >= DeletedKeyRanges.LeastDeletions || seeks > 1)
                 {
                     var (low, high) = isBackward ? (key, last) : (last, key);
                     store._gaps.Report(

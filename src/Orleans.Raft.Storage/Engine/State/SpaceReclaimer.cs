@@ -15,7 +15,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// <param name="database">The database.</param>
 /// <param name="gate">Keeps it open during a compaction.</param>
 /// <param name="options">The store's sizes.</param>
-internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate, RaftEngineOptions options)
+internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseCloseGuard gate, RaftEngineOptions options)
 {
     // A compaction goes in steps, each of which needs room for its output before it deletes its input. RocksDB's
     // default is 25 files a step.
@@ -51,7 +51,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
     public void OnRead() => Interlocked.Increment(ref _reads);
 
     /// <summary>Changes are in the database.</summary>
-    public void OnWritten(List<TakenRows> taken)
+    public void OnWritten(List<FlushingRows> taken)
     {
         foreach (var (generation, rows) in taken)
         {
@@ -111,7 +111,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
         }
     }
 
-    private UseGate.Use? WaitForTurn()
+    private DatabaseCloseGuard.Use? WaitForTurn()
     {
         lock (_signal)
         {

@@ -82,7 +82,7 @@ internal sealed class StateOverlay
     /// Waits for changes and takes all that there are; they stay visible until <see cref="Written"/>. False once the
     /// overlay is closed and empty.
     /// </summary>
-    public bool TryTake(List<TakenRows> into)
+    public bool TryTake(List<FlushingRows> into)
     {
         lock (_signal)
         {
@@ -121,7 +121,7 @@ internal sealed class StateOverlay
         {
             if (pending.TryTake() is { } rows)
             {
-                into.Add(new TakenRows(generation, rows));
+                into.Add(new FlushingRows(generation, rows));
             }
             else
             {
@@ -133,7 +133,7 @@ internal sealed class StateOverlay
     }
 
     /// <summary>Called when the taken changes are in the database.</summary>
-    public void Written(List<TakenRows> taken)
+    public void Written(List<FlushingRows> taken)
     {
         var bytes = 0L;
         foreach (var (generation, rows) in taken)
@@ -237,4 +237,4 @@ internal sealed class StateOverlay
 }
 
 /// <summary>Changes of one generation on their way to the database.</summary>
-internal readonly record struct TakenRows(long Generation, PendingRows Rows);
+internal readonly record struct FlushingRows(long Generation, PendingRows Rows);

@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.Engine;
 internal sealed class WalLog : IDisposable
 {
     private readonly SegmentStore _segments;
-    private readonly RecentBytes _recent;
+    private readonly PayloadCacheBudget _recent;
     private readonly BatchBuffer _buffer = new();
 
     // The groups of all planned operations of the sync batch, in order, with the range each had before.
@@ -44,7 +44,7 @@ internal sealed class WalLog : IDisposable
     {
         Identity = identity;
         _segments = segments;
-        _recent = new RecentBytes(cacheBytes);
+        _recent = new PayloadCacheBudget(cacheBytes);
         _mover = new SegmentMover(this, CommitMove);
         _storeTag = TagOf(identity.StoreId);
 
@@ -71,7 +71,7 @@ internal sealed class WalLog : IDisposable
     public RaftGroupId[] Groups => Array.ConvertAll(GetGroups(), static group => group.Id);
 
     /// <summary>Records an unreadable entry, which keeps its segment from being freed. From any thread.</summary>
-    public void NoteUnreadable(WalGroup group, long index) =>
+    public void RecordUnreadable(WalGroup group, long index) =>
         ImmutableInterlocked.Update(ref _unreadable, static (known, entry) => known.Add(entry), (group, index));
 
     /// <summary>Marks a store's batches, so that a segment of another store is not taken for its own.</summary>
@@ -175,11 +175,11 @@ internal sealed class WalLog : IDisposable
     }
 
     /// <summary>Writes that everything before is durable (docs/internals/safety.md#sync-batches).</summary>
-    public void Mark(bool closing)
+    public void WriteMarker(bool closing)
     {
         MakeRoom(0);
         BeginBatch(0);
-        Flush(closing ? BatchFlags.Mark | BatchFlags.Close : BatchFlags.Mark);
+        Flush(closing ? BatchFlags.Marker | BatchFlags.Close : BatchFlags.Marker);
     }
 
     /// <summary>Begins a sync batch with room for writes.</summary>
@@ -430,18 +430,18 @@ internal sealed class WalLog : IDisposable
                     break;
                 case LogOperationKind.Reset:
                     _buffer.AddReset(group.Number, operation.Position, operation.ConfState!, operation.Generation);
-                    _segments.Note(IndexItem.State(RecordKind.Reset, group.Number, operation.Position));
+                    _segments.Record(IndexItem.State(RecordKind.Reset, group.Number, operation.Position));
                     break;
                 case LogOperationKind.Compact:
                     _buffer.AddCompact(group.Number, operation.Position);
-                    _segments.Note(IndexItem.State(RecordKind.Compact, group.Number, operation.Position));
+                    _segments.Record(IndexItem.State(RecordKind.Compact, group.Number, operation.Position));
                     break;
                 case LogOperationKind.Metadata:
                     _buffer.AddMetadata(group.Number, operation.Data.Span);
                     break;
                 case LogOperationKind.RemoveGroup:
                     _buffer.AddNamed(RecordKind.RemoveGroup, group.Number, group.Id, 0, operation.Replica.Value);
-                    _segments.Note(IndexItem.State(RecordKind.RemoveGroup, group.Number, default));
+                    _segments.Record(IndexItem.State(RecordKind.RemoveGroup, group.Number, default));
                     Forget(group, operation.Replica);
                     break;
             }
@@ -457,7 +457,7 @@ internal sealed class WalLog : IDisposable
             var offset = _start + _buffer.BodyLength;
             _buffer.Add(group.Number, entry);
             var slot = new LogSlot(entry.Term, entry.Type, segment, offset, entry.Data.Length);
-            _segments.Note(IndexItem.Entry(RecordKind.Entry, group.Number, in slot, entry.Index));
+            _segments.Record(IndexItem.Entry(RecordKind.Entry, group.Number, in slot, entry.Index));
         }
     }
 
@@ -555,7 +555,7 @@ internal sealed class WalLog : IDisposable
             {
                 var slot = new LogSlot(old.Term, old.Type, active, _start + offset, old.PayloadLength);
                 group.Move(in slot, index);
-                _segments.Note(IndexItem.Entry(RecordKind.MovedEntry, group.Number, in slot, index));
+                _segments.Record(IndexItem.Entry(RecordKind.MovedEntry, group.Number, in slot, index));
             }
         }
 

@@ -17,7 +17,7 @@ internal sealed class WalLogStore : ILogStore
     private readonly Thread _writer;
     private readonly Thread _keeper;
     private readonly SegmentMover _mover;
-    private readonly RoomWatch _room;
+    private readonly FreeSpaceMonitor _room;
     private readonly Ballast? _ballast;
     private readonly TimeProvider _time;
 
@@ -29,7 +29,7 @@ internal sealed class WalLogStore : ILogStore
     // durability mark.
     private readonly List<PendingWrite> _gathered = [];
     private int _answered;
-    private bool _isMarked;
+    private bool _endsWithMarker;
 
     // Writer only: what it has written since it last made the keeper look at the volume.
     private long _unwatchedBytes;
@@ -59,8 +59,8 @@ internal sealed class WalLogStore : ILogStore
         (_log, _directoryLock) = opener.Open(settings.ServiceId, settings.SiloName);
         _cutTail = opener.CutTail;
         // Callers rely on what recovery found from now on, so a mark follows as after any write.
-        _isMarked = opener.IsMarked;
-        _room = new RoomWatch(files, settings.Directory, options.ReserveBytes);
+        _endsWithMarker = opener.EndsWithMarker;
+        _room = new FreeSpaceMonitor(files, settings.Directory, options.ReserveBytes);
         _room.Look();
         // A batch that doesn't fit wastes the rest of its segment, so batches are limited to a quarter segment.
         var maxBatch = (int)Math.Min(options.MaxBatchBytes, options.SegmentBytes / 4);
@@ -199,25 +199,25 @@ internal sealed class WalLogStore : ILogStore
         Action<PendingWrite> answer = Answer;
         try
         {
-            while (_queue.TryTake(_gathered, MarkDelay(), out var isIdle))
+            while (_queue.TryTake(_gathered, MarkerDelay(), out var isIdle))
             {
                 if (isIdle)
                 {
-                    _log.Mark(closing: false);
-                    _isMarked = true;
+                    _log.WriteMarker(closing: false);
+                    _endsWithMarker = true;
                     continue;
                 }
 
                 var before = _log.Sequence;
                 _log.Commit(_gathered, answer, _queue);
-                _isMarked &= _log.Sequence == before;
+                _endsWithMarker &= _log.Sequence == before;
                 _queue.Completed();
                 _gathered.Clear();
                 _answered = 0;
             }
 
             StopKeeper();
-            _log.Mark(closing: true);
+            _log.WriteMarker(closing: true);
         }
         catch (Exception e)
         {
@@ -234,7 +234,7 @@ internal sealed class WalLogStore : ILogStore
         }
     }
 
-    private TimeSpan MarkDelay() => _isMarked ? Timeout.InfiniteTimeSpan : _options.IdleMark;
+    private TimeSpan MarkerDelay() => _endsWithMarker ? Timeout.InfiniteTimeSpan : _options.IdleMark;
 
     private void Answer(PendingWrite write)
     {

@@ -9,7 +9,7 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
     public string? CutTail { get; private set; }
 
     /// <summary>True if the log ends with a mark that everything before it is durable.</summary>
-    public bool IsMarked { get; private set; }
+    public bool EndsWithMarker { get; private set; }
 
     /// <summary>
     /// Opens the directory, creating a store if it is empty. The caller releases the lock after disposing the log.
@@ -53,7 +53,7 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
     /// </summary>
     private void RefuseWhatHoldsData()
     {
-        var names = files.ListFiles(_paths.LogDirectory).Where(OwnFiles.IsSegment);
+        var names = files.ListFiles(_paths.LogDirectory).Where(EngineOwnedFiles.IsSegment);
         foreach (var path in names.Select(_paths.InLog))
         {
             var bytes = files.ReadAll(path);
@@ -153,7 +153,7 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
             segmentFiles.Recycle(recovery.Ready!, keep: false);
         }
 
-        IsMarked = recovery.IsMarked;
+        EndsWithMarker = recovery.EndsWithMarker;
         store.Adopt(recovery, dropsReady ? null : recovery.Ready);
         log.Adopt(recovery);
         return log;

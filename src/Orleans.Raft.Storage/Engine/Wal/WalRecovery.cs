@@ -30,7 +30,7 @@ internal sealed class WalRecovery(
     public (Segment Segment, int Offset, int Size)? LastBatch { get; private set; }
 
     /// <summary>True if the last batch marks everything before it as durable.</summary>
-    public bool IsMarked { get; private set; }
+    public bool EndsWithMarker { get; private set; }
 
     /// <summary>True if the last batch is the mark of a clean close.</summary>
     public bool IsCleanlyClosed { get; private set; }
@@ -68,7 +68,7 @@ internal sealed class WalRecovery(
                 // A prepared segment that was never used, unless it holds a later batch, which proves corruption.
                 RefuseIfLater(end, reader, next);
                 _torn ??= reader.IsTorn ? reader : null;
-                NoteEmpty(i, last);
+                RecordEmpty(i, last);
                 continue;
             }
 
@@ -192,7 +192,7 @@ internal sealed class WalRecovery(
             }
 
             Replay.Apply(segment, offset + BatchHeader.Size, in header, body, items);
-            IsMarked = header.Flags.HasFlag(BatchFlags.Mark);
+            EndsWithMarker = header.Flags.HasFlag(BatchFlags.Marker);
             IsCleanlyClosed = header.Flags.HasFlag(BatchFlags.Close);
             LastBatch = (segment, offset, header.PaddedSize);
             segment.LastSequence = header.Sequence;
@@ -217,7 +217,7 @@ internal sealed class WalRecovery(
         }
     }
 
-    private void NoteEmpty(int i, int last)
+    private void RecordEmpty(int i, int last)
     {
         // Batches can't skip a segment, so an empty one in the middle was left by an opening that found it too small.
         if (i < last)

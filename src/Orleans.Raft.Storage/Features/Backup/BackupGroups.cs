@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// The groups of a backup, while splits may add some. A moment counts only if the marked groups own all slots at it
 /// (docs/internals/safety.md#split-listings). No slot ever has two owners, so counting them is enough.
 /// </summary>
-internal sealed class BackupGroups(BackupSilo silo)
+internal sealed class BackupGroups(BackupContext silo)
 {
     /// <summary>The groups that own slots now, family by family.</summary>
     /// <exception cref="RaftException">A family is not there, or a group that is being split does not answer.</exception>
@@ -39,9 +39,13 @@ internal sealed class BackupGroups(BackupSilo silo)
 
     /// <summary>Why the views of a mark don't have all rows; null if they do.</summary>
     /// <exception cref="RaftException">A view is gone.</exception>
-    public async Task<string?> WhyIncompleteAsync(RaftGroupId[] groups, Guid mark, CancellationToken cancellationToken)
+    public async Task<string?> WhyIncompleteAsync(
+        RaftGroupId[] groups,
+        Guid barrierId,
+        CancellationToken cancellationToken
+    )
     {
-        var query = SplitCodec.Encode(new SplitQuery { View = ByteString.CopyFrom(mark.ToByteArray()) });
+        var query = SplitCodec.Encode(new SplitQuery { View = ByteString.CopyFrom(barrierId.ToByteArray()) });
         foreach (var marked in groups.Where(id => silo.Host.HasSlots(id.Name)).GroupBy(static id => id.Name))
         {
             var first = (await silo.Groups.FindFamilyAsync(marked.Key, cancellationToken)).Groups;
@@ -49,7 +53,10 @@ internal sealed class BackupGroups(BackupSilo silo)
             await Parallel.ForEachAsync(marked, cancellationToken, async (id, stopping) =>
             {
                 // The state machine of a provider with a backing storage knows no splits.
-                var status = SplitCodec.TryRead(SplitAnswer.Parser, await Open(id, mark).ReadAsync(query, stopping));
+                var status = SplitCodec.TryRead(
+                    SplitAnswer.Parser,
+                    await Open(id, barrierId).ReadAsync(query, stopping)
+                );
                 Interlocked.Add(ref slots, status?.Count ?? SlotMap.SlotsOf(id.Index, first).Count);
             });
             if (slots != SlotMap.Count)
@@ -62,8 +69,14 @@ internal sealed class BackupGroups(BackupSilo silo)
     }
 
     /// <summary>Reads a group's view at a mark.</summary>
-    public MarkedGroup Open(RaftGroupId id, Guid mark, uint? since = null, bool isElsewhere = false, int slots = 1) =>
-        new(silo.Groups.Get(id), mark, silo.Time)
+    public BarrierView Open(
+        RaftGroupId id,
+        Guid barrierId,
+        uint? since = null,
+        bool isElsewhere = false,
+        int slots = 1
+    ) =>
+        new(silo.Groups.Get(id), barrierId, silo.Time)
         {
             Since = since,
             IsElsewhere = isElsewhere,

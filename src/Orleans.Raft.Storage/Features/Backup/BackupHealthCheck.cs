@@ -18,7 +18,7 @@ internal sealed class BackupHealthCheck(BackupService? service) : IHealthCheck
         {
             return Task.FromResult(
                 service is null ? new(failure, "This silo has neither Raft grain storage nor Raft reminders.")
-                : service.Silo.Ledger.Closure is var (reason, remedy) ? new(failure, $"{reason} {remedy}")
+                : service.Silo.MetadataStore.Closure is var (reason, remedy) ? new(failure, $"{reason} {remedy}")
                 : service.Condition is { } condition ? ResultOf(condition, service, failure)
                 : new(failure, "This silo has not joined its cluster yet.")
             );

@@ -22,7 +22,7 @@ internal sealed record SiloBackups(
 /// The requests between the silos' backup services, both ends. Silos need not share their backup directory, so each
 /// serves its files to the others, and any silo can list, verify and restore a backup that another one has.
 /// </summary>
-internal sealed class BackupPeers(BackupSilo silo)
+internal sealed class BackupPeers(BackupContext silo)
 {
     private const int ChunkBytes = 512 * 1024;
 
@@ -91,13 +91,13 @@ internal sealed class BackupPeers(BackupSilo silo)
     /// <param name="cancellationToken">Ends the search.</param>
     /// <exception cref="RaftException">The choice is not clear, the newest mark is lost, or a silo could not
     /// look.</exception>
-    public async Task<MarkChoice> FindAtAsync(
+    public async Task<RestorePointChoice> FindAtAsync(
         RaftBackupQuery query,
         bool isForRestore,
         CancellationToken cancellationToken
     )
     {
-        var choice = await MarkChoice.FindAsync(
+        var choice = await RestorePointChoice.FindAsync(
             query with
             {
                 ServiceId = isForRestore ? null : silo.ServiceId,
@@ -193,12 +193,17 @@ internal sealed class BackupPeers(BackupSilo silo)
         };
 
     // A silo of 0.3.0 answers with its marks alone.
-    private static IEnumerable<BackupTrace> TracesIn(ByteString answer) =>
+    private static IEnumerable<RestorePointSearchResult> TracesIn(ByteString answer) =>
         answer.Span is [(byte)'[', ..]
             ? JsonSerializer
                 .Deserialize<RaftBackup[]>(answer.Span, JsonSerializerOptions.Web)!
-                .Select(static mark => BackupTrace.Of(mark) with { Mark = mark })
-            : JsonSerializer.Deserialize<Findings>(answer.Span, JsonSerializerOptions.Web)!.Traces;
+                .Select(static restorePoint =>
+                    RestorePointSearchResult.Of(restorePoint) with
+                    {
+                        RestorePoint = restorePoint,
+                    }
+                )
+            : JsonSerializer.Deserialize<SearchAnswer>(answer.Span, JsonSerializerOptions.Web)!.Traces;
 
     private static RaftException NotFound(string backup, SiloBackups[] places) =>
         new(
@@ -214,7 +219,7 @@ internal sealed class BackupPeers(BackupSilo silo)
                 + "If the backup is on your own machine, give the path of its folder, such as ./backups/NAME."
         );
 
-    private async Task<List<BackupTrace>> ReadTracesAsync(
+    private async Task<List<RestorePointSearchResult>> ReadTracesAsync(
         DateTimeOffset time,
         bool isThorough,
         CancellationToken cancellationToken
@@ -222,9 +227,9 @@ internal sealed class BackupPeers(BackupSilo silo)
     {
         // The notes first, so that the places have had all that they name. The own sink is asked directly, so that its
         // failure is reported.
-        var notes = silo.Ledger.Known;
+        var metadata = silo.MetadataStore.Known;
         var traces = silo.Sink is { } sink
-            ? await BackupTrace.ReadAllAsync(sink, time, isThorough, cancellationToken)
+            ? await RestorePointSearchResult.ReadAllAsync(sink, time, isThorough, cancellationToken)
             : [];
         var others = KnowChains ? silo.Peers.Running.Where(other => other != silo.Name) : [];
         var request = new BackupRequest
@@ -249,19 +254,23 @@ internal sealed class BackupPeers(BackupSilo silo)
         }
 
         // A folder that is gone leaves no trace in its place if it was the last one of its chain.
-        var missing = notes.Marks.Where(mark =>
-            mark.Time <= time
+        var missing = metadata.RestorePoints.Where(restorePoint =>
+            restorePoint.Time <= time
             && !traces.Exists(one =>
-                one.Name == IncrementName.BaseOf(mark.Name) && (one.Lost is not null || one.Mark?.Time >= mark.Time)
+                one.Name == IncrementName.BaseOf(restorePoint.Name)
+                && (one.Lost is not null || one.RestorePoint?.Time >= restorePoint.Time)
             )
         );
         return
         [
             .. traces,
-            .. missing.Select(mark => new BackupTrace(silo.Cluster, mark.Time)
+            .. missing.Select(restorePoint => new RestorePointSearchResult(silo.Cluster, restorePoint.Time)
             {
                 ServiceId = silo.ServiceId,
-                Lost = new(mark.Time, $"The cluster has taken '{mark.Name}', and no running silo has it."),
+                Lost = new(
+                    restorePoint.Time,
+                    $"The cluster has taken '{restorePoint.Name}', and no running silo has it."
+                ),
             }),
         ];
     }
@@ -274,15 +283,22 @@ internal sealed class BackupPeers(BackupSilo silo)
         }
 
         var time = new DateTimeOffset(request.Number, TimeSpan.Zero);
-        var traces = await BackupTrace.ReadAllAsync(sink, time, request.File == WithThoroughTraces, cancellationToken);
+        var traces = await RestorePointSearchResult.ReadAllAsync(
+            sink,
+            time,
+            request.File == WithThoroughTraces,
+            cancellationToken
+        );
         if (request.File is WithTraces or WithThoroughTraces)
         {
-            return AnswerOf(new Findings(traces));
+            return AnswerOf(new SearchAnswer(traces));
         }
 
         // A silo of 0.3.0 takes the newest mark that it is told, so the choice is made here.
         var query = new RaftBackupQuery { Time = time, ServiceId = silo.ServiceId };
-        return AnswerOf<RaftBackup[]>(MarkChoice.Of(traces, query, silo.Cluster).Mark is { } mark ? [mark] : []);
+        return AnswerOf<RaftBackup[]>(
+            RestorePointChoice.Of(traces, query, silo.Cluster).RestorePoint is { } restorePoint ? [restorePoint] : []
+        );
     }
 
     private async Task<BackupAnswer> FollowHereAsync(long version, CancellationToken cancellationToken)
@@ -302,10 +318,10 @@ internal sealed class BackupPeers(BackupSilo silo)
 
         if (!(silo.Catalog?.Version >= version))
         {
-            await silo.Ledger.ReadAsync(cancellationToken);
+            await silo.MetadataStore.ReadAsync(cancellationToken);
         }
 
-        if (silo.Ledger.WhyClosed is null)
+        if (silo.MetadataStore.WhyClosed is null)
         {
             silo.Families.ToList().ForEach(static family => family.OnRestored());
         }
@@ -381,7 +397,7 @@ internal sealed class BackupPeers(BackupSilo silo)
             );
     }
 
-    private sealed record Findings(List<BackupTrace> Traces);
+    private sealed record SearchAnswer(List<RestorePointSearchResult> Traces);
 
     /// <summary>Another silo's sink, for reading one full backup and its increments.</summary>
     internal sealed class PeerSink(BackupPeers peers, string other, string full) : IRaftBackupSink

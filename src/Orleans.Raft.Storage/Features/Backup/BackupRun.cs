@@ -2,7 +2,7 @@ using System.IO.Pipelines;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Backup;
@@ -13,7 +13,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// with a new moment. With a <see cref="ChainStep"/> it is a link of a chain, and as an increment it has only changes.
 /// </summary>
 internal sealed class BackupRun(
-    BackupSilo silo,
+    BackupContext silo,
     BackupPeers peers,
     IRaftBackupSink sink,
     IProgress<RaftBackupProgress>? progress,
@@ -39,7 +39,7 @@ internal sealed class BackupRun(
     private string[] _elsewhere = [];
 
     /// <summary>Counts the states at an increment's mark.</summary>
-    public ChainTally? Tally { get; init; }
+    public ChainRecordCounter? Tally { get; init; }
 
     public async Task<RaftBackup> RunAsync(string name, bool isScheduled, CancellationToken cancellationToken)
     {
@@ -97,7 +97,7 @@ internal sealed class BackupRun(
     {
         await BackupManifest.WriteAsync(sink, backup, BackupManifest.Complete, abort);
 
-        // A deletion may have been under way at the last check (docs/internals/safety.md#backup-claim).
+        // A deletion may have been under way at the last check (docs/internals/safety.md#backup-lease).
         foreach (var part in showsFiles ? backup.Parts : [])
         {
             if (!await sink.HasAsync(backup.Name, part.File, abort))
@@ -117,7 +117,7 @@ internal sealed class BackupRun(
     private async Task<RaftBackup> PlanAsync(string name, bool isScheduled, CancellationToken cancellationToken)
     {
         var catalog = await silo.RequireLevelAsync(cancellationToken);
-        RequireNoRestore(silo.Ledger.Known.Restore);
+        RequireNoRestore(silo.MetadataStore.Known.Restore);
         RaftBackupPart[] parts = [.. silo.Families.Select(PartOf)];
         await RequireUnusedAsync(name, parts, cancellationToken);
         _groups = await _owners.ListAsync(cancellationToken);
@@ -131,7 +131,7 @@ internal sealed class BackupRun(
             Time = silo.Time.GetUtcNow(),
             ServiceId = silo.ServiceId,
             Cluster = catalog.Cluster,
-            Origin = silo.Ledger.Known.OriginOf(catalog.Cluster),
+            Origin = silo.MetadataStore.Known.OriginOf(catalog.Cluster),
             Silo = silo.Name,
             IsScheduled = isScheduled,
             Parts = parts,
@@ -198,10 +198,10 @@ internal sealed class BackupRun(
         }
     }
 
-    private async Task<BackupMoment> FixMomentAsync(CancellationToken cancellationToken)
+    private async Task<BarrierResult> FixMomentAsync(CancellationToken cancellationToken)
     {
         progress?.Report(new(0, 0, $"Marking one moment in {_groups.Length} groups."));
-        BackupMoment? moment = null;
+        BarrierResult? moment = null;
         var failure = await silo.RetryAsync(TryAsync, progress, cancellationToken);
         return moment
             ?? throw new RaftUnavailableException(
@@ -214,17 +214,17 @@ internal sealed class BackupRun(
         async Task<string?> TryAsync()
         {
             // A restore writes only after every silo knows of it, this one included.
-            var restore = silo.Ledger.Known.Restore;
+            var restore = silo.MetadataStore.Known.Restore;
             RequireNoRestore(restore);
             var (found, reason) = await TryMarkAsync(cancellationToken);
-            moment = restore == silo.Ledger.Known.Restore ? found : null;
+            moment = restore == silo.MetadataStore.Known.Restore ? found : null;
             return moment is null ? reason ?? "a restore has begun" : null;
         }
     }
 
-    private async Task<(BackupMoment? Moment, string? Failure)> TryMarkAsync(CancellationToken cancellationToken)
+    private async Task<(BarrierResult? Moment, string? Failure)> TryMarkAsync(CancellationToken cancellationToken)
     {
-        BackupMoment? moment = null;
+        BarrierResult? moment = null;
         string? failure = null;
         var isUsed = false;
         try
@@ -244,11 +244,11 @@ internal sealed class BackupRun(
 
             (moment, failure) = await _barrier.TryAsync(_groups, silo.Options.MaxHold);
             failure ??= await CountMoveEpochsAsync(cancellationToken) == epochs ? null : "a move has changed its phase";
-            failure ??= await _owners.WhyIncompleteAsync(_groups, moment!.Mark, cancellationToken);
+            failure ??= await _owners.WhyIncompleteAsync(_groups, moment!.BarrierId, cancellationToken);
             if (step is not null && failure is null)
             {
                 failure = await step.CheckAsync(
-                    [.. _groups.Select(id => _owners.Open(id, moment!.Mark))],
+                    [.. _groups.Select(id => _owners.Open(id, moment!.BarrierId))],
                     cancellationToken
                 );
             }
@@ -263,7 +263,7 @@ internal sealed class BackupRun(
         {
             if (moment is not null && !isUsed)
             {
-                _barrier.Keep(moment.Mark, []);
+                _barrier.Keep(moment.BarrierId, []);
             }
         }
 
@@ -273,22 +273,22 @@ internal sealed class BackupRun(
     // The sum rises with each change of a phase. Only a cluster with a move needs the catalog's majority for that.
     private async Task<long> CountMoveEpochsAsync(CancellationToken cancellationToken)
     {
-        var known = silo.Ledger.Known;
+        var known = silo.MetadataStore.Known;
         var mayMove = silo.Families.Any(family =>
             family.MoveCall is not null || known.MoveOf(family.Name) is { Phase: not RaftMovePhase.InRaft }
         );
-        var notes = mayMove ? await silo.Ledger.ReadAsync(cancellationToken) : known;
-        return notes.Moves?.Values.Sum(static move => move.Epoch) ?? 0;
+        var metadata = mayMove ? await silo.MetadataStore.ReadAsync(cancellationToken) : known;
+        return metadata.Moves?.Values.Sum(static move => move.Epoch) ?? 0;
     }
 
     private async Task<string[]> FindElsewhereAsync(CancellationToken cancellationToken)
     {
-        var notes = silo.Ledger.Known;
+        var metadata = silo.MetadataStore.Known;
         var names = new List<string>();
-        foreach (var family in silo.Families.Where(notes.IsElsewhere))
+        foreach (var family in silo.Families.Where(metadata.IsElsewhere))
         {
             // Records that the family had before it declared its first move are its own.
-            if (notes.MoveOf(family.Name) is { Epoch: > 0 } || await family.IsEmptyAsync(cancellationToken))
+            if (metadata.MoveOf(family.Name) is { Epoch: > 0 } || await family.IsEmptyAsync(cancellationToken))
             {
                 names.Add(family.Name);
             }
@@ -297,14 +297,22 @@ internal sealed class BackupRun(
         return [.. names];
     }
 
-    private async Task<RaftBackup> WriteAsync(RaftBackup plan, BackupMoment moment, CancellationToken cancellationToken)
+    private async Task<RaftBackup> WriteAsync(
+        RaftBackup plan,
+        BarrierResult moment,
+        CancellationToken cancellationToken
+    )
     {
         _done = 0;
         try
         {
             // A sink that hangs may ignore the cancellation, and must not keep the views open then.
             await using var renewal = silo.Time.CreateTimer(
-                _ => _barrier.Keep(moment.Mark, cancellationToken.IsCancellationRequested ? [] : _groups.Skip(_done)),
+                _ =>
+                    _barrier.Keep(
+                        moment.BarrierId,
+                        cancellationToken.IsCancellationRequested ? [] : _groups.Skip(_done)
+                    ),
                 state: null,
                 TimeSpan.Zero,
                 OpenViews.IdleLimit / 6
@@ -312,14 +320,14 @@ internal sealed class BackupRun(
             var parts = new List<RaftBackupPart>();
             foreach (var (family, part) in silo.Families.Zip(plan.Parts))
             {
-                parts.Add(await WritePartAsync(plan, family, part, moment.Mark, cancellationToken));
+                parts.Add(await WritePartAsync(plan, family, part, moment.BarrierId, cancellationToken));
             }
 
             return silo.Keys.Sign(plan with { Time = moment.Time, Parts = parts });
         }
         finally
         {
-            _barrier.Keep(moment.Mark, []);
+            _barrier.Keep(moment.BarrierId, []);
         }
     }
 
@@ -328,7 +336,7 @@ internal sealed class BackupRun(
         RaftBackup plan,
         IBackupFamily family,
         RaftBackupPart part,
-        Guid mark,
+        Guid barrierId,
         CancellationToken cancellationToken
     )
     {
@@ -344,7 +352,7 @@ internal sealed class BackupRun(
         var plain = pipe.Reader.AsStream();
         await using var encrypted = silo.Keys.Encrypt(plan, part, plain);
         await using var content = new ChecksumStream(encrypted ?? plain);
-        var producing = ProduceAsync(family, mark, pipe.Writer, stop.Token);
+        var producing = ProduceAsync(family, barrierId, pipe.Writer, stop.Token);
         try
         {
             await sink.WriteAsync(plan.Name, part.File, content, cancellationToken);
@@ -378,17 +386,19 @@ internal sealed class BackupRun(
 
     private Task<(long Records, int Largest)> ProduceAsync(
         IBackupFamily family,
-        Guid mark,
+        Guid barrierId,
         PipeWriter writer,
         CancellationToken cancellationToken
     )
     {
         var slots = silo.Groups.Find(family.Name)?.Slots() ?? [];
-        MarkedGroup[] groups =
+        BarrierView[] groups =
         [
             .. _groups
                 .Where(id => id.Name == family.Name)
-                .Select(id => _owners.Open(id, mark, step?.Previous?.Round, _elsewhere.Contains(id.Name), SlotsOf(id))),
+                .Select(id =>
+                    _owners.Open(id, barrierId, step?.Previous?.Round, _elsewhere.Contains(id.Name), SlotsOf(id))
+                ),
         ];
         var left = new RemainingTime(silo.Time);
         var before = _done;
@@ -435,11 +445,11 @@ internal sealed class BackupRun(
         new($"The backup '{backup.Name}' was deleted while it was being written.");
 
     private string? FindSwitch() =>
-        silo.Ledger.Known.Moves?.FirstOrDefault(static move => move.Value.IsSwitching).Key is { } family
+        silo.MetadataStore.Known.Moves?.FirstOrDefault(static move => move.Value.IsSwitching).Key is { } family
             ? $"the move of '{family}' was switching between its storages"
             : null;
 
-    private static void RequireNoRestore(RestoreNote? restore)
+    private static void RequireNoRestore(RestoreStatus? restore)
     {
         if (restore is { Stage: not RestoreStage.Complete })
         {

@@ -14,7 +14,7 @@ internal static class BackupSchedule
         IncrementSchedule.PeriodOf(now - options.Offset, options.Interval!.Value) + options.Offset;
 
     /// <summary>Whether a silo should claim a backup, after one that has ended.</summary>
-    public static bool IsDue(BackupClaim last, string silo, DateTimeOffset now, RaftBackupOptions options)
+    public static bool IsDue(BackupLease last, string silo, DateTimeOffset now, RaftBackupOptions options)
     {
         var interval = options.Interval!.Value;
         var period = PeriodOf(now, options);
@@ -43,7 +43,7 @@ internal static class BackupSchedule
         IReadOnlyList<RaftBackup> all,
         Guid cluster,
         Guid? lastGood,
-        BackupNotes notes,
+        BackupMetadata metadata,
         DateTimeOffset now,
         RaftBackupOptions options
     )
@@ -52,13 +52,13 @@ internal static class BackupSchedule
         var periodOf = options.IncrementInterval is null
             ? null
             : (Func<RaftBackup, DateTimeOffset>)(one => PeriodOf(one.Time, options));
-        var unpromised = all.Where(one => !IncrementSchedule.IsPromised(one, notes, now, options.KeepIncrements))
+        var unpromised = all.Where(one => !IncrementSchedule.IsPromised(one, metadata, now, options.KeepIncrements))
             .Where(one => !ChainListing.IsRefused(one) && !(ChainListing.IsLost(one) && IsCurrent(one, all)))
-            .Except(FindLastOfFamilies(all, cluster, notes))
+            .Except(FindLastOfFamilies(all, cluster, metadata))
             .ToList();
         List<RaftBackup> expired =
         [
-            .. Expired(all, cluster, lastGood, options.Keep, notes, periodOf).Where(unpromised.Contains),
+            .. Expired(all, cluster, lastGood, options.Keep, metadata, periodOf).Where(unpromised.Contains),
         ];
         var trimmed = unpromised.Where(one =>
             one is { IsScheduled: true, Chain: not null }
@@ -78,7 +78,7 @@ internal static class BackupSchedule
     /// <param name="cluster">This cluster.</param>
     /// <param name="lastGood">The id of the last good backup, which is kept whatever its time says.</param>
     /// <param name="keep">How many are kept.</param>
-    /// <param name="notes">Tell which backups are damaged.</param>
+    /// <param name="metadata">Tell which backups are damaged.</param>
     /// <param name="periodOf">If given, the backups of one period count as one, and of those without increments only
     /// the newest is kept.</param>
     public static IEnumerable<RaftBackup> Expired(
@@ -86,7 +86,7 @@ internal static class BackupSchedule
         Guid cluster,
         Guid? lastGood,
         int keep,
-        BackupNotes notes,
+        BackupMetadata metadata,
         Func<RaftBackup, DateTimeOffset>? periodOf = null
     )
     {
@@ -103,7 +103,7 @@ internal static class BackupSchedule
                 yield return backup;
             }
 
-            kept.UnionWith(backup.Problem is not null || notes.IsUnusable(backup.Name) ? [] : [KeyOf(backup)]);
+            kept.UnionWith(backup.Problem is not null || metadata.IsUnusable(backup.Name) ? [] : [KeyOf(backup)]);
         }
 
         foreach (var backup in own[false])
@@ -122,16 +122,16 @@ internal static class BackupSchedule
 
     /// <summary>How things stand, for the health check and the console.</summary>
     public static BackupCondition Judge(
-        BackupNotes notes,
+        BackupMetadata metadata,
         DateTimeOffset now,
         TimeSpan uptime,
         RaftBackupOptions options
     )
     {
         var limit = options.MaxAge ?? (2 * options.Interval);
-        var failure = notes.Claim?.Failure is { } reason ? $" The last scheduled backup failed: {reason}" : "";
-        var undeleted = notes.Claim?.Undeleted is { } refusal ? $" Old backups are not deleted: {refusal}" : "";
-        if (notes.LastGood is not { } good)
+        var failure = metadata.Lease?.Failure is { } reason ? $" The last scheduled backup failed: {reason}" : "";
+        var undeleted = metadata.Lease?.Undeleted is { } refusal ? $" Old backups are not deleted: {refusal}" : "";
+        if (metadata.LastGood is not { } good)
         {
             var isOverdue = uptime > limit || (limit is not null && failure.Length > 0);
             return new(null, isOverdue, $"The cluster has no backup.{failure}{undeleted}");
@@ -141,7 +141,7 @@ internal static class BackupSchedule
         var age = TimeSpan.FromSeconds(Math.Floor((now - good.Time).Duration().TotalSeconds));
         var excess = age > limit ? $", and should be at most {limit} old" : "";
         var late = options.IncrementInterval is { } interval
-            ? IncrementSchedule.WhyOverdue(notes.ChainOrNone, now, uptime, interval)
+            ? IncrementSchedule.WhyOverdue(metadata.ChainOrNone, now, uptime, interval)
             : null;
         return new(
             age,
@@ -158,11 +158,11 @@ internal static class BackupSchedule
     private static IEnumerable<RaftBackup> FindLastOfFamilies(
         IReadOnlyList<RaftBackup> all,
         Guid cluster,
-        BackupNotes notes
+        BackupMetadata metadata
     )
     {
         var good = all.Where(one =>
-                one is { IsScheduled: true, Problem: null } && one.Cluster == cluster && !notes.IsDamaged(one.Name)
+                one is { IsScheduled: true, Problem: null } && one.Cluster == cluster && !metadata.IsDamaged(one.Name)
             )
             .OrderByDescending(static one => one.Time);
         var families = new HashSet<string>(StringComparer.Ordinal);
@@ -170,7 +170,7 @@ internal static class BackupSchedule
 
         // One in which a check has found a fault stays, since it may only lack a key, but does not replace an older one.
         bool IsFirst(RaftBackup one, string family) =>
-            notes.IsUnusable(one.Name) ? !families.Contains(family) : families.Add(family);
+            metadata.IsUnusable(one.Name) ? !families.Contains(family) : families.Add(family);
     }
 
     private static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;

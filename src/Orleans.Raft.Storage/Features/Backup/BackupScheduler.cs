@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>Takes the scheduled backups, and deletes those that have expired.</summary>
-internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : ClaimScheduler(silo, peers)
+internal sealed class BackupScheduler(BackupContext silo, BackupPeers peers) : LeasedScheduler(silo, peers)
 {
     protected override TimeSpan Interval => Silo.Options.Interval!.Value;
 
@@ -11,33 +11,33 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Clai
     private TimeSpan? IncrementInterval =>
         Silo.Catalog?.FeatureLevel >= FeatureLevels.Increments ? Silo.Options.IncrementInterval : null;
 
-    protected override BackupClaim? ClaimOf(BackupNotes notes) => notes.Claim;
+    protected override BackupLease? LeaseOf(BackupMetadata metadata) => metadata.Lease;
 
-    protected override DateTimeOffset? LastMarkOf(BackupNotes notes) => notes.LastGood?.Time;
+    protected override DateTimeOffset? LastRestorePointOf(BackupMetadata metadata) => metadata.LastGood?.Time;
 
-    protected override BackupNotes WithClaim(BackupNotes notes, BackupClaim own) =>
-        notes.Of(Silo.Cluster, Silo.Time.GetUtcNow()) with
+    protected override BackupMetadata WithHolderSetting(BackupMetadata metadata, BackupLease own) =>
+        metadata.Of(Silo.Cluster, Silo.Time.GetUtcNow()) with
         {
-            Claim = own,
-            Chain = notes.Chain?.Unpin(link: null),
+            Lease = own,
+            Chain = metadata.Chain?.Unpin(link: null),
         };
 
-    protected override bool IsDue(BackupNotes notes, DateTimeOffset now) =>
-        notes.Claim is not { Ended: not null } last
+    protected override bool IsDue(BackupMetadata metadata, DateTimeOffset now) =>
+        metadata.Lease is not { Ended: not null } last
         // A backup by hand that has succeeded since shows that the cause of the failures is gone.
         || BackupSchedule.IsDue(
-            notes.LastGood?.Time > last.Ended ? last with { Failures = 0 } : last,
+            metadata.LastGood?.Time > last.Ended ? last with { Failures = 0 } : last,
             Silo.Name,
             now,
             Silo.Options
         )
-        || (IncrementInterval is { } interval && IncrementSchedule.NeedsBase(notes, Silo.Name, now, interval))
+        || (IncrementInterval is { } interval && IncrementSchedule.NeedsBase(metadata, Silo.Name, now, interval))
         || (
-            IsNewestUnusable(notes)
-            && IncrementSchedule.NeedsBase(notes with { Chain = null }, Silo.Name, now, Interval)
+            IsNewestUnusable(metadata)
+            && IncrementSchedule.NeedsBase(metadata with { Chain = null }, Silo.Name, now, Interval)
         );
 
-    protected override BackupClaim After(BackupClaim? last, DateTimeOffset now)
+    protected override BackupLease After(BackupLease? last, DateTimeOffset now)
     {
         var period = BackupSchedule.PeriodOf(now, Silo.Options);
         return new(period, Silo.Name, Platform.Current.NewGuid(), Ended: null, last?.Failure)
@@ -48,7 +48,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Clai
         };
     }
 
-    protected override async Task TakeAsync(BackupClaim own, CancellationToken stopping)
+    protected override async Task TakeAsync(BackupLease own, CancellationToken stopping)
     {
         using var limit = new CancellationTokenSource(Silo.Options.Timeout, Silo.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stopping, limit.Token);
@@ -76,26 +76,26 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Clai
 
         var now = Silo.Time.GetUtcNow();
         var link = backup is null ? null : step?.LinkOf(backup);
-        await Silo.Ledger.ChangeAsync(
-            notes =>
-                notes.Claim == own
-                    ? (backup is null ? notes : notes.With(backup, now).WithDamage(name, isDamaged: false)) with
+        await Silo.MetadataStore.ChangeAsync(
+            metadata =>
+                metadata.Lease == own
+                    ? (backup is null ? metadata : metadata.With(backup, now).WithDamage(name, isDamaged: false)) with
                     {
-                        Claim = own.End(now, failure) with { Undeleted = undeleted },
-                        Chain = notes.Chain?.Unpin(link),
-                        Check = backup is null ? notes.Check : notes.CheckOrNone.With(KeptBackup.Of(backup)),
+                        Lease = own.End(now, failure) with { Undeleted = undeleted },
+                        Chain = metadata.Chain?.Unpin(link),
+                        Check = backup is null ? metadata.Check : metadata.CheckOrNone.With(RetainedBackup.Of(backup)),
                     }
-                    : notes,
+                    : metadata,
             stopping
         );
     }
 
-    private static bool IsNewestUnusable(BackupNotes notes) =>
-        notes
+    private static bool IsNewestUnusable(BackupMetadata metadata) =>
+        metadata
             .Check?.Kept.Where(static one => one.IsScheduled && one.Retired is not Retirement.All)
             .MaxBy(static one => one.Time)
             is { } newest
-        && notes.IsUnusable(newest.Name);
+        && metadata.IsUnusable(newest.Name);
 
     // Only the first failure is logged, because some stores refuse every deletion.
     private string? Warn(Exception? failure, string? before)
@@ -111,7 +111,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Clai
     // Returns why a backup is not deleted, or null.
     private async Task<Exception?> DeleteExpiredAsync(
         RaftBackup? verified,
-        BackupClaim own,
+        BackupLease own,
         CancellationToken cancellationToken
     )
     {
@@ -122,27 +122,27 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Clai
             var cluster = (await Silo.RequireLevelAsync(cancellationToken)).Cluster;
 
             // The current chain may get another mark after the listing, and end before the notes are read.
-            var extended = Silo.Ledger.Known.Chain?.Last?.Base;
+            var extended = Silo.MetadataStore.Known.Chain?.Last?.Base;
             var listing = await ChainListing.ReadAsync(sink, cancellationToken).WaitAsync(cancellationToken);
             var all = await listing.ListAsync(cancellationToken).WaitAsync(cancellationToken);
-            var notes = await Silo.Ledger.ReadAsync(cancellationToken);
+            var metadata = await Silo.MetadataStore.ReadAsync(cancellationToken);
             var now = Silo.Time.GetUtcNow();
             var (expired, trimmed) = BackupSchedule.Retain(
                 all,
                 cluster,
-                verified?.Id ?? notes.LastGood?.Id,
-                notes,
+                verified?.Id ?? metadata.LastGood?.Id,
+                metadata,
                 now,
                 Silo.Options
             );
-            if (verified is not null && expired.Exists(one => one.Id == notes.LastGood?.Id))
+            if (verified is not null && expired.Exists(one => one.Id == metadata.LastGood?.Id))
             {
                 // A successor keeps the backup that the catalog names, so this silo must not be deleting that one.
-                (notes, _) = await Silo.Ledger.ChangeAsync(
-                    current => current.Claim == own ? current.With(verified, now) : current,
+                (metadata, _) = await Silo.MetadataStore.ChangeAsync(
+                    current => current.Lease == own ? current.With(verified, now) : current,
                     cancellationToken
                 );
-                expired.RemoveAll(one => one.Id == notes.LastGood?.Id);
+                expired.RemoveAll(one => one.Id == metadata.LastGood?.Id);
             }
 
             expired.AddRange(
@@ -153,7 +153,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Clai
             foreach (var backup in deleted)
             {
                 // If this silo has lost its claim, the list may have the backup that its successor is writing.
-                if ((await Silo.Ledger.ReadAsync(cancellationToken)).Claim != own)
+                if ((await Silo.MetadataStore.ReadAsync(cancellationToken)).Lease != own)
                 {
                     break;
                 }
@@ -174,28 +174,28 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Clai
     private async Task RetireAsync(
         RaftBackup[] deleted,
         List<RaftBackup> whole,
-        BackupClaim own,
+        BackupLease own,
         CancellationToken cancellationToken
     )
     {
         if (deleted.Length > 0)
         {
-            await Silo.Ledger.ChangeAsync(
-                notes => notes.Claim == own ? deleted.Aggregate(notes, Retire) : notes,
+            await Silo.MetadataStore.ChangeAsync(
+                metadata => metadata.Lease == own ? deleted.Aggregate(metadata, Retire) : metadata,
                 cancellationToken
             );
         }
 
-        BackupNotes Retire(BackupNotes notes, RaftBackup backup) =>
+        BackupMetadata Retire(BackupMetadata metadata, RaftBackup backup) =>
             backup.Problem is null || ChainListing.IsLost(backup)
-                ? notes with
+                ? metadata with
                 {
-                    Check = notes.CheckOrNone.Retire(
+                    Check = metadata.CheckOrNone.Retire(
                         backup,
                         whole.Contains(backup) ? Retirement.All : Retirement.Increments
                     ),
                 }
-                : notes;
+                : metadata;
     }
 
     // A backup that cannot be deleted must not keep the others from making room.

@@ -3,13 +3,13 @@ using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>Puts a silo's backup parts together, and runs them from its start to its stop.</summary>
-internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
+internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
     : IRaftBackups,
         IHealthFindings,
         ILifecycleParticipant<ISiloLifecycle>
@@ -22,7 +22,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     private readonly BackgroundWork _work = new(silo.Time);
     private readonly long _started = silo.Time.GetTimestamp();
 
-    public BackupSilo Silo => silo;
+    public BackupContext Silo => silo;
 
     public BackupPeers Peers { get; } = new(silo);
 
@@ -35,7 +35,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         silo.Catalog is null
             ? null
             : BackupSchedule.Judge(
-                silo.Ledger.Known,
+                silo.MetadataStore.Known,
                 silo.Time.GetUtcNow(),
                 silo.Time.GetElapsedTime(_started),
                 silo.Options
@@ -44,7 +44,8 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     /// <summary>What to do if there is no recent backup.</summary>
     public Remedy Remedy =>
         Sink is null ? Remedies.BackupWithoutPlace()
-        : silo.Options.Interval is not null && silo.Ledger.Known.Claim?.Failure is not null ? Remedies.BackupFailing()
+        : silo.Options.Interval is not null && silo.MetadataStore.Known.Lease?.Failure is not null
+            ? Remedies.BackupFailing()
         : Condition is { LacksOnlyIncrements: true } ? Remedies.IncrementsOverdue()
         : Remedies.BackupOverdue();
 
@@ -55,18 +56,18 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
     public IEnumerable<Finding> Find()
     {
-        if (silo.Ledger.Closure is not null)
+        if (silo.MetadataStore.Closure is not null)
         {
             yield break;
         }
 
-        var notes = silo.Ledger.Known;
+        var metadata = silo.MetadataStore.Known;
         if (Condition is { IsOverdue: true } late)
         {
             yield return Finding.Degraded(late.Description, Remedy);
         }
 
-        if (notes.Faults.ToArray() is [var first, .. var others])
+        if (metadata.Faults.ToArray() is [var first, .. var others])
         {
             var more = others.Length == 0 ? "" : $" Further damaged backups: {others.Length}.";
             yield return Finding.Degraded(
@@ -75,12 +76,12 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             );
         }
 
-        if (notes.Check?.Claim is { Failures: >= MaxFailedChecks, Failure: var failure })
+        if (metadata.Check?.Lease is { Failures: >= MaxFailedChecks, Failure: var failure })
         {
             yield return Finding.Degraded($"The kept backups cannot be checked: {failure}", Remedies.BackupFailing());
         }
 
-        if (notes.Check?.Rivals is { } rivals)
+        if (metadata.Check?.Rivals is { } rivals)
         {
             yield return Finding.Degraded(rivals, Remedies.BackupPlaceShared());
         }
@@ -121,7 +122,9 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
                 name = BackupNames.Require(name ?? BackupNames.New(silo.Time.GetUtcNow()));
                 var backup = await new BackupRun(silo, Peers, sink, progress).RunAsync(name, isScheduled: false, token);
                 BackupEvents.LogTaken(silo.Logger, name, backup.Time, sink);
-                await NoteAsync(name, notes => notes.With(backup, silo.Time.GetUtcNow()).WithDamage(name, false));
+                await RecordAsync(name, metadata =>
+                    metadata.With(backup, silo.Time.GetUtcNow()).WithDamage(name, false)
+                );
                 return backup;
             },
             cancellationToken
@@ -171,7 +174,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     {
         RaftBackupSinkExtensions.RequireNoIncrement(name);
         if (
-            silo.Ledger.Known.Check?.Find(name) is { Fault.GoneSince: not null }
+            silo.MetadataStore.Known.Check?.Find(name) is { Fault.GoneSince: not null }
             && await silo.RequireSink().DescribeAsync(name, cancellationToken) is null
         )
         {
@@ -190,7 +193,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         }
 
         if (
-            silo.Ledger.Known.Restore is { Stage: not RestoreStage.Complete } restore
+            silo.MetadataStore.Known.Restore is { Stage: not RestoreStage.Complete } restore
             && (restore.Backup == backup || IncrementName.Parse(restore.Name)?.Base == name)
         )
         {
@@ -215,31 +218,31 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     )
     {
         var began = silo.Time.GetUtcNow();
-        var retired = silo.Ledger.Known.Check?.Find(name)?.Retired;
+        var retired = silo.MetadataStore.Known.Check?.Find(name)?.Retired;
         try
         {
             var backup = await sink.CheckAsync(name, keys, progress, cancellationToken);
             var isFull = backup.Increment is null;
-            var wasDamaged = silo.Ledger.Known.IsDamaged(name);
+            var wasDamaged = silo.MetadataStore.Known.IsDamaged(name);
             var isOwn = isFull && backup.Cluster == silo.Cluster;
             await (
-                isOwn || silo.Ledger.Known.FaultOf(IncrementName.BaseOf(name)) is not null
-                    ? NoteAsync(name, Note)
+                isOwn || silo.MetadataStore.Known.FaultOf(IncrementName.BaseOf(name)) is not null
+                    ? RecordAsync(name, Record)
                     : Task.CompletedTask
             );
             return backup;
 
-            BackupNotes Note(BackupNotes notes)
+            BackupMetadata Record(BackupMetadata metadata)
             {
-                notes = isOwn && wasDamaged ? notes.With(backup, silo.Time.GetUtcNow()) : notes;
-                notes =
-                    isOwn && notes.Check?.Find(name) is null
-                        ? notes with
+                metadata = isOwn && wasDamaged ? metadata.With(backup, silo.Time.GetUtcNow()) : metadata;
+                metadata =
+                    isOwn && metadata.Check?.Find(name) is null
+                        ? metadata with
                         {
-                            Check = notes.CheckOrNone.With(KeptBackup.Of(backup)),
+                            Check = metadata.CheckOrNone.With(RetainedBackup.Of(backup)),
                         }
-                        : notes;
-                return isFull ? notes.WithVerified(backup, began) : notes.WithDamage(name, isDamaged: false);
+                        : metadata;
+                return isFull ? metadata.WithVerified(backup, began) : metadata.WithDamage(name, isDamaged: false);
             }
         }
         catch (InvalidDataException exception)
@@ -247,7 +250,9 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         {
             // An increment that is only incomplete names no damage. Nothing builds on it. Nor is it damage if the
             // schedule has deleted the backup meanwhile.
-            if ((silo.Ledger.Known.Check?.Find(name)?.Retired ?? Retirement.None) == (retired ?? Retirement.None))
+            if (
+                (silo.MetadataStore.Known.Check?.Find(name)?.Retired ?? Retirement.None) == (retired ?? Retirement.None)
+            )
             {
                 await ForgetAsync(BackupManifest.NameIn(exception) ?? name, isDamaged: true);
             }
@@ -259,7 +264,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     private async Task DeleteCopiesAsync((string Silo, RaftBackup Backup)[] copies, CancellationToken cancellationToken)
     {
         var backup = copies[0].Backup;
-        var before = silo.Ledger.Known.Check?.Find(backup.Name)?.Retired ?? Retirement.None;
+        var before = silo.MetadataStore.Known.Check?.Find(backup.Name)?.Retired ?? Retirement.None;
         await RetireAsync(backup, Retirement.All);
         try
         {
@@ -282,8 +287,9 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
 
     // The checks watch only scheduled backups for their loss, and others once they know them.
     private Task RetireAsync(RaftBackup backup, Retirement what) =>
-        (backup.IsScheduled && backup.Cluster == silo.Cluster) || silo.Ledger.Known.Check?.Find(backup.Name) is not null
-            ? NoteAsync(backup.Name, notes => notes with { Check = notes.CheckOrNone.Retire(backup, what) })
+        (backup.IsScheduled && backup.Cluster == silo.Cluster)
+        || silo.MetadataStore.Known.Check?.Find(backup.Name) is not null
+            ? RecordAsync(backup.Name, metadata => metadata with { Check = metadata.CheckOrNone.Retire(backup, what) })
             : Task.CompletedTask;
 
     private async Task RequireOwnerAsync(RaftBackup backup, string? owner, CancellationToken cancellationToken)
@@ -332,18 +338,18 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         copies = await listing.DescribeAsync(name, cancellationToken) is { Chain: not null } own
             ? copies.Append(own)
             : copies;
-        var notes = await silo.Ledger.ReadAsync(cancellationToken);
+        var metadata = await silo.MetadataStore.ReadAsync(cancellationToken);
         var now = silo.Time.GetUtcNow();
         foreach (var backup in copies.Where(one => one.Problem is null && one.Cluster == silo.Catalog?.Cluster))
         {
             // An operator may give up the intact marks of a damaged chain. The schedule keeps them.
             if (
-                notes.FaultOf(backup.Name) is null
-                && IncrementSchedule.IsPromised(backup, notes, now, silo.Options.KeepIncrements)
+                metadata.FaultOf(backup.Name) is null
+                && IncrementSchedule.IsPromised(backup, metadata, now, silo.Options.KeepIncrements)
             )
             {
                 throw new RaftException(
-                    backup.Name == notes.Chain?.Last?.Base
+                    backup.Name == metadata.Chain?.Last?.Base
                         ? $"The current increments build on '{backup.Name}'. It can be deleted after the next scheduled backup."
                         : $"The backup '{backup.Name}' has marks of the last {silo.Options.KeepIncrements}, which stay "
                             + $"restorable. To delete it, lower {RaftBackupOptionsValidator.Section}:KeepIncrements."
@@ -357,10 +363,10 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     {
         var cluster = silo.Catalog?.Cluster;
         var own = (await Peers.ListAsync()).SelectMany(place => place.Backups).Where(one => one.Cluster == cluster);
-        await NoteAsync(name, notes =>
-            notes.IsBeyondChain(name)
-                ? notes
-                : notes.WithDamage(name, isDamaged).Without(name, own).WithoutChainOf(name)
+        await RecordAsync(name, metadata =>
+            metadata.IsBeyondChain(name)
+                ? metadata
+                : metadata.WithDamage(name, isDamaged).Without(name, own).WithoutChainOf(name)
         );
     }
 
@@ -374,11 +380,11 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     }
 
     // A backup needs no majority in the control group, and is good without the note.
-    private async Task NoteAsync(string name, Func<BackupNotes, BackupNotes> change)
+    private async Task RecordAsync(string name, Func<BackupMetadata, BackupMetadata> change)
     {
         try
         {
-            await silo.Ledger.ChangeAsync(change, _work.Stopping);
+            await silo.MetadataStore.ChangeAsync(change, _work.Stopping);
         }
         catch (Exception exception) when (exception is OrleansException or OperationCanceledException)
         {
@@ -423,7 +429,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     {
         if (silo.Options.IncrementInterval is { } interval && silo.Catalog is not null)
         {
-            var chain = silo.Ledger.Known.ChainOrNone;
+            var chain = silo.MetadataStore.Known.ChainOrNone;
             var uptime = silo.Time.GetElapsedTime(_started);
             yield return new(
                 IncrementSchedule.WhyOverdue(chain, silo.Time.GetUtcNow(), uptime, interval) is null ? 0 : 1
@@ -432,7 +438,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     }
 
     private IEnumerable<Measurement<double>> MeasureDamage() =>
-        silo.Catalog is null ? [] : [new(silo.Ledger.Known.Faults.Count())];
+        silo.Catalog is null ? [] : [new(silo.MetadataStore.Known.Faults.Count())];
 
     // Without a backup the age is huge, so that an alert on it fires.
     private IEnumerable<Measurement<double>> MeasureAge() =>
@@ -459,7 +465,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     private Task RunRoundsAsync() =>
         Task.WhenAll(
             RestoreRun.WatchAsync(silo, Peers, _work.Stopping),
-            new NoteSweeper(silo, Peers).RunAsync(_work.Stopping),
+            new ChangeRecordSweeper(silo, Peers).RunAsync(_work.Stopping),
             Sink is null
                 ? Task.CompletedTask
                 : new CheckScheduler(silo, Peers).RunAsync(CheckScheduler.IntervalOf(silo.Options), _work.Stopping),
@@ -476,7 +482,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
 
     private async Task TakeIncrementsAsync(TimeSpan interval)
     {
-        await using var tally = new ChainTally(silo, _work.Stopping);
+        await using var tally = new ChainRecordCounter(silo, _work.Stopping);
         await new IncrementScheduler(silo, Peers, interval, tally).RunAsync(interval, _work.Stopping);
     }
 }

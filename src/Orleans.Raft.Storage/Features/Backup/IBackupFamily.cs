@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// A family of groups that is part of every backup. A family joins by registering this service; its state machine only
-/// has to note its changes, and answer queries from the view whose id is <see cref="MarkedGroup.Mark"/>. The moment,
+/// has to note its changes, and answer queries from the view whose id is <see cref="BarrierView.BarrierId"/>. The moment,
 /// the manifest, checksums, sinks and the schedule are the same for all families.
 /// </summary>
 internal interface IBackupFamily
@@ -28,14 +28,14 @@ internal interface IBackupFamily
 
     /// <summary>Writes the groups' records in a form that does not depend on the number of groups.</summary>
     /// <param name="destination">The family's file.</param>
-    /// <param name="groups">All its groups, in order. With <see cref="MarkedGroup.Since"/>, only their changes are
+    /// <param name="groups">All its groups, in order. With <see cref="BarrierView.Since"/>, only their changes are
     /// written.</param>
     /// <param name="onProgress">Gets how many of the first groups are finished, and the estimated share of the
     /// work that is done, or 0.</param>
     /// <param name="cancellationToken">Ends the backup.</param>
     Task<(long Records, int Largest)> WriteAsync(
         Stream destination,
-        IReadOnlyList<MarkedGroup> groups,
+        IReadOnlyList<BarrierView> groups,
         Action<int, double> onProgress,
         CancellationToken cancellationToken
     );
@@ -75,7 +75,7 @@ internal interface IBackupFamily
 /// Reads from a group's view at a backup's mark. All replicas have the same view under the same id, so a page can come
 /// from any of them, and the loss of a replica costs nothing that was read before.
 /// </summary>
-internal sealed class MarkedGroup(IReplicaReads group, Guid mark, TimeProvider time)
+internal sealed class BarrierView(IReplicaReads group, Guid barrierId, TimeProvider time)
 {
     private const int MaxAttempts = 3;
 
@@ -87,7 +87,7 @@ internal sealed class MarkedGroup(IReplicaReads group, Guid mark, TimeProvider t
     public RaftGroupId Id => group.Id;
 
     /// <summary>The id of the view.</summary>
-    public Guid Mark => mark;
+    public Guid BarrierId => barrierId;
 
     /// <summary>For an increment, the first round whose changes are wanted; null if all rows are.</summary>
     public uint? Since { get; init; }

@@ -7,7 +7,7 @@ using Orleans.Raft;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 
 namespace Orleans.Hosting;
 
@@ -85,12 +85,12 @@ public static class RaftBackupHostingExtensions
         ));
         services.AddSingleton<ConfiguredStore>();
         services.AddTransient<IConfigurationValidator, RaftBackupOptionsValidator>();
-        services.AddSingleton(static provider => new ClusterLedger(
+        services.AddSingleton(static provider => new ClusterMetadataStore(
             provider.GetRequiredService<IFeatureHost>(),
             provider.GetRequiredService<IOptions<RaftBackupOptions>>().Value.WaitForRestore
         ));
-        services.AddSingleton<BackupLedger>().AddSingleton<BackupSilo>().AddSingleton<BackupService>();
-        services.AddSingleton<IServiceGate>(static provider => provider.GetRequiredService<ClusterLedger>());
+        services.AddSingleton<BackupMetadataStore>().AddSingleton<BackupContext>().AddSingleton<BackupService>();
+        services.AddSingleton<IServiceGate>(static provider => provider.GetRequiredService<ClusterMetadataStore>());
         services.AddSingleton<IHealthFindings>(static provider => provider.GetRequiredService<BackupService>());
         services.AddSingleton<IRaftBackups>(static provider => provider.GetRequiredService<BackupService>());
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider =>

@@ -32,7 +32,7 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
         {
             services
                 .GetService<MistypedSettings>()
-                ?.Note("RaftBackupOptions.Directory", TypedValues.FindInDirectory(directory));
+                ?.Record("RaftBackupOptions.Directory", AmbiguousSettingValues.FindInDirectory(directory));
         }
     }
 

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 
 namespace Orleans.Raft.Storage.Backup;
 
@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// has finished. A later run of the same backup writes what is missing.
 /// </summary>
 internal sealed class RestoreRun(
-    BackupSilo silo,
+    BackupContext silo,
     BackupPeers peers,
     IRaftBackupSink sink,
     IProgress<RaftBackupProgress>? progress
@@ -24,19 +24,19 @@ internal sealed class RestoreRun(
     private readonly Guid _run = Platform.Current.NewGuid();
 
     /// <summary>Admits grains again when a restore has ended without writing anything, and has left its note.</summary>
-    public static Task WatchAsync(BackupSilo silo, BackupPeers peers, CancellationToken stopping) =>
+    public static Task WatchAsync(BackupContext silo, BackupPeers peers, CancellationToken stopping) =>
         RoundLoop.RunAsync(
             WatchInterval,
             silo.Time,
             async token =>
             {
                 if (
-                    silo.Ledger.Known.Restore is { Stage: RestoreStage.Closing } left
+                    silo.MetadataStore.Known.Restore is { Stage: RestoreStage.Closing } left
                     && await peers.IsRunningAsync(left.Silo, left.Run) is false
                 )
                 {
-                    var (now, version) = await silo.Ledger.ChangeAsync(
-                        notes => notes.Restore == left ? notes with { Restore = left.Before } : notes,
+                    var (now, version) = await silo.MetadataStore.ChangeAsync(
+                        metadata => metadata.Restore == left ? metadata with { Restore = left.Before } : metadata,
                         token
                     );
                     if (now.Restore == left.Before)
@@ -62,7 +62,7 @@ internal sealed class RestoreRun(
         var chain = await BackupChain.ReadAsync(sink, name, silo.Keys, progress, cancellationToken);
         var backup = chain.Whole with { Parts = Choose(chain.Whole, skip) };
         await RequireLevelAsync(backup, cancellationToken);
-        var former = (await silo.Ledger.ReadAsync(cancellationToken)).Restore;
+        var former = (await silo.MetadataStore.ReadAsync(cancellationToken)).Restore;
         await RequireVacantAsync(former, backup, cancellationToken);
         silo.Runs[_run] = chain.Base.Id;
         try
@@ -89,7 +89,7 @@ internal sealed class RestoreRun(
             throw Refused($"The backup has no part '{unknown}' to skip. Its parts are {names}.");
         }
 
-        var notes = silo.Ledger.Known;
+        var metadata = silo.MetadataStore.Known;
         RaftBackupPart[] parts = [.. backup.Parts.Where(part => !skip.Contains(part.Name) && IsNeeded(part))];
         foreach (var part in parts)
         {
@@ -103,7 +103,7 @@ internal sealed class RestoreRun(
                                 : ""
                         )
                 );
-            if ((WhyMisplaced(part, family, notes) ?? family.WhyUnfit(part)) is { } reason)
+            if ((WhyMisplaced(part, family, metadata) ?? family.WhyUnfit(part)) is { } reason)
             {
                 throw Refused(reason);
             }
@@ -113,7 +113,7 @@ internal sealed class RestoreRun(
 
         bool IsNeeded(RaftBackupPart part) =>
             FamilyOf(part) is { } family
-                ? !(part.IsElsewhere && notes.IsElsewhere(family))
+                ? !(part.IsElsewhere && metadata.IsElsewhere(family))
                 : part is { Records: > 0, IsElsewhere: false };
 
         static string RegistrationOf(RaftBackupPart part) =>
@@ -121,12 +121,12 @@ internal sealed class RestoreRun(
     }
 
     // The backup and this cluster must agree on which storage has the records (docs/internals/safety.md#backups-of-moves).
-    private static string? WhyMisplaced(RaftBackupPart part, IBackupFamily family, BackupNotes notes) =>
+    private static string? WhyMisplaced(RaftBackupPart part, IBackupFamily family, BackupMetadata metadata) =>
         part.IsElsewhere
             ? $"The backup lacks the {part.Kind} of '{part.Name}', because another storage had them when it was taken. "
                 + "Choose a backup from a time at which Raft had them, or let the silos use that storage again. To start "
                 + $"without them, add --skip {part.Name}."
-        : notes.IsElsewhere(family)
+        : metadata.IsElsewhere(family)
             ? $"The backup has the {part.Kind} of '{part.Name}', but this cluster expects them in another storage. To "
                 + $"restore them, start the silos {(family.MoveCall is { } call ? $"without {call} and " : "")}with empty "
                 + $"data directories. If the other storage has the current ones, add --skip {part.Name}."
@@ -136,7 +136,7 @@ internal sealed class RestoreRun(
     {
         if (
             backup.Parts.MaxBy(static part => part.FeatureLevel) is { } newest
-            && !await silo.Ledger.ReachesLevelAsync(newest.FeatureLevel, cancellationToken)
+            && !await silo.MetadataStore.ReachesLevelAsync(newest.FeatureLevel, cancellationToken)
         )
         {
             throw Refused(
@@ -162,7 +162,7 @@ internal sealed class RestoreRun(
     }
 
     // Refuses before grains are rejected, so that a mistaken restore does not disturb a cluster that is in use.
-    private async Task RequireVacantAsync(RestoreNote? former, RaftBackup backup, CancellationToken cancellationToken)
+    private async Task RequireVacantAsync(RestoreStatus? former, RaftBackup backup, CancellationToken cancellationToken)
     {
         if (former is null or { Stage: RestoreStage.Complete })
         {
@@ -206,7 +206,7 @@ internal sealed class RestoreRun(
             };
     }
 
-    private async Task RequireEmptyAsync(RestoreNote? former, CancellationToken cancellationToken)
+    private async Task RequireEmptyAsync(RestoreStatus? former, CancellationToken cancellationToken)
     {
         foreach (var family in silo.Families)
         {
@@ -226,24 +226,24 @@ internal sealed class RestoreRun(
         }
     }
 
-    private async Task CloseAsync(RestoreNote? former, RaftBackup backup, CancellationToken cancellationToken)
+    private async Task CloseAsync(RestoreStatus? former, RaftBackup backup, CancellationToken cancellationToken)
     {
         var stage = former?.Stage is RestoreStage.Writing ? RestoreStage.Writing : RestoreStage.Closing;
         var before = former?.Stage is RestoreStage.Complete ? former : former?.Before;
         var files = string.Join(' ', FilesOf(backup));
-        var own = new RestoreNote(backup.Id, backup.Name, silo.Name, _run, stage, files, before)
+        var own = new RestoreStatus(backup.Id, backup.Name, silo.Name, _run, stage, files, before)
         {
             Checkpoint = stage is RestoreStage.Writing ? former!.Checkpoint : null,
         };
         try
         {
             progress?.Report(new(0, 0, "Waiting until all silos reject grains."));
-            var (_, version) = await silo.Ledger.ChangeAsync(
-                notes =>
-                    (notes.Restore?.Run, notes.Restore?.Stage) == (former?.Run, former?.Stage)
-                    || notes.Restore == own
-                    || (stage is RestoreStage.Closing && notes.Restore == before)
-                        ? notes with
+            var (_, version) = await silo.MetadataStore.ChangeAsync(
+                metadata =>
+                    (metadata.Restore?.Run, metadata.Restore?.Stage) == (former?.Run, former?.Stage)
+                    || metadata.Restore == own
+                    || (stage is RestoreStage.Closing && metadata.Restore == before)
+                        ? metadata with
                         {
                             Restore = own,
                         }
@@ -260,15 +260,18 @@ internal sealed class RestoreRun(
             if (stage is RestoreStage.Closing)
             {
                 await RequireEmptyAsync(former, cancellationToken);
-                await silo.Ledger.ChangeAsync(notes => Advance(notes, RestoreStage.Writing), cancellationToken);
+                await silo.MetadataStore.ChangeAsync(
+                    metadata => Advance(metadata, RestoreStage.Writing),
+                    cancellationToken
+                );
             }
         }
         catch (Exception) when (stage is RestoreStage.Closing)
         {
             // Nothing is written, so grains may come back.
             using var limit = new CancellationTokenSource(CleanupLimit, silo.Time);
-            var (_, version) = await silo.Ledger.ChangeAsync(
-                notes => notes.Restore?.Run == _run ? notes with { Restore = before } : notes,
+            var (_, version) = await silo.MetadataStore.ChangeAsync(
+                metadata => metadata.Restore?.Run == _run ? metadata with { Restore = before } : metadata,
                 limit.Token
             );
             await peers.FollowAsync(version);
@@ -278,7 +281,7 @@ internal sealed class RestoreRun(
 
     private async Task<RaftBackup> WriteAsync(BackupChain chain, RaftBackup backup, CancellationToken cancellationToken)
     {
-        if (silo.Ledger.Known.Restore?.Checkpoint is null)
+        if (silo.MetadataStore.Known.Restore?.Checkpoint is null)
         {
             await new RestoreSplits(silo, progress).RunAsync(chain, backup, cancellationToken);
         }
@@ -292,7 +295,7 @@ internal sealed class RestoreRun(
 
     private async Task OpenAsync(BackupChain chain, CancellationToken cancellationToken)
     {
-        var good = GoodBackup.Of(chain.Base) with { Time = chain.Newest.Time };
+        var good = CompletedBackup.Of(chain.Base) with { Time = chain.Newest.Time };
         var origin = new RaftBackupOrigin
         {
             Cluster = chain.Newest.Cluster,
@@ -303,17 +306,17 @@ internal sealed class RestoreRun(
         await LeaveRecordAsync(origin, cancellationToken);
 
         // Backups of the cluster while it was empty are no good any more, and the schedule takes a new one at once.
-        var (_, version) = await silo.Ledger.ChangeAsync(
-            notes =>
-                notes.Restore is { Stage: RestoreStage.Complete } done && done.Run == _run
-                    ? notes
-                    : new BackupNotes(good)
+        var (_, version) = await silo.MetadataStore.ChangeAsync(
+            metadata =>
+                metadata.Restore is { Stage: RestoreStage.Complete } done && done.Run == _run
+                    ? metadata
+                    : new BackupMetadata(good)
                     {
-                        Restore = Advance(notes, RestoreStage.Complete).Restore,
-                        Chain = notes.Chain?.End() is { } ended ? new(ended.Round, ended.Kept) : null,
+                        Restore = Advance(metadata, RestoreStage.Complete).Restore,
+                        Chain = metadata.Chain?.End() is { } ended ? new(ended.Round, ended.Kept) : null,
                         Lineage = new(silo.Cluster, origin),
-                        Moves = notes.Moves,
-                        Unknown = notes.Unknown,
+                        Moves = metadata.Moves,
+                        Unknown = metadata.Unknown,
                     },
             cancellationToken
         );
@@ -333,7 +336,7 @@ internal sealed class RestoreRun(
             await (
                 silo.Sink is null
                     ? Task.CompletedTask
-                    : ClusterRecord.WriteAsync(silo, origin, either.Token).WaitAsync(either.Token)
+                    : ClusterLineageFile.WriteAsync(silo, origin, either.Token).WaitAsync(either.Token)
             );
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
@@ -356,12 +359,12 @@ internal sealed class RestoreRun(
         }
     }
 
-    private BackupNotes Advance(BackupNotes notes, RestoreStage stage) =>
-        notes.Restore is { } own && own.Run == _run
-            ? notes with
+    private BackupMetadata Advance(BackupMetadata metadata, RestoreStage stage) =>
+        metadata.Restore is { } own && own.Run == _run
+            ? metadata with
             {
                 Restore = own with { Stage = stage, Before = null, Checkpoint = null },
-                Chain = notes.Chain?.End(),
+                Chain = metadata.Chain?.End(),
             }
             : throw Superseded();
 

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// Splits the groups that a backup would fill beyond half of the autopilot's limit, before the restore writes. An empty
 /// group splits in a moment, while a full one copies half of its rows.
 /// </summary>
-internal sealed class RestoreSplits(BackupSilo silo, IProgress<RaftBackupProgress>? progress)
+internal sealed class RestoreSplits(BackupContext silo, IProgress<RaftBackupProgress>? progress)
 {
     private const int MaxAtOnce = 16;
 

@@ -1,4 +1,4 @@
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 
 namespace Orleans.Raft.Storage.Backup;
 
@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// <param name="backup">The whole chain, with the parts that are restored.</param>
 /// <param name="progress">Counts records.</param>
 internal sealed class RestoreWriter(
-    BackupSilo silo,
+    BackupContext silo,
     Guid run,
     RaftBackup backup,
     IProgress<RaftBackupProgress>? progress
@@ -33,9 +33,9 @@ internal sealed class RestoreWriter(
         CancellationToken cancellationToken
     )
     {
-        var noted = OwnIn(await silo.Ledger.ReadAsync(cancellationToken)).Checkpoint;
+        var recorded = OwnIn(await silo.MetadataStore.ReadAsync(cancellationToken)).Checkpoint;
         var history = ReadHistory();
-        var start = new RestoreCheckpoint(noted?.History == history ? noted.Records : 0, history);
+        var start = new RestoreCheckpoint(recorded?.History == history ? recorded.Records : 0, history);
         if (start.Records > 0)
         {
             BackupEvents.LogContinued(silo.Logger, backup.Name, start.Records);
@@ -51,11 +51,11 @@ internal sealed class RestoreWriter(
         catch (InvalidDataException)
         {
             // A file has changed since its verification, so the records that were counted may be others.
-            await NoteAsync(checkpoint: null, cancellationToken);
+            await RecordAsync(checkpoint: null, cancellationToken);
             throw;
         }
 
-        await silo.Ledger.ReadAsync(cancellationToken);
+        await silo.MetadataStore.ReadAsync(cancellationToken);
         return ReadHistory() == history
             ? backup with
             {
@@ -100,10 +100,10 @@ internal sealed class RestoreWriter(
         async Task OnWrittenAsync(long count)
         {
             written = count;
-            OwnIn(silo.Ledger.Known);
+            OwnIn(silo.MetadataStore.Known);
             if (_nextCheckpoint is not { HasPassed: false })
             {
-                await TryNoteAsync(start with { Records = before + skipped + written }, cancellationToken);
+                await TryRecordAsync(start with { Records = before + skipped + written }, cancellationToken);
                 _nextCheckpoint = Deadline.After(CheckpointInterval, silo.Time);
             }
 
@@ -115,7 +115,7 @@ internal sealed class RestoreWriter(
         // What the group has shown is from before this read, so it is nothing that a grain did after the restore.
         async Task ApproveAsync(string? replaced)
         {
-            OwnIn(await silo.Ledger.ReadAsync(cancellationToken));
+            OwnIn(await silo.MetadataStore.ReadAsync(cancellationToken));
             if (replaced is not null)
             {
                 BackupEvents.LogReplaced(silo.Logger, replaced);
@@ -123,11 +123,11 @@ internal sealed class RestoreWriter(
         }
     }
 
-    private async Task TryNoteAsync(RestoreCheckpoint checkpoint, CancellationToken cancellationToken)
+    private async Task TryRecordAsync(RestoreCheckpoint checkpoint, CancellationToken cancellationToken)
     {
         try
         {
-            await NoteAsync(checkpoint, cancellationToken);
+            await RecordAsync(checkpoint, cancellationToken);
         }
         catch (Exception exception)
             when (exception is RaftUnavailableException or RaftBusyException or OutcomeUnknownException)
@@ -136,14 +136,14 @@ internal sealed class RestoreWriter(
         }
     }
 
-    private async Task NoteAsync(RestoreCheckpoint? checkpoint, CancellationToken cancellationToken) =>
-        await silo.Ledger.ChangeAsync(
-            notes => notes with { Restore = OwnIn(notes) with { Checkpoint = checkpoint } },
+    private async Task RecordAsync(RestoreCheckpoint? checkpoint, CancellationToken cancellationToken) =>
+        await silo.MetadataStore.ChangeAsync(
+            metadata => metadata with { Restore = OwnIn(metadata) with { Checkpoint = checkpoint } },
             cancellationToken
         );
 
-    private RestoreNote OwnIn(BackupNotes notes) =>
-        notes.Restore is { } own && own.Run == run ? own : throw RestoreRun.Superseded();
+    private RestoreStatus OwnIn(BackupMetadata metadata) =>
+        metadata.Restore is { } own && own.Run == run ? own : throw RestoreRun.Superseded();
 
     private string ReadHistory()
     {

@@ -70,14 +70,14 @@ internal sealed class ExpiryManagement(IServiceProvider services, ExpiryPause pa
             StateName = expiry.Declared.StateName,
             ExpireAfter = expiry.Declared.Lifetime!.Value,
         };
-        var first = TermAfter(TimeSpan.Zero);
-        var second = TermAfter(within);
+        var first = IndexKeyAfter(TimeSpan.Zero);
+        var second = IndexKeyAfter(within);
         var reader = services.GetRequiredKeyedService<IIndexReader>(provider);
         try
         {
-            var overdue = await CountAsync(TermRange.All with { To = first });
-            var upcoming = await CountAsync(new TermRange(first, second));
-            var later = await CountAsync(TermRange.All with { From = second });
+            var overdue = await CountAsync(IndexKeyRange.All with { To = first });
+            var upcoming = await CountAsync(new IndexKeyRange(first, second));
+            var later = await CountAsync(IndexKeyRange.All with { From = second });
             var failed = await reader.CountFailedAsync(expiry, cancellationToken);
             return count with
             {
@@ -92,12 +92,12 @@ internal sealed class ExpiryManagement(IServiceProvider services, ExpiryPause pa
             return count with { Problem = exception.Message };
         }
 
-        byte[] TermAfter(TimeSpan span) => Term.OfInstant(ClockBounds.Add(now, span - count.ExpireAfter));
+        byte[] IndexKeyAfter(TimeSpan span) => IndexKey.OfInstant(ClockBounds.Add(now, span - count.ExpireAfter));
 
         // A state on which the selector fails does not expire.
-        ValueTask<long> CountAsync(TermRange terms) =>
+        ValueTask<long> CountAsync(IndexKeyRange indexKeys) =>
             reader.CountAsync(
-                new IndexQuery(expiry.Declared.Name, expiry.Declared.Version, terms, SkipsFailed: true),
+                new IndexQuery(expiry.Declared.Name, expiry.Declared.Version, indexKeys, SkipsFailed: true),
                 cancellationToken
             );
     }

@@ -1,4 +1,4 @@
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Expiry;
@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Expiry;
 /// The switch that stops all expiry in the cluster (docs/internals/safety.md#expiry-pause). It is stored in the
 /// catalog, beside the note of the last restore, which pauses expiry by its mere presence.
 /// </summary>
-internal sealed class ExpiryPause(IFeatureHost raft, ClusterLedger ledger, ExpiryPeers peers)
+internal sealed class ExpiryPause(IFeatureHost raft, ClusterMetadataStore metadataStore, ExpiryPeers peers)
 {
     // A new cluster reaches its feature level just after its start.
     private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(5);
@@ -17,10 +17,10 @@ internal sealed class ExpiryPause(IFeatureHost raft, ClusterLedger ledger, Expir
     private volatile bool _isCurrent;
 
     /// <summary>Why expiry is paused, as far as this silo knows; null if it is not.</summary>
-    public string? Reason => raft.IsOpen ? ledger.Known.WhyExpiryPaused() : null;
+    public string? Reason => raft.IsOpen ? metadataStore.Known.WhyExpiryPaused() : null;
 
     /// <summary>Whether the pause is from <see cref="PauseAsync"/>, and not only from a restore.</summary>
-    public bool IsRequested => raft.IsOpen && ledger.Known.ExpiryPause is not null;
+    public bool IsRequested => raft.IsOpen && metadataStore.Known.ExpiryPause is not null;
 
     /// <summary>Whether the cluster has reached the feature level of expiry.</summary>
     public bool IsSupported => raft.IsOpen && raft.Catalog?.FeatureLevel >= FeatureLevels.Indexes;
@@ -31,7 +31,7 @@ internal sealed class ExpiryPause(IFeatureHost raft, ClusterLedger ledger, Expir
     {
         if (!_isCurrent && IsSupported)
         {
-            await ledger.ReadAsync(cancellationToken);
+            await metadataStore.ReadAsync(cancellationToken);
             _isCurrent = true;
         }
 
@@ -40,7 +40,7 @@ internal sealed class ExpiryPause(IFeatureHost raft, ClusterLedger ledger, Expir
 
     /// <summary>Why expiry is paused, as decided by now; null if it is not.</summary>
     public async Task<string?> ReadAsync(CancellationToken cancellationToken) =>
-        (await ledger.ReadAsync(cancellationToken)).WhyExpiryPaused();
+        (await metadataStore.ReadAsync(cancellationToken)).WhyExpiryPaused();
 
     /// <summary>Pauses expiry, and returns when all running silos know.</summary>
     /// <param name="reason">Completes the sentence "Expiry is paused, because".</param>
@@ -57,7 +57,10 @@ internal sealed class ExpiryPause(IFeatureHost raft, ClusterLedger ledger, Expir
             );
         }
 
-        await ledger.ChangeAsync(notes => notes with { ExpiryPause = notes.ExpiryPause ?? reason }, cancellationToken);
+        await metadataStore.ChangeAsync(
+            metadata => metadata with { ExpiryPause = metadata.ExpiryPause ?? reason },
+            cancellationToken
+        );
         await FollowAsync("paused", cancellationToken);
     }
 
@@ -65,10 +68,10 @@ internal sealed class ExpiryPause(IFeatureHost raft, ClusterLedger ledger, Expir
     public async Task ResumeAsync(CancellationToken cancellationToken)
     {
         // Only this restore is acknowledged, and not one that begins meanwhile.
-        var restore = (await ledger.ReadAsync(cancellationToken)).Restore;
-        ledger.RequireOpen();
-        await ledger.ChangeAsync(
-            notes => notes with { ExpiryPause = null, ExpiryResumedAfter = restore?.Run },
+        var restore = (await metadataStore.ReadAsync(cancellationToken)).Restore;
+        metadataStore.RequireOpen();
+        await metadataStore.ChangeAsync(
+            metadata => metadata with { ExpiryPause = null, ExpiryResumedAfter = restore?.Run },
             cancellationToken
         );
         await FollowAsync("resumed", cancellationToken);

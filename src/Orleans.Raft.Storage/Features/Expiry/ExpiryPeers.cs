@@ -1,13 +1,13 @@
 using Google.Protobuf;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>What expiry asks other silos, both ends: their times, their active grains, and to follow a pause.</summary>
-internal sealed class ExpiryPeers(IFeatureHost raft, ClusterLedger ledger, ILocalActivations activations)
+internal sealed class ExpiryPeers(IFeatureHost raft, ClusterMetadataStore metadataStore, ILocalActivations activations)
 {
     // Enough to outvote three wrong clocks. More would only add messages in a large cluster.
     private const int MaxClocks = 7;
@@ -58,15 +58,15 @@ internal sealed class ExpiryPeers(IFeatureHost raft, ClusterLedger ledger, ILoca
 
     /// <summary>Returns when all running silos have read whether expiry is paused.</summary>
     /// <exception cref="RaftUnavailableException">A silo did not answer.</exception>
-    public Task FollowAsync() => AskAllAsync(new ExpiryRequest { ReadsNotes = true }, FollowTimeout);
+    public Task FollowAsync() => AskAllAsync(new ExpiryRequest { ReadsMetadata = true }, FollowTimeout);
 
     /// <summary>Answers another silo, or this one.</summary>
     public async Task<ExpiryAnswer> AnswerAsync(ExpiryRequest request)
     {
-        if (request.ReadsNotes)
+        if (request.ReadsMetadata)
         {
             using var limit = new CancellationTokenSource(FollowTimeout, raft.Time);
-            await ledger.ReadAsync(limit.Token);
+            await metadataStore.ReadAsync(limit.Token);
         }
 
         var answer = new ExpiryAnswer();

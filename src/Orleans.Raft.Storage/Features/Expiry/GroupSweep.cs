@@ -78,7 +78,7 @@ internal sealed partial class GroupSweep(
         Running = Running.IsCompleted ? RunAsync(now, stopping) : Running;
 
     // The first position of the entries with a time.
-    private static byte[] PositionOf(DateTimeOffset time) => [(byte)TermKind.Value, .. Term.OfInstant(time)];
+    private static byte[] PositionOf(DateTimeOffset time) => [(byte)IndexKeyKind.Value, .. IndexKey.OfInstant(time)];
 
     private async Task RunAsync(ClockBounds now, CancellationToken stopping)
     {
@@ -189,7 +189,7 @@ internal sealed partial class GroupSweep(
     }
 
     private GrainId GrainOf(IndexedRecord entry) =>
-        new(expiry.Declared.GrainType, new IdSpan(IndexKeys.GrainKeyOf(entry.Position).ToArray()));
+        new(expiry.Declared.GrainType, new IdSpan(IndexRowKeys.GrainKeyOf(entry.Position).ToArray()));
 
     private async Task DeleteAsync(GrainId grain, GrainRecord record, DateTimeOffset due, CancellationToken stopping)
     {
@@ -212,19 +212,19 @@ internal sealed partial class GroupSweep(
     // Without this, such a state would outlive its span by as much as the clock was wrong.
     private async Task CorrectFutureAsync(ClockBounds now, CancellationToken stopping)
     {
-        var range = new KeyRange(PositionOf(ClockBounds.Add(now.Latest, Future)), IndexKeys.All.To);
+        var range = new KeyRange(PositionOf(ClockBounds.Add(now.Latest, Future)), IndexRowKeys.All.To);
         while (!range.From.IsEmpty && await ReadAsync(range, IndexReadFlags.None, stopping) is { Records: not [] } page)
         {
             // This is after the writes that the page shows, and the group keeps the earlier of the two times.
-            var terms = TermList.Of([Term.OfInstant(await context.Services.Clock.StampAsync(stopping))]);
+            var indexKeys = IndexKeyList.Of([IndexKey.OfInstant(await context.Services.Clock.StampAsync(stopping))]);
             var command = new IndexCommand(IndexCommandKind.Resolve, expiry.Id)
             {
                 States =
                 [
-                    .. page.Records.Select(one => new ComputedTerms(
-                        IndexKeys.GrainKeyOf(one.Position),
+                    .. page.Records.Select(one => new ComputedIndexKeys(
+                        IndexRowKeys.GrainKeyOf(one.Position),
                         one.Record.Version,
-                        terms
+                        indexKeys
                     )),
                 ],
             };
@@ -238,7 +238,7 @@ internal sealed partial class GroupSweep(
     {
         var read = new IndexRead(IndexReadKind.Entries, expiry.Id, range, context.PageRows, PageBytes, flags);
         var page = IndexPage.Decode(replica.Group, await replica.QueryAsync(read.Encode()).WaitAsync(stopping));
-        return page.Verdict is not IndexVerdict.Damaged
+        return page.Result is not IndexReadResult.Damaged
             ? page
             : throw new RaftException($"An entry of the index {expiry} does not match its state. Rebuild the index.");
     }

@@ -84,9 +84,9 @@ internal sealed class StateExpiry(
         {
             // Release 0.3.0 keeps a state whose time is not UTC, and a rollback to it could not undo the deletion.
             return
-                expiry.Declared.TermsOf(state!) is [var term]
-                && (router.TakesLongTerms || !expiry.Declared.HasNewValues(state))
-                ? DeadlineOf(expiry, term)
+                expiry.Declared.IndexKeysOf(state!) is [var indexKey]
+                && (router.TakesLongIndexKeys || !expiry.Declared.HasNewValues(state))
+                ? DeadlineOf(expiry, indexKey)
                 : null;
         }
         catch (RaftException)
@@ -105,7 +105,7 @@ internal sealed class StateExpiry(
     )
     {
         var location = await router.LocateAsync(grain, expiry.Declared.StateName, cancellationToken);
-        var expectation = Expectation.Exactly(version);
+        var expectation = WritePrecondition.Exactly(version);
         var command = new GrainCommand(GrainCommandKind.Delete, location, OperationIds.Next(), expectation);
         var events = outbox.BeginWrite(grain, expiry.Declared.StateName, taken: null);
         await (events?.PrepareAsync(command, cancellationToken) ?? default);
@@ -114,13 +114,13 @@ internal sealed class StateExpiry(
             events?.Encode(command) ?? command.Encode(),
             cancellationToken
         );
-        return answer.Verdict switch
+        return answer.Result switch
         {
-            GrainVerdict.Cleared => true,
-            GrainVerdict.Conflict => false,
-            GrainVerdict.OutboxFull => throw events!.Full(location.Group.Id),
+            GrainResult.Cleared => true,
+            GrainResult.Conflict => false,
+            GrainResult.OutboxFull => throw events!.Full(location.Group.Id),
             _ => throw new RaftException(
-                $"Group {location.Group.Id} answered {answer.Verdict} to the deletion of an expired state. Do all silos "
+                $"Group {location.Group.Id} answered {answer.Result} to the deletion of an expired state. Do all silos "
                     + "run the same release?"
             ),
         };
@@ -137,8 +137,8 @@ internal sealed class StateExpiry(
         );
     }
 
-    private static DateTimeOffset DeadlineOf(LocalIndex expiry, ReadOnlySpan<byte> term) =>
-        ClockBounds.Add(Term.ToInstant(term), expiry.Declared.Lifetime!.Value);
+    private static DateTimeOffset DeadlineOf(LocalIndex expiry, ReadOnlySpan<byte> indexKey) =>
+        ClockBounds.Add(IndexKey.ToInstant(indexKey), expiry.Declared.Lifetime!.Value);
 
     private async ValueTask<bool> IsOverdueAsync(
         LocalIndex expiry,
@@ -153,9 +153,9 @@ internal sealed class StateExpiry(
         }
 
         // The stored term spares most reads a second deserialization. Only the selector can say that a state is overdue.
-        if (StateTerms.Find(record.Terms, expiry.Id) is { IsPending: false } terms)
+        if (StateIndexKeys.Find(record.IndexKeys, expiry.Id) is { IsPending: false } indexKeys)
         {
-            var only = terms.GetEnumerator();
+            var only = indexKeys.GetEnumerator();
             if (
                 !only.MoveNext() || !await HasPassedAsync(DeadlineOf(expiry, only.Current.Span[1..]), cancellationToken)
             )

@@ -37,14 +37,14 @@ internal sealed class HeldETags(ProviderMove move, IGrainContextAccessor? contex
         lock (_gate)
         {
             if (
-                move.Note is { Phase: RaftMovePhase.InOther } note
+                move.State is { Phase: RaftMovePhase.InOther } moveState
                 && (
-                    note.Epoch != _loading.Epoch
+                    moveState.Epoch != _loading.Epoch
                     || _loading.Task is { IsCompleted: true, IsCompletedSuccessfully: false }
                 )
             )
             {
-                _loading = (note.Epoch, Task.Run(ReadAllAsync));
+                _loading = (moveState.Epoch, Task.Run(ReadAllAsync));
             }
 
             return _loading.Task;

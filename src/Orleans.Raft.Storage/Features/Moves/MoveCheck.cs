@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 
 namespace Orleans.Raft.Storage.Moves;
 
@@ -8,46 +8,48 @@ namespace Orleans.Raft.Storage.Moves;
 /// One pass through both storages for an operator's command, which finds or removes their differences while grains use the
 /// states (docs/internals/safety.md#move-checks).
 /// </summary>
-internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgress<RaftMoveReport>? progress)
+internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, IProgress<RaftMoveReport>? progress)
 {
     private readonly MovePass _pass = new(move, progress);
     private readonly StorageProbe _probe = new(move);
     private long _guesses;
     private bool _isListed;
 
-    public SharedRows Shared => field ??= new(move, _probe);
+    public CollidingRows Shared => field ??= new(move, _probe);
 
     public async Task<RaftMoveReport> CompareAsync(CancellationToken cancellationToken)
     {
-        if (note.Phase is RaftMovePhase.Moving)
+        if (moveState.Phase is RaftMovePhase.Moving)
         {
-            await Shared.FindAliasesAsync(note, goesBack: false, cancellationToken);
+            await Shared.FindAliasesAsync(moveState, goesBack: false, cancellationToken);
             await VisitAsync(MoveRows.Records, CompareOneAsync, cancellationToken);
         }
 
-        await _pass.VisitListedAsync(note.IsWhole ? FindLeftAsync : FindUncopiedAsync, cancellationToken);
+        await _pass.VisitListedAsync(moveState.IsWhole ? FindLeftAsync : FindUncopiedAsync, cancellationToken);
         return await ConcludeAsync(cancellationToken);
     }
 
     public async Task<RaftMoveReport> RepairAsync(bool force, CancellationToken cancellationToken)
     {
-        await move.Other.RequireOfMoveAsync((ulong)note.FirstEpoch, cancellationToken);
-        var sharesRow = await Shared.FindAsync(note, cancellationToken);
+        await move.Other.RequireOfMoveAsync((ulong)moveState.FirstEpoch, cancellationToken);
+        var sharesRow = await Shared.FindAsync(moveState, cancellationToken);
         await (
-            sharesRow is null ? Task.CompletedTask : Shared.FindAliasesAsync(note, goesBack: false, cancellationToken)
+            sharesRow is null
+                ? Task.CompletedTask
+                : Shared.FindAliasesAsync(moveState, goesBack: false, cancellationToken)
         );
         await VisitAsync(
             MoveRows.Records,
             async (id, type, token) =>
                 await Shared.IsAliasAsync(id, token)
-                    ? StateVisit.Uncounted
+                    ? StateMoveOutcome.Uncounted
                     : await move.Transfer.RepairAsync(id, type, ObjectionTo(id), token),
             cancellationToken
         );
         if ((await ConcludeAsync(cancellationToken)).Failed == 0)
         {
             await move.UpdateAsync(
-                now => now.Setback == note.Setback ? now with { Setback = null, IsResumed = false } : now,
+                now => now.Setback == moveState.Setback ? now with { Setback = null, IsResumed = false } : now,
                 cancellationToken
             );
         }
@@ -56,10 +58,10 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
 
         // Without marks, a repair also writes the records that follow the state.
         string? ObjectionTo(RaftStateId id) =>
-            sharesRow is not null && (!note.IsWatched || sharesRow(id))
+            sharesRow is not null && (!moveState.IsWatched || sharesRow(id))
                 ? $"States with similar ids share a row in '{move.Other.Name}', so a repair could replace the "
                     + "good one. Let Raft keep the states, or end the move with --accept-loss."
-            : note.IsResumed && !force
+            : moveState.IsResumed && !force
                 ? $"'{move.Other.Name}' has served since Raft kept this copy, and may have the newer version. "
                     + "Take that with 'orleans-raft move fetch', or add --force to overwrite it."
             : null;
@@ -82,7 +84,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
                 : _pass.Report;
         }
 
-        if (note.IsWhole && move.Options.DeleteStateOnClear)
+        if (moveState.IsWhole && move.Options.DeleteStateOnClear)
         {
             throw MoveManagement.Refused(
                 "With DeleteStateOnClear, a cleared state looks like one that was never copied, and would come back. "
@@ -90,7 +92,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
             );
         }
 
-        if (note.IsWhole && !force)
+        if (moveState.IsWhole && !force)
         {
             throw MoveManagement.Refused(
                 "A state that has expired or was deleted in Raft looks like one that was never copied, and would "
@@ -101,16 +103,16 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
         await _pass.VisitListedAsync(FetchExactAsync, cancellationToken);
         return _pass.Report;
 
-        Task<StateVisit> FetchOneAsync(RaftStateId id, StateClass type, CancellationToken token) =>
+        Task<StateMoveOutcome> FetchOneAsync(RaftStateId id, StateClass type, CancellationToken token) =>
             move.Transfer.FetchAsync(
                 id,
                 type,
                 overwrites: state is not null,
-                clears: state is not null && force && note.Phase is RaftMovePhase.Moving,
+                clears: state is not null && force && moveState.Phase is RaftMovePhase.Moving,
                 token
             );
 
-        async Task<StateVisit> FetchExactAsync(RaftStateId id, StateClass type, CancellationToken token)
+        async Task<StateMoveOutcome> FetchExactAsync(RaftStateId id, StateClass type, CancellationToken token)
         {
             await _probe.RequireExactKeyAsync(id, type, token);
             return await FetchOneAsync(id, type, token);
@@ -123,22 +125,24 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
     {
         var accepted = new List<RaftMoveProblem>();
         _pass.OnFailed = problem => accepted.AddRange(accepted.Count < end.AcceptedLosses ? [problem] : []);
-        var keepsRaft = !note.IsOutward && !end.GoesBack;
+        var keepsRaft = !moveState.IsOutward && !end.GoesBack;
         var isDown = keepsRaft && !await _probe.AnswersAsync(cancellationToken);
         await (
             keepsRaft
                 ? CopyAgainAsync(end, isDown, cancellationToken)
                 : VisitAsync(MoveRows.Pending, RequireWrittenAsync, cancellationToken)
         );
-        if (note.IsOutward)
+        if (moveState.IsOutward)
         {
             await _pass.VisitListedAsync(move.Transfer.RequireKnownAsync, cancellationToken);
         }
 
         // A listing that has not got through once may never end, and must not block the way back.
-        var remark = end.GoesBack && note.Copied is not null ? await ListAgainAsync(cancellationToken) : null;
+        var remark = end.GoesBack && moveState.Copied is not null ? await ListAgainAsync(cancellationToken) : null;
         await (
-            _isListed && !isDown ? Shared.FindAliasesAsync(note, end.GoesBack, cancellationToken) : Task.CompletedTask
+            _isListed && !isDown
+                ? Shared.FindAliasesAsync(moveState, end.GoesBack, cancellationToken)
+                : Task.CompletedTask
         );
         await VisitAsync(
             MoveRows.Records,
@@ -149,7 +153,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
         if (report.Failed > end.AcceptedLosses)
         {
             throw MoveManagement.Refused(
-                $"The storages differ in {Words.Count(report.Failed, "state")}, counting those that could not be checked, so "
+                $"The storages differ in {MessageText.Count(report.Failed, "state")}, counting those that could not be checked, so "
                     + $"the version in '{(keepsRaft ? move.Other.Name : move.Provider)}' would be lost. "
                     + "'orleans-raft move compare' names the states, and what repairs them. To lose one version of "
                     + $"each, add --accept-loss {report.Failed}."
@@ -177,7 +181,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
 
     private RaftException Guessed() =>
         MoveManagement.Refused(
-            $"The keys of {Words.Count(_guesses, "listed state")} may not be those of the grains, which would then start "
+            $"The keys of {MessageText.Count(_guesses, "listed state")} may not be those of the grains, which would then start "
                 + $"empty. Give a rule with {nameof(RaftMove.WithKeys)}. To copy them under the listed keys instead, "
                 + $"add --accept-loss {_pass.Report.Failed}."
         );
@@ -188,15 +192,17 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
         _pass.VisitAsync(move.Groups.ListAsync(table, cancellationToken), visit, cancellationToken);
 
     private async Task<RaftMoveReport> ConcludeAsync(CancellationToken cancellationToken) =>
-        (await move.ReadNoteAsync(cancellationToken)).Epoch == note.Epoch
+        (await move.ReadMoveStateAsync(cancellationToken)).Epoch == moveState.Epoch
             ? _pass.Report
             : throw MoveManagement.Superseded();
 
-    private async Task<StateVisit> CompareOneAsync(RaftStateId id, StateClass type, CancellationToken token) =>
-        await Shared.IsAliasAsync(id, token) ? StateVisit.Uncounted : await move.Transfer.CompareAsync(id, type, token);
+    private async Task<StateMoveOutcome> CompareOneAsync(RaftStateId id, StateClass type, CancellationToken token) =>
+        await Shared.IsAliasAsync(id, token)
+            ? StateMoveOutcome.Uncounted
+            : await move.Transfer.CompareAsync(id, type, token);
 
     // After a move in, a record under a guessed key does not show that the grain has its state.
-    private async Task<StateVisit> FindLeftAsync(RaftStateId id, StateClass type, CancellationToken token)
+    private async Task<StateMoveOutcome> FindLeftAsync(RaftStateId id, StateClass type, CancellationToken token)
     {
         await (move.Declared.IsOutward ? Task.CompletedTask : _probe.RequireExactKeyAsync(id, type, token));
         return await move.Transfer.RequireKnownAsync(id, type, token);
@@ -220,7 +226,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
         var count = pass.Report.Pending + pass.Report.Failed;
         return count == 0
             ? null
-            : $"'{move.Other.Name}' also has {Words.Count(count, "listed state")} that Raft may not have copied.";
+            : $"'{move.Other.Name}' also has {MessageText.Count(count, "listed state")} that Raft may not have copied.";
     }
 
     // The operator has accepted their loss, which does not happen if the listed keys are the grains' own.
@@ -231,14 +237,14 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
         if (pass.Report.Failed > otherLosses)
         {
             throw new RaftUnavailableException(
-                $"{Words.Count(pass.Report.Failed, "listed state")} could not be copied, so the move continues. "
+                $"{MessageText.Count(pass.Report.Failed, "listed state")} could not be copied, so the move continues. "
                     + "'orleans-raft move rehearse' names the causes."
             );
         }
     }
 
     // A listed state counts as pending if it has yet to be copied.
-    private async Task<StateVisit> FindUncopiedAsync(
+    private async Task<StateMoveOutcome> FindUncopiedAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
@@ -247,18 +253,19 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
         var record = (await move.Groups.ReadAsync(id, cancellationToken)).Record;
         var exists = record?.Exists ?? (await type.ReadAsync(move.Other, id, cancellationToken)).Exists;
         await (exists ? _probe.RequireExactKeyAsync(id, type, cancellationToken) : Task.CompletedTask);
-        return exists && record is null ? StateVisit.Pending : StateVisit.Uncounted;
+        return exists && record is null ? StateMoveOutcome.Pending : StateMoveOutcome.Uncounted;
     }
 
     // A state's first write may replace the row of another state, so it must precede the comparison.
-    private async Task<StateVisit> RequireWrittenAsync(
+    private async Task<StateMoveOutcome> RequireWrittenAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
     ) =>
-        await move.Groups.ReadAsync(id, cancellationToken) is { Gate.IsWatched: true, Mark.Kind: MarkKind.Any }
+        await move.Groups.ReadAsync(id, cancellationToken)
+            is { Gate.IsWatched: true, PendingVersion.Kind: ExpectedVersionKind.Any }
             ? throw new RaftUnavailableException($"It has yet to be written to '{move.Other.Name}'. Try again later.")
-            : StateVisit.Uncounted;
+            : StateMoveOutcome.Uncounted;
 
     // The listing may have been corrected since the copy, or another program may have added states.
     private async Task CopyAgainAsync(RaftMoveEnd end, bool isDown, CancellationToken cancellationToken)
@@ -293,7 +300,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
             Doubt("The listing has no state that exists");
         }
 
-        async Task<StateVisit> CopyAsync(RaftStateId id, StateClass type, CancellationToken token)
+        async Task<StateMoveOutcome> CopyAsync(RaftStateId id, StateClass type, CancellationToken token)
         {
             if (isDown && (await move.Groups.ReadAsync(id, token)).Record is null)
             {
@@ -313,7 +320,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveNote note, IProgr
                 hasStates = true;
             }
 
-            return visit.PendingStates == 0 ? StateVisit.Uncounted : throw MoveManagement.Superseded();
+            return visit.PendingStates == 0 ? StateMoveOutcome.Uncounted : throw MoveManagement.Superseded();
         }
 
         void Doubt(string reason)

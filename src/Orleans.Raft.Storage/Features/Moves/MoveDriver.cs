@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
@@ -26,7 +26,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     private volatile MovePass? _copy;
     private volatile RaftMoveReport? _failedCopy;
     private volatile string? _failure;
-    private volatile MoveNote? _stuck;
+    private volatile MoveState? _stuck;
 
     /// <summary>The copy that this silo is making, with the problems of its last attempt if it has none yet.</summary>
     public RaftMoveReport? Copy =>
@@ -42,39 +42,43 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     public string? Failure => _failure;
 
     /// <summary>The note whose work keeps failing on this silo; null if there is none.</summary>
-    public MoveNote? Stuck => _stuck is { } note && Drives(note) ? note : null;
+    public MoveState? Stuck => _stuck is { } moveState && Drives(moveState) ? moveState : null;
 
     /// <summary>
     /// Yields to callers after a state of the copy. One that was copied before counts less, because each pass begins at
     /// the start of the listing, and must soon reach the state at which the last one has ended.
     /// </summary>
-    public static Task RestAsync(Pacer pacer, StateVisit visit, TimeSpan took, CancellationToken cancellationToken) =>
-        pacer.RestAsync(took, ProviderMove.StateWeight / (visit.HadRecord ? 4 : 1), isUrgent: null, cancellationToken);
+    public static Task RestAsync(
+        Pacer pacer,
+        StateMoveOutcome visit,
+        TimeSpan took,
+        CancellationToken cancellationToken
+    ) => pacer.RestAsync(took, ProviderMove.StateWeight / (visit.HadRecord ? 4 : 1), isUrgent: null, cancellationToken);
 
     public Task RunAsync(CancellationToken stopping) =>
         RoundLoop.RunAsync(Interval, move.Time, DriveAsync, Fail, stopping);
 
-    private bool Drives(MoveNote note) => move.IsDriver && move.Note == note;
+    private bool Drives(MoveState moveState) => move.IsDriver && move.State == moveState;
 
     private async Task DriveAsync(CancellationToken stopping)
     {
-        if (move.Note is not { IsSettled: false } note || !Drives(note))
+        if (move.State is not { IsSettled: false } moveState || !Drives(moveState))
         {
             return;
         }
 
-        LogPhase(move.Logger, move.Provider, note.Phase, move.Other.Name);
+        LogPhase(move.Logger, move.Provider, moveState.Phase, move.Other.Name);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        var work = InsistAsync(note, ending.Token);
+        var work = InsistAsync(moveState, ending.Token);
         var deadline = Deadline.After(SwitchLimit, move.Time);
         try
         {
-            while (!await work.CompletesWithinAsync(Interval, move.Time, stopping) && Drives(note))
+            while (!await work.CompletesWithinAsync(Interval, move.Time, stopping) && Drives(moveState))
             {
                 stopping.ThrowIfCancellationRequested();
-                if (note.IsSwitching && deadline.HasPassed)
+                if (moveState.IsSwitching && deadline.HasPassed)
                 {
-                    await GiveUpAsync(note, stopping);
+                    await GiveUpAsync(moveState, stopping);
                     break;
                 }
             }
@@ -91,22 +95,26 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
         peers.Announce();
     }
 
-    private async Task GiveUpAsync(MoveNote note, CancellationToken cancellationToken)
+    private async Task GiveUpAsync(MoveState moveState, CancellationToken cancellationToken)
     {
-        LogGivenUp(move.Logger, move.Provider, note.Phase, SwitchLimit, _failure ?? "it has not ended in time");
-        var before = note.Phase is RaftMovePhase.Starting ? RaftMovePhase.InOther : RaftMovePhase.Moving;
-        await move.TryChangeAsync(note, note.Then(before), cancellationToken);
+        LogGivenUp(move.Logger, move.Provider, moveState.Phase, SwitchLimit, _failure ?? "it has not ended in time");
+        var before = moveState.Phase is RaftMovePhase.Starting ? RaftMovePhase.InOther : RaftMovePhase.Moving;
+        await move.TryChangeAsync(moveState, moveState.Then(before), cancellationToken);
     }
 
     // Never throws, since the caller does not wait for it once it has canceled it.
-    private async Task InsistAsync(MoveNote note, CancellationToken cancellationToken)
+    private async Task InsistAsync(MoveState moveState, CancellationToken cancellationToken)
     {
         Deadline? tolerated = null;
         for (var pauses = 0; !cancellationToken.IsCancellationRequested; pauses++)
         {
             try
             {
-                await move.TryChangeAsync(note, await CarryOutAsync(note, cancellationToken), cancellationToken);
+                await move.TryChangeAsync(
+                    moveState,
+                    await CarryOutAsync(moveState, cancellationToken),
+                    cancellationToken
+                );
                 return;
             }
             catch (Exception exception)
@@ -115,7 +123,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
                 {
                     Fail(exception);
                     tolerated ??= Deadline.After(ProviderMove.StuckLimit, move.Time);
-                    _stuck = tolerated.Value.HasPassed ? note : null;
+                    _stuck = tolerated.Value.HasPassed ? moveState : null;
                 }
             }
 
@@ -125,46 +133,46 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     }
 
     // Returns the note that follows.
-    private Task<MoveNote> CarryOutAsync(MoveNote note, CancellationToken cancellationToken) =>
-        note.Phase switch
+    private Task<MoveState> CarryOutAsync(MoveState moveState, CancellationToken cancellationToken) =>
+        moveState.Phase switch
         {
-            RaftMovePhase.Starting => TakeOverAsync(note, cancellationToken),
-            RaftMovePhase.Moving => CopyAsync(note, cancellationToken),
-            RaftMovePhase.Returning => DrainAsync(note, cancellationToken),
-            RaftMovePhase.InOther => ReleaseAsync(note, cancellationToken),
-            RaftMovePhase.InRaft => FinishAsync(note, cancellationToken),
+            RaftMovePhase.Starting => TakeOverAsync(moveState, cancellationToken),
+            RaftMovePhase.Moving => CopyAsync(moveState, cancellationToken),
+            RaftMovePhase.Returning => DrainAsync(moveState, cancellationToken),
+            RaftMovePhase.InOther => ReleaseAsync(moveState, cancellationToken),
+            RaftMovePhase.InRaft => FinishAsync(moveState, cancellationToken),
         };
 
-    private async Task<MoveNote> TakeOverAsync(MoveNote note, CancellationToken cancellationToken)
+    private async Task<MoveState> TakeOverAsync(MoveState moveState, CancellationToken cancellationToken)
     {
         // A silo may learn of the next phase before a group does, which must not answer that it has no state.
-        await move.Groups.SetAsync(MoveGroups.GateOf(note, MoveStage.Closed), cancellationToken);
+        await move.Groups.SetAsync(MoveGroups.GateOf(moveState, MoveStage.Closed), cancellationToken);
 
         // The confirmations keep calls from failing. The lease keeps out the silos that have not confirmed.
         await peers.AwaitQuietAsync().WaitAsync(cancellationToken);
-        if (!await move.Other.MarkAsync(note.Epoch, isMoved: true, cancellationToken))
+        if (!await move.Other.WriteMarkerAsync(moveState.Epoch, isMoved: true, cancellationToken))
         {
             throw new RaftException($"Another move has marked the grain storage '{move.Other.Name}' meanwhile.");
         }
 
-        await Task.Delay(OtherStorage.LeaseEnd, move.Time, cancellationToken);
-        return note.Then(RaftMovePhase.Moving);
+        await Task.Delay(NonRaftStorage.LeaseEnd, move.Time, cancellationToken);
+        return moveState.Then(RaftMovePhase.Moving);
     }
 
-    private async Task<MoveNote> CopyAsync(MoveNote note, CancellationToken cancellationToken)
+    private async Task<MoveState> CopyAsync(MoveState moveState, CancellationToken cancellationToken)
     {
-        var gate = MoveGroups.GateOf(note, note.IsOutward ? MoveStage.Mirroring : MoveStage.Copying);
+        var gate = MoveGroups.GateOf(moveState, moveState.IsOutward ? MoveStage.Mirroring : MoveStage.Copying);
         await move.Groups.SetAsync(gate, cancellationToken);
-        if (note.Copied is not null)
+        if (moveState.Copied is not null)
         {
-            return note with { IsSettled = true };
+            return moveState with { IsSettled = true };
         }
 
         var pass = _copy = new MovePass(move)
         {
-            Parallelism = note.IsOutward ? MovePass.DefaultParallelism : CopyParallelism,
+            Parallelism = moveState.IsOutward ? MovePass.DefaultParallelism : CopyParallelism,
         };
-        if (note.IsOutward)
+        if (moveState.IsOutward)
         {
             await move.Groups.SweepAsync(gate, [MoveRows.Records], cancellationToken);
         }
@@ -173,7 +181,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
         var skipped = 0L;
         await pass.VisitListedAsync(
             ListingOrder.BySlotAsync(move, cancellationToken),
-            note.IsOutward ? move.Transfer.RequireKnownAsync : CopyExactAsync,
+            moveState.IsOutward ? move.Transfer.RequireKnownAsync : CopyExactAsync,
             cancellationToken
         );
         if (pass.Report is { Failed: > 0 } or { Pending: > 0 })
@@ -183,7 +191,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
         }
 
         LogCopied(move.Logger, move.Provider, pass.Report.States);
-        return note with
+        return moveState with
         {
             IsSettled = true,
             Copied = pass.Report.States,
@@ -192,19 +200,19 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
         };
 
         // The finish asks about these keys. Below this level it may run on a silo that would leave them behind.
-        async Task<StateVisit> CopyExactAsync(RaftStateId id, StateClass type, CancellationToken token)
+        async Task<StateMoveOutcome> CopyExactAsync(RaftStateId id, StateClass type, CancellationToken token)
         {
-            if (move.Ledger.HasLevel(FeatureLevels.WatchedMoves) && await probe.IsGuessAsync(id, type, token))
+            if (move.MetadataStore.HasLevel(FeatureLevels.WatchedMoves) && await probe.IsGuessAsync(id, type, token))
             {
                 Interlocked.Increment(ref skipped);
-                return StateVisit.Uncounted;
+                return StateMoveOutcome.Uncounted;
             }
 
             return await YieldingAsync(id, type, gate, token);
         }
     }
 
-    private async Task<StateVisit> YieldingAsync(
+    private async Task<StateMoveOutcome> YieldingAsync(
         RaftStateId id,
         StateClass type,
         MoveGate gate,
@@ -217,9 +225,9 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
         return visit;
     }
 
-    private async Task<MoveNote> DrainAsync(MoveNote note, CancellationToken cancellationToken)
+    private async Task<MoveState> DrainAsync(MoveState moveState, CancellationToken cancellationToken)
     {
-        await move.Groups.SetAsync(MoveGroups.GateOf(note, MoveStage.Closed), cancellationToken);
+        await move.Groups.SetAsync(MoveGroups.GateOf(moveState, MoveStage.Closed), cancellationToken);
         while (await move.Groups.CountAsync(MoveRows.Pending, 1, cancellationToken) > 0)
         {
             _failure = $"Changes have yet to be written to '{move.Other.Name}'.";
@@ -231,29 +239,30 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
 
         // The silos have also checked their counters. A setback has changed the note, so this step then runs again.
         var isIntact =
-            note.Setback is null && (await move.Other.ReadMarkerAsync(cancellationToken)).Turn == note.FirstEpoch;
-        return note.Then(isIntact ? RaftMovePhase.InOther : RaftMovePhase.Moving);
+            moveState.Setback is null
+            && (await move.Other.ReadMarkerAsync(cancellationToken)).Turn == moveState.FirstEpoch;
+        return moveState.Then(isIntact ? RaftMovePhase.InOther : RaftMovePhase.Moving);
     }
 
-    private async Task<MoveNote> ReleaseAsync(MoveNote note, CancellationToken cancellationToken)
+    private async Task<MoveState> ReleaseAsync(MoveState moveState, CancellationToken cancellationToken)
     {
-        await move.Other.MarkAsync(note.Epoch, isMoved: false, cancellationToken);
-        var gate = MoveGroups.GateOf(note, MoveStage.Discarding);
+        await move.Other.WriteMarkerAsync(moveState.Epoch, isMoved: false, cancellationToken);
+        var gate = MoveGroups.GateOf(moveState, MoveStage.Discarding);
         await move.Groups.SetAsync(gate, cancellationToken);
         await move.Groups.SweepAsync(
             gate,
-            note.HasCopies ? [] : [MoveRows.Records, MoveRows.Unlisted],
+            moveState.HasCopies ? [] : [MoveRows.Records, MoveRows.Unlisted],
             cancellationToken
         );
-        return note with { IsSettled = true };
+        return moveState with { IsSettled = true };
     }
 
-    private async Task<MoveNote> FinishAsync(MoveNote note, CancellationToken cancellationToken)
+    private async Task<MoveState> FinishAsync(MoveState moveState, CancellationToken cancellationToken)
     {
-        var gate = MoveGroups.GateOf(note, MoveStage.Open);
+        var gate = MoveGroups.GateOf(moveState, MoveStage.Open);
         await move.Groups.SetAsync(gate, cancellationToken);
         await move.Groups.SweepAsync(gate, [MoveRows.Pending, MoveRows.Mirrored, MoveRows.Unlisted], cancellationToken);
-        return note with { IsSettled = true };
+        return moveState with { IsSettled = true };
     }
 
     private void Fail(Exception exception)

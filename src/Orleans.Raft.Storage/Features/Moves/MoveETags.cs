@@ -14,7 +14,7 @@ internal static class MoveETags
 {
     public static ulong HashOf(string? otherETag) => XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(otherETag ?? ""));
 
-    public static OperationId CopyOf(string? otherETag, SerializerMark serializer) =>
+    public static OperationId CopyOf(string? otherETag, SerializerId serializer) =>
         new(HashOf(otherETag), 0, serializer);
 
     public static bool IsCopy(OperationId operation) =>
@@ -22,7 +22,7 @@ internal static class MoveETags
 
     /// <summary>Whether a group has issued an ETag. Null is the ETag of an absent state in both storages.</summary>
     public static bool IsOfRaft(string? etag) =>
-        Expectation.Parse(etag) is { Version: not null } or { Operations.IsEmpty: false };
+        WritePrecondition.Parse(etag) is { Version: not null } or { Operations.IsEmpty: false };
 
     /// <summary>Whether an ETag of either storage stands for the content that the other storage has under a hash.</summary>
     public static bool StandsFor(string? etag, ulong hash, MirroredVersion? mirrored)
@@ -32,7 +32,7 @@ internal static class MoveETags
             return HashOf(etag) == hash;
         }
 
-        var expectation = Expectation.Parse(etag);
+        var expectation = WritePrecondition.Parse(etag);
         return expectation.Operations.Any(operation => IsCopy(operation) && operation.Process == hash)
             || (expectation.AcceptsAbsence && hash == HashOf(null))
             || (
@@ -47,15 +47,15 @@ internal static class MoveETags
         IsOfRaft(etag)
             ? operations
                 .Where(IsCopy)
-                .Aggregate(Expectation.Parse(etag), static (all, copy) => all.OrWrittenBy(copy, deletes: false))
+                .Aggregate(WritePrecondition.Parse(etag), static (all, copy) => all.OrWrittenBy(copy, deletes: false))
                 .ToETag()
             : etag;
 
     /// <summary>An ETag without the operations of copies, which the provider would take for lost writes.</summary>
     public static string? WithoutCopies(string? etag)
     {
-        var all = Expectation.Parse(etag);
-        var kept = new Expectation(all.AcceptsAbsence, all.Version, []);
+        var all = WritePrecondition.Parse(etag);
+        var kept = new WritePrecondition(all.AcceptsAbsence, all.Version, []);
         foreach (var (index, operation) in all.Operations.Index().Where(static one => !IsCopy(one.Item)))
         {
             kept = kept.OrWrittenBy(operation, deletes: (all.Deletes & (1 << index)) != 0);

@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
@@ -11,15 +11,15 @@ internal sealed record MovedRecord(
     StateLocation Location,
     MoveGate Gate,
     GrainRecord? Record,
-    PendingMark Mark,
+    ExpectedVersion PendingVersion,
     MirroredVersion? Mirrored,
     bool IsUnlisted
 )
 {
-    public bool IsPending => Mark.Kind is not MarkKind.None;
+    public bool IsPending => PendingVersion.Kind is not ExpectedVersionKind.None;
 
     /// <summary>What the other storage must have.</summary>
-    public PendingMark Expected => IsPending ? Mark : PendingMark.Of(Gate, Record, Mirrored);
+    public ExpectedVersion Expected => IsPending ? PendingVersion : ExpectedVersion.Of(Gate, Record, Mirrored);
 }
 
 /// <summary>Sends the messages of a move to the provider's groups, and follows their splits.</summary>
@@ -27,8 +27,8 @@ internal sealed class MoveGroups(GroupRouter router)
 {
     private const int ParallelGroups = 128;
 
-    public static MoveGate GateOf(MoveNote note, MoveStage stage) =>
-        new(stage, (ulong)note.GateEpoch, (ulong)note.FirstEpoch) { IsWatched = note.IsWatched };
+    public static MoveGate GateOf(MoveState moveState, MoveStage stage) =>
+        new(stage, (ulong)moveState.GateEpoch, (ulong)moveState.FirstEpoch) { IsWatched = moveState.IsWatched };
 
     public static IEnumerable<RaftStateId> StatesIn(MoveAnswer page) =>
         page
@@ -56,18 +56,18 @@ internal sealed class MoveGroups(GroupRouter router)
             location.Group.Id,
             await location.Group.ReadAsync(query, RaftReadOptions.Local, cancellationToken)
         );
-        return answer.Verdict is GrainVerdict.NotOwned ? null : RecordOf(location, answer);
+        return answer.Result is GrainResult.NotOwned ? null : RecordOf(location, answer);
     }
 
     /// <summary>Replaces the mark that a state was found with. False if that has changed.</summary>
-    public async Task<bool> TryMarkAsync(MovedRecord found, PendingMark next, CancellationToken cancellationToken)
+    public async Task<bool> TryMarkAsync(MovedRecord found, ExpectedVersion next, CancellationToken cancellationToken)
     {
-        byte[] body = [.. found.Mark.Encode(), .. next.Encode(), .. found.Location.Key];
+        byte[] body = [.. found.PendingVersion.Encode(), .. next.Encode(), .. found.Location.Key];
         var answer = await SendAsync(
-            new(MoveMessageKind.Mark, found.Location.Slot, found.Gate, body),
+            new(MoveMessageKind.SetExpected, found.Location.Slot, found.Gate, body),
             cancellationToken
         );
-        return answer.Verdict is GrainVerdict.Written;
+        return answer.Result is GrainResult.Written;
     }
 
     /// <summary>Lets the mirror write a state over whatever the other storage has.</summary>
@@ -85,8 +85,8 @@ internal sealed class MoveGroups(GroupRouter router)
             found.Gate.Stage is MoveStage.Copying or MoveStage.Mirroring
             && (
                 found.Gate.IsWatched
-                    ? await TryMarkAsync(found, PendingMark.Any, cancellationToken)
-                    : (await SendAsync(page, cancellationToken)).Verdict is GrainVerdict.Written
+                    ? await TryMarkAsync(found, ExpectedVersion.Any, cancellationToken)
+                    : (await SendAsync(page, cancellationToken)).Result is GrainResult.Written
             );
         if (!isDone)
         {
@@ -141,7 +141,7 @@ internal sealed class MoveGroups(GroupRouter router)
                     ? await group.ReadAsync(bytes, RaftReadOptions.Linearizable, cancellationToken)
                     : await group.ProposeAsync(bytes, cancellationToken)
             );
-            if (answer.Verdict is not GrainVerdict.NotOwned)
+            if (answer.Result is not GrainResult.NotOwned)
             {
                 return answer;
             }
@@ -160,7 +160,7 @@ internal sealed class MoveGroups(GroupRouter router)
             location,
             answer.Gate,
             record.IsEmpty ? null : RecordRow.Decode(record.ToArray()),
-            PendingMark.Decode(pending),
+            ExpectedVersion.Decode(pending),
             mirrored.IsEmpty ? null : MirroredVersion.Decode(mirrored),
             !unlisted.IsEmpty
         );
@@ -193,7 +193,7 @@ internal sealed class MoveGroups(GroupRouter router)
         for (var message = first with { Slot = slots.First }; message.Slot <= slots.Last; )
         {
             var answer = await SendAsync(message, cancellationToken);
-            yield return answer.Verdict is not GrainVerdict.Moved
+            yield return answer.Result is not GrainResult.Moved
                 ? answer
                 : throw new RaftException("The move has entered another phase meanwhile.");
             message = answer.Next.IsEmpty

@@ -2,7 +2,7 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Moves;
@@ -59,10 +59,10 @@ internal sealed class MoveHost
     {
         if (
             Find(services, name) is { } host
-                ? !host.Move.Note.IsWhole
-                : ClusterLedger.Of(services) is { } ledger
+                ? !host.Move.State.IsWhole
+                : ClusterMetadataStore.Of(services) is { } metadataStore
                     && services.GetRequiredService<IFeatureHost>().IsOpen
-                    && ledger.Known.MoveOf(name) is { IsWhole: false }
+                    && metadataStore.Known.MoveOf(name) is { IsWhole: false }
         )
         {
             throw new RaftException(
@@ -75,7 +75,7 @@ internal sealed class MoveHost
 
     private static async Task<PeerAnswer> AnswerAsync(IServiceProvider services, PeerRequest request)
     {
-        var question = JsonSerializer.Deserialize<MoveQuestion>(request.Move, JsonSerializerOptions.Web)!;
+        var question = JsonSerializer.Deserialize<MovePeerRequest>(request.Move, JsonSerializerOptions.Web)!;
         return new()
         {
             Move = Find(services, question.Provider) is { } host
@@ -84,12 +84,12 @@ internal sealed class MoveHost
         };
     }
 
-    private async Task<MoveActivity> AnswerAsync(MoveQuestion question)
+    private async Task<MoveActivity> AnswerAsync(MovePeerRequest question)
     {
         if (question.Follows)
         {
             using var limit = new CancellationTokenSource(MovePeers.Timeout, Move.Time);
-            await Move.ReadNoteAsync(limit.Token);
+            await Move.ReadMoveStateAsync(limit.Token);
         }
 
         if (question.Hurries)
@@ -104,10 +104,10 @@ internal sealed class MoveHost
                 .UntilAsync(() => !Move.HasOpenCalls, PollInterval, CancellationToken.None);
         }
 
-        if (question.Checks && Move.Note is { Phase: RaftMovePhase.Moving or RaftMovePhase.Returning } note)
+        if (question.Checks && Move.State is { Phase: RaftMovePhase.Moving or RaftMovePhase.Returning } moveState)
         {
             using var limit = new CancellationTokenSource(MovePeers.Timeout, Move.Time);
-            await Move.Watch.CheckAsync(note, limit.Token);
+            await Move.Watch.CheckAsync(moveState, limit.Token);
         }
         else if (question.Checks)
         {
@@ -139,10 +139,12 @@ internal sealed class MoveHost
                 : Finding.Degraded(text, Remedies.MoveStuck());
         }
 
-        if (_driver.Stuck is { } note)
+        if (_driver.Stuck is { } moveState)
         {
             var work =
-                note.Phase is RaftMovePhase.Moving ? $"the pass through the states of {other}" : "its present step";
+                moveState.Phase is RaftMovePhase.Moving
+                    ? $"the pass through the states of {other}"
+                    : "its present step";
             yield return Finding.Degraded(
                 $"The move of {provider} is stuck, because {work} keeps failing.",
                 Remedies.MoveStuck()

@@ -1,5 +1,5 @@
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
@@ -21,27 +21,27 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     private static readonly TimeSpan WriteTime = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan CatchUpLimit = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan HurryInterval = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan StepLimit = TimeSpan.FromMinutes(30);
+    private static readonly TimeSpan ConnectionStepTimeout = TimeSpan.FromMinutes(30);
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
 
     /// <inheritdoc/>
     public async Task<RaftMoveStatus> GetStatusAsync(CancellationToken cancellationToken = default)
     {
-        var note = await move.ReadNoteAsync(cancellationToken);
+        var moveState = await move.ReadMoveStateAsync(cancellationToken);
         var silos = await peers.AskAsync();
         var copy = silos.Select(static one => one.Activity?.Copy).FirstOrDefault(static one => one is not null);
-        var hasRows = note.Phase is RaftMovePhase.Moving or RaftMovePhase.Returning;
-        var skipped = hasRows ? note.Skipped : 0;
+        var hasRows = moveState.Phase is RaftMovePhase.Moving or RaftMovePhase.Returning;
+        var skipped = hasRows ? moveState.Skipped : 0;
         return new()
         {
             Provider = move.Provider,
             OtherProvider = move.Other.Name,
-            IsOutward = hasRows ? note.IsOutward : move.Declared.IsOutward,
-            Phase = note.Phase,
-            IsSettled = note.IsSettled,
-            HasCopies = note.HasCopies,
-            Copied = note.Copied ?? copy?.States ?? 0,
-            Absent = note.Copied is null ? copy?.Absent ?? 0 : note.Absent,
+            IsOutward = hasRows ? moveState.IsOutward : move.Declared.IsOutward,
+            Phase = moveState.Phase,
+            IsSettled = moveState.IsSettled,
+            HasCopies = moveState.HasCopies,
+            Copied = moveState.Copied ?? copy?.States ?? 0,
+            Absent = moveState.Copied is null ? copy?.Absent ?? 0 : moveState.Absent,
             Skipped = skipped,
             Failed = copy?.Failed ?? 0,
             Pending = hasRows ? await CountAsync(MoveRows.Pending, cancellationToken) : 0,
@@ -78,9 +78,9 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         CancellationToken cancellationToken = default
     )
     {
-        var note = await move.ReadNoteAsync(cancellationToken);
-        var isMovedIn = note.Phase is RaftMovePhase.InRaft && !move.Declared.IsOutward;
-        return await new MoveCheck(move, isMovedIn ? note : RequireComparable(note), progress).CompareAsync(
+        var moveState = await move.ReadMoveStateAsync(cancellationToken);
+        var isMovedIn = moveState.Phase is RaftMovePhase.InRaft && !move.Declared.IsOutward;
+        return await new MoveCheck(move, isMovedIn ? moveState : RequireComparable(moveState), progress).CompareAsync(
             cancellationToken
         );
     }
@@ -93,8 +93,8 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     )
     {
         await peers.CheckAsync().WaitAsync(cancellationToken);
-        var note = RequireComparable(await move.ReadNoteAsync(cancellationToken));
-        return await new MoveCheck(move, note, progress).RepairAsync(force, cancellationToken);
+        var moveState = RequireComparable(await move.ReadMoveStateAsync(cancellationToken));
+        return await new MoveCheck(move, moveState, progress).RepairAsync(force, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -106,10 +106,10 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     )
     {
         await RequireLevelAsync(cancellationToken);
-        var note = await move.ReadNoteAsync(cancellationToken);
-        move.Ledger.RequireOpen();
-        return note.Phase is RaftMovePhase.Moving or RaftMovePhase.InRaft
-            ? await new MoveCheck(move, note, progress).FetchAsync(state, force, cancellationToken)
+        var moveState = await move.ReadMoveStateAsync(cancellationToken);
+        move.MetadataStore.RequireOpen();
+        return moveState.Phase is RaftMovePhase.Moving or RaftMovePhase.InRaft
+            ? await new MoveCheck(move, moveState, progress).FetchAsync(state, force, cancellationToken)
             : throw Refused("States can be fetched only while Raft serves.");
     }
 
@@ -117,22 +117,22 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     public async Task StartAsync(CancellationToken cancellationToken = default)
     {
         await RequireLevelAsync(cancellationToken);
-        var note = await AwaitSwitchAsync(cancellationToken);
-        if (note.Phase is RaftMovePhase.Moving)
+        var moveState = await AwaitSwitchAsync(cancellationToken);
+        if (moveState.Phase is RaftMovePhase.Moving)
         {
-            await RemarkAsync(note, cancellationToken);
+            await RemarkAsync(moveState, cancellationToken);
             return;
         }
 
         var isOutward = move.Declared.IsOutward;
-        if (note.Phase != (isOutward ? RaftMovePhase.InRaft : RaftMovePhase.InOther))
+        if (moveState.Phase != (isOutward ? RaftMovePhase.InRaft : RaftMovePhase.InOther))
         {
             throw Refused($"The states have moved to '{(isOutward ? move.Other.Name : move.Provider)}' already.");
         }
 
-        note = await AwaitSettledAsync(note.Phase, cancellationToken);
-        var marker = await CheckStartAsync(note, cancellationToken);
-        if (note.HasCopies)
+        moveState = await AwaitSettledAsync(moveState.Phase, cancellationToken);
+        var marker = await CheckStartAsync(moveState, cancellationToken);
+        if (moveState.HasCopies)
         {
             throw Refused(
                 $"Raft keeps copies from the last move. If '{move.Other.Name}' has all states, delete the copies with "
@@ -140,51 +140,51 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             );
         }
 
-        var begun = Begin(isOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting, note, marker);
-        if (isOutward && !await move.Other.MarkAsync(begun.Epoch, isMoved: true, cancellationToken))
+        var begun = Begin(isOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting, moveState, marker);
+        if (isOutward && !await move.Other.WriteMarkerAsync(begun.Epoch, isMoved: true, cancellationToken))
         {
             throw Superseded();
         }
 
-        await TakeOverAsync(note, begun, cancellationToken);
+        await TakeOverAsync(moveState, begun, cancellationToken);
     }
 
     /// <inheritdoc/>
     public async Task ResumeAsync(CancellationToken cancellationToken = default)
     {
-        var note = await AwaitSwitchAsync(cancellationToken);
-        if (note.Phase is RaftMovePhase.Moving)
+        var moveState = await AwaitSwitchAsync(cancellationToken);
+        if (moveState.Phase is RaftMovePhase.Moving)
         {
             return;
         }
 
-        if (!note.HasCopies)
+        if (!moveState.HasCopies)
         {
             throw Refused($"Raft keeps no copies of the states of '{move.Provider}'.");
         }
 
         // A move out has written all states, and another pass would overwrite what has changed there since.
-        var begun = Begin(RaftMovePhase.Starting, note, await CheckStartAsync(note, cancellationToken)) with
+        var begun = Begin(RaftMovePhase.Starting, moveState, await CheckStartAsync(moveState, cancellationToken)) with
         {
-            IsOutward = note.IsOutward,
-            Copied = note.IsOutward ? note.Copied : null,
+            IsOutward = moveState.IsOutward,
+            Copied = moveState.IsOutward ? moveState.Copied : null,
             KeepsCopies = true,
             Setback = Platform.Current.NewGuid(),
             IsResumed = true,
         };
-        await TakeOverAsync(note, begun, cancellationToken);
+        await TakeOverAsync(moveState, begun, cancellationToken);
     }
 
     /// <inheritdoc/>
     public async Task DiscardAsync(CancellationToken cancellationToken = default)
     {
-        if (await AwaitSwitchAsync(cancellationToken) is not { Phase: RaftMovePhase.InOther, Epoch: > 0 } note)
+        if (await AwaitSwitchAsync(cancellationToken) is not { Phase: RaftMovePhase.InOther, Epoch: > 0 } moveState)
         {
             throw Refused($"Raft has not handed the states over to '{move.Other.Name}'.");
         }
 
         // The driver repeats the epoch. A new one would end the leases under which the other storage serves.
-        await ChangeAsync(note, note with { KeepsCopies = false, IsSettled = false }, cancellationToken);
+        await ChangeAsync(moveState, moveState with { KeepsCopies = false, IsSettled = false }, cancellationToken);
         if ((await AwaitSettledAsync(RaftMovePhase.InOther, cancellationToken)).HasCopies)
         {
             throw Superseded();
@@ -209,18 +209,20 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         ArgumentNullException.ThrowIfNull(ending);
         ArgumentOutOfRangeException.ThrowIfNegative(ending.AcceptedLosses);
         await RequireLevelAsync(cancellationToken);
-        var note = await AwaitSwitchAsync(cancellationToken);
+        var moveState = await AwaitSwitchAsync(cancellationToken);
         var report = new RaftMoveReport();
-        var isOutward = note.Phase is RaftMovePhase.Moving ? note.IsOutward : move.Declared.IsOutward;
-        var check = new MoveCheck(move, note, progress);
+        var isOutward = moveState.Phase is RaftMovePhase.Moving ? moveState.IsOutward : move.Declared.IsOutward;
+        var check = new MoveCheck(move, moveState, progress);
         var goal = isOutward == ending.GoesBack ? RaftMovePhase.InRaft : RaftMovePhase.InOther;
-        if (note.Phase is RaftMovePhase.Moving)
+        if (moveState.Phase is RaftMovePhase.Moving)
         {
             report =
-                isOutward && ending.GoesBack ? report : await CheckEndAsync(note, ending, check, cancellationToken);
-            await SwitchAsync(note, goal, cancellationToken);
+                isOutward && ending.GoesBack
+                    ? report
+                    : await CheckEndAsync(moveState, ending, check, cancellationToken);
+            await SwitchAsync(moveState, goal, cancellationToken);
         }
-        else if (note.Phase != goal)
+        else if (moveState.Phase != goal)
         {
             throw ending.GoesBack
                 ? Refused("The move is finished. To undo it, declare a move in the other direction, and start that.")
@@ -228,13 +230,13 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         }
         else if (
             ending.GoesBack
-            && note is { Epoch: 0, Phase: RaftMovePhase.InOther }
+            && moveState is { Epoch: 0, Phase: RaftMovePhase.InOther }
             && await move.Other.ReadMarkerAsync(cancellationToken) is { IsMoved: true } marker
         )
         {
             // The cluster that took the states over is lost, and the operator returns to what it had mirrored.
             await move.RequireEmptyAsync(cancellationToken);
-            await ChangeAsync(note, Begin(goal, note, marker), cancellationToken);
+            await ChangeAsync(moveState, Begin(goal, moveState, marker), cancellationToken);
         }
 
         await AwaitSettledAsync(goal, cancellationToken);
@@ -271,7 +273,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
 
     private async Task RequireLevelAsync(CancellationToken cancellationToken)
     {
-        if (!await move.Ledger.ReachesLevelAsync(FeatureLevels.Moves, cancellationToken))
+        if (!await move.MetadataStore.ReachesLevelAsync(FeatureLevels.Moves, cancellationToken))
         {
             throw Refused(
                 $"A move needs feature level {FeatureLevels.Moves}. Run this release on all silos, and finish the upgrade."
@@ -281,30 +283,30 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
 
     private RaftException NotMoving() => Refused($"No move of '{move.Provider}' is under way.");
 
-    private MoveNote RequireComparable(MoveNote note) =>
-        note switch
+    private MoveState RequireComparable(MoveState moveState) =>
+        moveState switch
         {
             { Phase: not RaftMovePhase.Moving } => throw NotMoving(),
             { IsOutward: true, Copied: null } => throw Refused(
                 "The move has not gone through all states yet. See 'orleans-raft move status'."
             ),
-            _ => note,
+            _ => moveState,
         };
 
-    private MoveNote Begin(RaftMovePhase phase, MoveNote note, MoveMarker marker) =>
-        move.Ledger.BeginMove(
+    private MoveState Begin(RaftMovePhase phase, MoveState moveState, MoveMarker marker) =>
+        move.MetadataStore.BeginMove(
             move.Provider,
             phase,
-            Math.Max(note.GateEpoch, marker.Turn) + 1,
+            Math.Max(moveState.GateEpoch, marker.Turn) + 1,
             move.Declared.IsOutward
         ) with
         {
-            IsWatched = move.Ledger.HasLevel(FeatureLevels.WatchedMoves),
+            IsWatched = move.MetadataStore.HasLevel(FeatureLevels.WatchedMoves),
         };
 
-    private async Task TakeOverAsync(MoveNote note, MoveNote begun, CancellationToken cancellationToken)
+    private async Task TakeOverAsync(MoveState moveState, MoveState begun, CancellationToken cancellationToken)
     {
-        await ChangeAsync(note, begun, cancellationToken);
+        await ChangeAsync(moveState, begun, cancellationToken);
         if ((await AwaitSwitchAsync(cancellationToken)).Phase is RaftMovePhase.InOther)
         {
             throw new RaftUnavailableException(
@@ -315,7 +317,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     }
 
     private async Task<RaftMoveReport> CheckEndAsync(
-        MoveNote note,
+        MoveState moveState,
         RaftMoveEnd ending,
         MoveCheck check,
         CancellationToken cancellationToken
@@ -323,20 +325,20 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     {
         if (ending.GoesBack)
         {
-            await move.Other.RequireOfMoveAsync((ulong)note.FirstEpoch, cancellationToken);
+            await move.Other.RequireOfMoveAsync((ulong)moveState.FirstEpoch, cancellationToken);
             if (await CountAsync(MoveRows.Pending, cancellationToken) > 0)
             {
-                await (note.IsWatched ? AwaitRepairsAsync(cancellationToken) : Task.CompletedTask);
-                await CatchUpAsync(note, cancellationToken);
+                await (moveState.IsWatched ? AwaitRepairsAsync(cancellationToken) : Task.CompletedTask);
+                await CatchUpAsync(moveState, cancellationToken);
             }
         }
-        else if (note.Copied is null)
+        else if (moveState.Copied is null)
         {
             throw Refused("Not all listed states are copied yet. 'orleans-raft move status' shows the progress.");
         }
-        else if (note.IsOutward)
+        else if (moveState.IsOutward)
         {
-            await CatchUpAsync(note, cancellationToken);
+            await CatchUpAsync(moveState, cancellationToken);
         }
 
         return await check.RequireNoLossAsync(ending, cancellationToken);
@@ -361,27 +363,27 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             await HurryAsync(cancellationToken);
         }
 
-        async Task<StateVisit> FindAsync(RaftStateId id, StateClass type, CancellationToken token) =>
-            (await move.Groups.ReadAsync(id, token)).Mark.Kind is MarkKind.Any
-                ? StateVisit.Pending
-                : StateVisit.Uncounted;
+        async Task<StateMoveOutcome> FindAsync(RaftStateId id, StateClass type, CancellationToken token) =>
+            (await move.Groups.ReadAsync(id, token)).PendingVersion.Kind is ExpectedVersionKind.Any
+                ? StateMoveOutcome.Pending
+                : StateMoveOutcome.Uncounted;
     }
 
     // A storage that has lost the marker was restored, and has lost what was mirrored too. So all is mirrored again.
-    private async Task RemarkAsync(MoveNote note, CancellationToken cancellationToken)
+    private async Task RemarkAsync(MoveState moveState, CancellationToken cancellationToken)
     {
-        if ((await move.Other.ReadMarkerAsync(cancellationToken)).Turn < note.FirstEpoch)
+        if ((await move.Other.ReadMarkerAsync(cancellationToken)).Turn < moveState.FirstEpoch)
         {
-            var stage = note.IsOutward ? MoveStage.Mirroring : MoveStage.Copying;
-            var gate = MoveGroups.GateOf(note, stage);
+            var stage = moveState.IsOutward ? MoveStage.Mirroring : MoveStage.Copying;
+            var gate = MoveGroups.GateOf(moveState, stage);
             await move.Groups.SetAsync(gate, cancellationToken);
             await move.Groups.SweepAsync(gate, [MoveRows.Records], cancellationToken);
         }
 
-        await move.Other.MarkAsync(note.FirstEpoch, isMoved: true, cancellationToken);
+        await move.Other.WriteMarkerAsync(moveState.FirstEpoch, isMoved: true, cancellationToken);
     }
 
-    private async Task<MoveMarker> CheckStartAsync(MoveNote note, CancellationToken cancellationToken)
+    private async Task<MoveMarker> CheckStartAsync(MoveState moveState, CancellationToken cancellationToken)
     {
         foreach (var (silo, activity, failure) in await peers.AskAsync())
         {
@@ -394,10 +396,10 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             }
         }
 
-        move.Ledger.RequireOpen();
+        move.MetadataStore.RequireOpen();
         await move.RequireNotMovedOutAsync(cancellationToken);
         var marker = await move.Other.ReadMarkerAsync(cancellationToken);
-        if (note is { Epoch: 0, Phase: RaftMovePhase.InOther })
+        if (moveState is { Epoch: 0, Phase: RaftMovePhase.InOther })
         {
             await move.RequireEmptyAsync(cancellationToken);
             if (marker.IsMoved)
@@ -413,12 +415,12 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     }
 
     // Lets one storage serve alone.
-    private async Task SwitchAsync(MoveNote note, RaftMovePhase goal, CancellationToken cancellationToken)
+    private async Task SwitchAsync(MoveState moveState, RaftMovePhase goal, CancellationToken cancellationToken)
     {
         if (goal is RaftMovePhase.InOther)
         {
             // Calls are paused only if the switch is likely to succeed.
-            await CatchUpAsync(note, cancellationToken);
+            await CatchUpAsync(moveState, cancellationToken);
             await AwaitInsertsAsync(cancellationToken);
         }
 
@@ -427,11 +429,11 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         var next = goal is RaftMovePhase.InOther ? RaftMovePhase.Returning : goal;
         await move.UpdateAsync(
             now =>
-                now.Epoch == note.Epoch
+                now.Epoch == moveState.Epoch
                     ? now.Then(next) with
                     {
-                        KeepsCopies = move.Ledger.HasLevel(FeatureLevels.WatchedMoves),
-                        Setback = now.Setback == note.Setback ? null : now.Setback,
+                        KeepsCopies = move.MetadataStore.HasLevel(FeatureLevels.WatchedMoves),
+                        Setback = now.Setback == moveState.Setback ? null : now.Setback,
                     }
                     : now,
             cancellationToken
@@ -447,14 +449,14 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     }
 
     // Waits for as long as the mirror gains. Under a load it never catches up, but it is faster once calls wait.
-    private async Task CatchUpAsync(MoveNote note, CancellationToken cancellationToken)
+    private async Task CatchUpAsync(MoveState moveState, CancellationToken cancellationToken)
     {
         var least = int.MaxValue;
         var deadline = default(Deadline);
-        var longest = Deadline.After(StepLimit, move.Time);
+        var longest = Deadline.After(ConnectionStepTimeout, move.Time);
         do
         {
-            await move.Other.RequireOfMoveAsync((ulong)note.FirstEpoch, cancellationToken);
+            await move.Other.RequireOfMoveAsync((ulong)moveState.FirstEpoch, cancellationToken);
             var works = await HurryAsync(cancellationToken);
             var pending = await CountAsync(MoveRows.Pending, cancellationToken);
 
@@ -464,7 +466,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
                 least = pending;
                 deadline = Deadline.After(PatienceFor(pending), move.Time);
             }
-        } while (!deadline.HasPassed && move.Note.Epoch == note.Epoch);
+        } while (!deadline.HasPassed && move.State.Epoch == moveState.Epoch);
     }
 
     // Gives the mirrors a moment without rest. Returns false if a silo reports a failure.
@@ -484,7 +486,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     // Such states stay pending for longer than a switch may take.
     private async Task AwaitInsertsAsync(CancellationToken cancellationToken)
     {
-        var deadline = Deadline.After(MirrorInserts.ArrivalLimit + CatchUpLimit, move.Time);
+        var deadline = Deadline.After(MirrorInsertGate.ArrivalLimit + CatchUpLimit, move.Time);
         while (AwaitsInserts(await peers.AskAsync()))
         {
             if (deadline.HasPassed)
@@ -499,7 +501,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         }
     }
 
-    private async Task ChangeAsync(MoveNote from, MoveNote to, CancellationToken cancellationToken)
+    private async Task ChangeAsync(MoveState from, MoveState to, CancellationToken cancellationToken)
     {
         if (!await move.TryChangeAsync(from, to, cancellationToken))
         {
@@ -509,27 +511,27 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         peers.Announce();
     }
 
-    private async Task<MoveNote> AwaitSwitchAsync(CancellationToken cancellationToken)
+    private async Task<MoveState> AwaitSwitchAsync(CancellationToken cancellationToken)
     {
-        await move.ReadNoteAsync(cancellationToken);
-        return await AwaitAsync(static note => !note.IsSwitching, cancellationToken);
+        await move.ReadMoveStateAsync(cancellationToken);
+        return await AwaitAsync(static moveState => !moveState.IsSwitching, cancellationToken);
     }
 
-    private async Task<MoveNote> AwaitSettledAsync(RaftMovePhase phase, CancellationToken cancellationToken)
+    private async Task<MoveState> AwaitSettledAsync(RaftMovePhase phase, CancellationToken cancellationToken)
     {
-        var settled = await AwaitAsync(note => note.IsSettled || note.Phase != phase, cancellationToken);
+        var settled = await AwaitAsync(moveState => moveState.IsSettled || moveState.Phase != phase, cancellationToken);
         return settled.Phase == phase ? settled : throw Superseded();
     }
 
-    private async Task<MoveNote> AwaitAsync(Func<MoveNote, bool> isSo, CancellationToken cancellationToken)
+    private async Task<MoveState> AwaitAsync(Func<MoveState, bool> isSo, CancellationToken cancellationToken)
     {
-        var note = move.Note;
+        var moveState = move.State;
         return await Deadline
-            .After(StepLimit, move.Time)
-            .UntilAsync(() => isSo(note = move.Note), Interval, cancellationToken)
-            ? note
+            .After(ConnectionStepTimeout, move.Time)
+            .UntilAsync(() => isSo(moveState = move.State), Interval, cancellationToken)
+            ? moveState
             : throw new OutcomeUnknownException(
-                $"The move has not completed the phase {note.Phase} within {StepLimit}, and keeps trying. See "
+                $"The move has not completed the phase {moveState.Phase} within {ConnectionStepTimeout}, and keeps trying. See "
                     + "'orleans-raft move status'."
             );
     }

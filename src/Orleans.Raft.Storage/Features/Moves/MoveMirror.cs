@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 
 namespace Orleans.Raft.Storage.Moves;
 
@@ -49,19 +49,19 @@ internal sealed partial class MoveMirror(ProviderMove move)
 
     private async Task RunRoundAsync(CancellationToken cancellationToken)
     {
-        var note = move.Note;
-        if (note.Phase is not (RaftMovePhase.Moving or RaftMovePhase.Returning))
+        var moveState = move.State;
+        if (moveState.Phase is not (RaftMovePhase.Moving or RaftMovePhase.Returning))
         {
             Fail([]);
             move.Inserts.EndRound();
             return;
         }
 
-        var isCopying = note is { Phase: RaftMovePhase.Moving, IsOutward: false, Copied: null };
+        var isCopying = moveState is { Phase: RaftMovePhase.Moving, IsOutward: false, Copied: null };
         var longest = isCopying ? LongestDuringCopy : LongestRest;
         var yielding = Deadline.After(isCopying && !_isWanted ? longest : TimeSpan.Zero, move.Time);
         _isWanted = false;
-        var isReturning = note.Phase is RaftMovePhase.Returning;
+        var isReturning = moveState.Phase is RaftMovePhase.Returning;
         var began = move.Time.GetTimestamp();
         var pass = new MovePass(move)
         {
@@ -70,11 +70,11 @@ internal sealed partial class MoveMirror(ProviderMove move)
         try
         {
             // A round ends with its phase, and when the other storage does not answer at all.
-            var pending = ListAsync((ulong)note.FirstEpoch, cancellationToken)
-                .TakeWhile(_ => move.Note.Phase == note.Phase);
+            var pending = ListAsync((ulong)moveState.FirstEpoch, cancellationToken)
+                .TakeWhile(_ => move.State.Phase == moveState.Phase);
             await pass.VisitAsync(pending, YieldingAsync, cancellationToken);
             Fail(pass.Report.Problems);
-            if (move.Note.Phase == note.Phase)
+            if (move.State.Phase == moveState.Phase)
             {
                 move.Inserts.EndRound();
             }
@@ -88,21 +88,29 @@ internal sealed partial class MoveMirror(ProviderMove move)
             .After(
                 isReturning ? TimeSpan.Zero
                     : _problems.Count > 0 ? RestAfterFailure
-                    : Spacing.After(move.Time.GetElapsedTime(began), Rest, longest),
+                    : WorkPause.After(move.Time.GetElapsedTime(began), Rest, longest),
                 move.Time
             )
-            .UntilAsync(() => move.Note != note || (_isWanted && _problems.Count == 0), Interval, cancellationToken);
+            .UntilAsync(
+                () => move.State != moveState || (_isWanted && _problems.Count == 0),
+                Interval,
+                cancellationToken
+            );
 
-        async Task<StateVisit> YieldingAsync(RaftStateId id, StateClass type, CancellationToken token)
+        async Task<StateMoveOutcome> YieldingAsync(RaftStateId id, StateClass type, CancellationToken token)
         {
             var since = move.Time.GetTimestamp();
             var visit = await MirrorAsync(id, type, token);
-            await move.RestAsync(since, () => yielding.HasPassed || _isWanted || move.Note != note, token);
+            await move.RestAsync(since, () => yielding.HasPassed || _isWanted || move.State != moveState, token);
             return visit;
         }
     }
 
-    private async Task<StateVisit> MirrorAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
+    private async Task<StateMoveOutcome> MirrorAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    )
     {
         move.CountOpenCalls(1);
         try

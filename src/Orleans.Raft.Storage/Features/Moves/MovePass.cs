@@ -4,18 +4,18 @@ using Orleans.Raft.Storage.Backup;
 namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>What one state adds to a <see cref="RaftMoveReport"/>.</summary>
-internal readonly record struct StateVisit(int States, int Bytes = 0, int AbsentStates = 0, int PendingStates = 0)
+internal readonly record struct StateMoveOutcome(int States, int Bytes = 0, int AbsentStates = 0, int PendingStates = 0)
 {
-    public static StateVisit Uncounted => default;
+    public static StateMoveOutcome Uncounted => default;
 
-    public static StateVisit Absent => new(0, AbsentStates: 1);
+    public static StateMoveOutcome Absent => new(0, AbsentStates: 1);
 
-    public static StateVisit Pending => new(0, PendingStates: 1);
+    public static StateMoveOutcome Pending => new(0, PendingStates: 1);
 
     /// <summary>Whether the copy has found the state in Raft already.</summary>
     public bool HadRecord { get; init; }
 
-    public static StateVisit Present(int bytes) => new(1, bytes);
+    public static StateMoveOutcome Present(int bytes) => new(1, bytes);
 }
 
 /// <summary>Does something with many states at once, and counts the results. A state that fails does not end it.</summary>
@@ -35,7 +35,11 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
     private readonly Dictionary<string, long> _causes = [];
     private volatile RaftMoveReport _report = new();
 
-    public delegate Task<StateVisit> Visitor(RaftStateId id, StateClass type, CancellationToken cancellationToken);
+    public delegate Task<StateMoveOutcome> Visitor(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    );
 
     public RaftMoveReport Report => _report;
 
@@ -122,7 +126,12 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
         }
     }
 
-    private async Task<StateVisit> RetryAsync(RaftStateId id, StateClass type, Visitor visit, CancellationToken token)
+    private async Task<StateMoveOutcome> RetryAsync(
+        RaftStateId id,
+        StateClass type,
+        Visitor visit,
+        CancellationToken token
+    )
     {
         for (var attempt = 1; ; attempt++)
         {
@@ -141,7 +150,7 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
         }
     }
 
-    private void Add(StateVisit visit) =>
+    private void Add(StateMoveOutcome visit) =>
         Update(all =>
             all with
             {

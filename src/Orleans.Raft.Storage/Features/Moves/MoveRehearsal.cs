@@ -19,7 +19,7 @@ internal sealed class MoveRehearsal(ProviderMove move, IProgress<RaftMoveReport>
             _pass.Fail(
                 new(
                     null,
-                    $"The state '{OtherStorage.MarkerName}', which a move needs, cannot be stored. {exception.Message}"
+                    $"The state '{NonRaftStorage.MarkerName}', which a move needs, cannot be stored. {exception.Message}"
                 )
             );
             return _pass.Report;
@@ -45,7 +45,7 @@ internal sealed class MoveRehearsal(ProviderMove move, IProgress<RaftMoveReport>
         return _pass.Report with { Problems = [.. _pass.Report.Problems, .. _pass.FrequentCauses] };
     }
 
-    private async Task<StateVisit> VisitListedAsync(
+    private async Task<StateMoveOutcome> VisitListedAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
@@ -57,7 +57,11 @@ internal sealed class MoveRehearsal(ProviderMove move, IProgress<RaftMoveReport>
         return visit;
     }
 
-    private async Task<StateVisit> VisitOwnAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
+    private async Task<StateMoveOutcome> VisitOwnAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    )
     {
         await _probe.RequireOwnRowAsync(id, cancellationToken);
         var (_, visit) = await move.Transfer.ReadOwnAsync(id, type, cancellationToken);
@@ -72,7 +76,7 @@ internal sealed class MoveRehearsal(ProviderMove move, IProgress<RaftMoveReport>
         return visit;
     }
 
-    private async Task<StateVisit> VisitLargestAsync(
+    private async Task<StateMoveOutcome> VisitLargestAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
@@ -82,7 +86,7 @@ internal sealed class MoveRehearsal(ProviderMove move, IProgress<RaftMoveReport>
         try
         {
             await (state is null ? Task.CompletedTask : _probe.RequireRoomAsync(type, state, cancellationToken));
-            return StateVisit.Uncounted;
+            return StateMoveOutcome.Uncounted;
         }
         catch (RaftUnavailableException exception)
         {

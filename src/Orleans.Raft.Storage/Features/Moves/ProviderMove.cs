@@ -5,7 +5,7 @@ using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 using Orleans.Storage;
@@ -16,15 +16,15 @@ namespace Orleans.Raft.Storage.Moves;
 /// <remarks>
 /// <para>
 /// A move takes a provider's states from another grain storage into Raft, or out of it, while grains use them. A
-/// <see cref="MoveNote"/> in the catalog has its phase. <see cref="MoveManagement"/> changes the note for an operator, and
+/// <see cref="MoveState"/> in the catalog has its phase. <see cref="MoveManagement"/> changes the note for an operator, and
 /// the <see cref="MoveDriver"/> carries each phase out. <c>MovingGrainStorage</c> sends the grains' calls to the
 /// storage that serves.
 /// </para>
 /// <para>
 /// A silo may have an outdated note, so safety does not depend on it. The groups have gates (<see cref="MoveRows"/>), and
-/// the other storage has a marker (<see cref="OtherStorage"/>). While Raft serves, <see cref="StateTransfer"/> copies each
+/// the other storage has a marker (<see cref="NonRaftStorage"/>). While Raft serves, <see cref="StateTransfer"/> copies each
 /// state before its first use, and the <see cref="MoveMirror"/> writes each change back. Neither the other storage nor its
-/// listing is trusted: <see cref="MoveWatch"/> notices lost writes, and <see cref="MoveCheck"/> compares before the end.
+/// listing is trusted: <see cref="MoveMonitor"/> notices lost writes, and <see cref="MoveCheck"/> compares before the end.
 /// </para>
 /// </remarks>
 internal sealed class ProviderMove
@@ -57,7 +57,7 @@ internal sealed class ProviderMove
         _services = services;
         (Router, Serializers, Foreign) = parts;
         _host = services.GetRequiredService<IFeatureHost>();
-        Ledger = services.GetRequiredService<ClusterLedger>();
+        MetadataStore = services.GetRequiredService<ClusterMetadataStore>();
         Logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(LogCategories.Moves);
         var other = services.GetRequiredKeyedService<IGrainStorage>(Declared.OtherProvider);
         Other = new(Declared.OtherProvider, other, provider, Time);
@@ -81,19 +81,19 @@ internal sealed class ProviderMove
 
     public ICheckedSerializer Foreign { get; }
 
-    public ClusterLedger Ledger { get; }
+    public ClusterMetadataStore MetadataStore { get; }
 
     public ILogger Logger { get; }
 
-    public OtherStorage Other { get; }
+    public NonRaftStorage Other { get; }
 
     public MoveGroups Groups { get; }
 
     public StateClasses Classes { get; }
 
-    public MirrorInserts Inserts { get; }
+    public MirrorInsertGate Inserts { get; }
 
-    public MoveWatch Watch { get; }
+    public MoveMonitor Watch { get; }
 
     public HeldETags Held { get; }
 
@@ -118,7 +118,7 @@ internal sealed class ProviderMove
     public TimeProvider Time => _host.Time;
 
     /// <summary>The note as this silo knows it. Before the first move, the declaration says which storage serves.</summary>
-    public MoveNote Note => NoteIn(_host.IsOpen ? Ledger.Known : new());
+    public MoveState State => StateIn(_host.IsOpen ? MetadataStore.Known : new());
 
     /// <summary>Whether <see cref="RequireEmptyAsync"/> has passed on this silo.</summary>
     public bool IsKnownEmpty => _isKnownEmpty;
@@ -138,28 +138,31 @@ internal sealed class ProviderMove
     public void CountOpenCalls(int change) => Interlocked.Add(ref _openCalls, change);
 
     /// <summary>The note as decided by now.</summary>
-    public async Task<MoveNote> ReadNoteAsync(CancellationToken cancellationToken) =>
-        NoteIn(await Ledger.ReadAsync(cancellationToken));
+    public async Task<MoveState> ReadMoveStateAsync(CancellationToken cancellationToken) =>
+        StateIn(await MetadataStore.ReadAsync(cancellationToken));
 
     /// <summary>Replaces the note if it is still the given one. Returns whether it has reached the new epoch.</summary>
-    public async Task<bool> TryChangeAsync(MoveNote from, MoveNote to, CancellationToken cancellationToken)
+    public async Task<bool> TryChangeAsync(MoveState from, MoveState to, CancellationToken cancellationToken)
     {
         // Recording the declaration changes nothing that a command has checked.
         var now = await UpdateAsync(
-            note => note == from || (note.Epoch == 0 && note with { Incarnation = 0 } == from) ? to : note,
+            moveState =>
+                moveState == from || (moveState.Epoch == 0 && moveState with { Incarnation = 0 } == from)
+                    ? to
+                    : moveState,
             cancellationToken
         );
         return now.Epoch > to.Epoch || (now.Epoch == to.Epoch && now.Phase == to.Phase);
     }
 
     /// <summary>Changes the note atomically, and returns it. The function must leave its own result as it is.</summary>
-    public async Task<MoveNote> UpdateAsync(Func<MoveNote, MoveNote> change, CancellationToken cancellationToken)
+    public async Task<MoveState> UpdateAsync(Func<MoveState, MoveState> change, CancellationToken cancellationToken)
     {
-        var (notes, _) = await Ledger.ChangeAsync(
-            all => change(NoteIn(all)) is var next && next != NoteIn(all) ? all.WithMove(Provider, next) : all,
+        var (metadata, _) = await MetadataStore.ChangeAsync(
+            all => change(StateIn(all)) is var next && next != StateIn(all) ? all.WithMove(Provider, next) : all,
             cancellationToken
         );
-        return NoteIn(notes);
+        return StateIn(metadata);
     }
 
     /// <summary>
@@ -170,8 +173,8 @@ internal sealed class ProviderMove
     {
         if (
             !_host.IsOpen
-            || !Ledger.HasLevel(FeatureLevels.WatchedMoves)
-            || Ledger.WhyClosed is not null
+            || !MetadataStore.HasLevel(FeatureLevels.WatchedMoves)
+            || MetadataStore.WhyClosed is not null
             || Family is not { } family
         )
         {
@@ -179,13 +182,13 @@ internal sealed class ProviderMove
         }
 
         await RequireEmptyAsync(cancellationToken);
-        var note = await UpdateAsync(
+        var moveState = await UpdateAsync(
             now => now.Epoch == 0 ? now with { Incarnation = family.Incarnation } : now,
             cancellationToken
         );
-        if (note.Epoch == 0)
+        if (moveState.Epoch == 0)
         {
-            await Groups.SetAsync(MoveGroups.GateOf(note, MoveStage.Closed), cancellationToken);
+            await Groups.SetAsync(MoveGroups.GateOf(moveState, MoveStage.Closed), cancellationToken);
         }
 
         return true;
@@ -202,7 +205,7 @@ internal sealed class ProviderMove
         async Task ReadAfterPauseAsync()
         {
             await Task.Delay(RefreshInterval, Time);
-            await ReadNoteAsync(CancellationToken.None);
+            await ReadMoveStateAsync(CancellationToken.None);
         }
     }
 
@@ -212,12 +215,12 @@ internal sealed class ProviderMove
         var serviceId = _services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
         var listing = Declared
             .List(new RaftMoveContext(_services, serviceId, this), cancellationToken)
-            .Where(static id => id.StateName != OtherStorage.MarkerName)
+            .Where(static id => id.StateName != NonRaftStorage.MarkerName)
             .Select(Resolve)
             .Select(RestoreCheckedAsync)
             .Where(id => Declared.OwnerRuleOf(id)?.Invoke(id.GrainId) is not false);
         return Declared.IsOutward
-            ? new SharedRows(this, new(this, "listing")).ExceptOwnAsync(listing, cancellationToken)
+            ? new CollidingRows(this, new(this, "listing")).ExceptOwnAsync(listing, cancellationToken)
             : listing;
     }
 
@@ -229,8 +232,8 @@ internal sealed class ProviderMove
     {
         // The note is read afterwards, because a move that this silo does not know of yet has states too.
         if (
-            await FamilyNotes.FindStatesAsync(Router, cancellationToken) is not []
-            && (await ReadNoteAsync(cancellationToken)).Epoch == 0
+            await FamilyMetadata.FindStatesAsync(Router, cancellationToken) is not []
+            && (await ReadMoveStateAsync(cancellationToken)).Epoch == 0
         )
         {
             throw new RaftException(
@@ -246,9 +249,9 @@ internal sealed class ProviderMove
     public async Task RequireNotMovedOutAsync(CancellationToken cancellationToken)
     {
         if (
-            Note is { Epoch: 0, Phase: RaftMovePhase.InRaft }
+            State is { Epoch: 0, Phase: RaftMovePhase.InRaft }
             && await Other.ReadMarkerAsync(cancellationToken) is { Turn: > 0, IsMoved: false }
-            && (await ReadNoteAsync(cancellationToken)).Epoch == 0
+            && (await ReadMoveStateAsync(cancellationToken)).Epoch == 0
         )
         {
             throw new RaftException(
@@ -285,14 +288,14 @@ internal sealed class ProviderMove
             );
     }
 
-    private MoveNote NoteIn(ClusterNotes notes) =>
-        notes.MoveOf(Provider) switch
+    private MoveState StateIn(ClusterMetadata metadata) =>
+        metadata.MoveOf(Provider) switch
         {
-            null => Declared.IsOutward ? MoveNote.InRaft : MoveNote.InOther,
-            { IsAbandoned: true } former when !Declared.IsOutward => MoveNote.InOther with
+            null => Declared.IsOutward ? MoveState.InRaft : MoveState.InOther,
+            { IsAbandoned: true } former when !Declared.IsOutward => MoveState.InOther with
             {
                 FormerEpoch = former.Epoch,
             },
-            var note => note,
+            var moveState => moveState,
         };
 }

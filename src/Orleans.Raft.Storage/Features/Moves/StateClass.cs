@@ -6,7 +6,7 @@ using Orleans.Storage;
 namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>A state as the other storage has it.</summary>
-internal sealed record OtherState(object? State, string? ETag, bool Exists)
+internal sealed record NonRaftState(object? State, string? ETag, bool Exists)
 {
     /// <summary>Whether the storage has a row for it. A cleared state may have one.</summary>
     public bool HasETag => !string.IsNullOrEmpty(ETag);
@@ -20,13 +20,17 @@ internal abstract class StateClass
     public static StateClass Of(Type type) =>
         (StateClass)Activator.CreateInstance(typeof(Typed<>).MakeGenericType(type))!;
 
-    public abstract Task<OtherState> ReadAsync(OtherStorage other, RaftStateId id, CancellationToken cancellationToken);
+    public abstract Task<NonRaftState> ReadAsync(
+        NonRaftStorage other,
+        RaftStateId id,
+        CancellationToken cancellationToken
+    );
 
     /// <summary>Writes or clears a state if it is still as it was found. Returns what is stored, or null after a conflict.</summary>
-    public abstract Task<OtherState?> TryReplaceAsync(
-        OtherStorage other,
+    public abstract Task<NonRaftState?> TryReplaceAsync(
+        NonRaftStorage other,
         RaftStateId id,
-        OtherState found,
+        NonRaftState found,
         (object? State, bool Exists) next,
         CancellationToken cancellationToken
     );
@@ -50,8 +54,8 @@ internal abstract class StateClass
     {
         public static Typed<T> Instance { get; } = new();
 
-        public override async Task<OtherState> ReadAsync(
-            OtherStorage other,
+        public override async Task<NonRaftState> ReadAsync(
+            NonRaftStorage other,
             RaftStateId id,
             CancellationToken cancellationToken
         )
@@ -60,10 +64,10 @@ internal abstract class StateClass
             return new(found.State, found.ETag, found.RecordExists);
         }
 
-        public override async Task<OtherState?> TryReplaceAsync(
-            OtherStorage other,
+        public override async Task<NonRaftState?> TryReplaceAsync(
+            NonRaftStorage other,
             RaftStateId id,
-            OtherState found,
+            NonRaftState found,
             (object? State, bool Exists) next,
             CancellationToken cancellationToken
         )

@@ -59,12 +59,12 @@ internal sealed class StateClasses(string provider, RaftMove move, IServiceProvi
     public KeyKind KeysOf(GrainType grain) => _keys.GetOrAdd(grain, type => new GrainKeys(services).KindOf($"{type}"));
 
     /// <summary>Whether a storage may have changed a listed key.</summary>
-    public bool IsBlurred(RaftStateId id, KeyFolding folding) =>
+    public bool IsBlurred(RaftStateId id, KeyCollisionKinds folding) =>
         folding.Blurs($"{id.GrainId.Key}", isNumber: KeysOf(id.GrainId.Type) is KeyKind.Integer or KeyKind.Guid);
 
     /// <summary>Whether a listed row may have been written under another grain type or key.</summary>
     public bool MayBeInexact(RaftStateId id) =>
-        Lookup(id) is null || move.OwnerRuleOf(id) is not null || IsBlurred(id, KeyFolding.All);
+        Lookup(id) is null || move.OwnerRuleOf(id) is not null || IsBlurred(id, KeyCollisionKinds.All);
 
     /// <summary>Whether a state is known to belong to another provider.</summary>
     public bool IsForeign(RaftStateId id) => Lookup(id) is not null && !Find(id).IsOfProvider;

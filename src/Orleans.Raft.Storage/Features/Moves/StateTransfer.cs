@@ -36,7 +36,11 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
     }
 
     /// <summary>Copies a state of the listing, unless its group has it.</summary>
-    public async Task<StateVisit> CopyListedAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
+    public async Task<StateMoveOutcome> CopyListedAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    )
     {
         var found = await move.Groups.ReadAsync(id, cancellationToken);
         if (found.Record is not { } record)
@@ -45,14 +49,17 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         }
 
         await CountAsListedAsync(found, cancellationToken);
-        return (record.Exists ? StateVisit.Present(record.StateBytes) : StateVisit.Absent) with { HadRecord = true };
+        return (record.Exists ? StateMoveOutcome.Present(record.StateBytes) : StateMoveOutcome.Absent) with
+        {
+            HadRecord = true,
+        };
     }
 
     /// <summary>
     /// The same, behind a gate that all groups have got. If this silo's replica has that gate and lacks the state, the
     /// leader is not asked: a record may arrive after any read, and the group then ignores the copy.
     /// </summary>
-    public async Task<StateVisit> CopyBehindAsync(
+    public async Task<StateMoveOutcome> CopyBehindAsync(
         MoveGate gate,
         RaftStateId id,
         StateClass type,
@@ -63,27 +70,33 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             : await CopyListedAsync(id, type, cancellationToken);
 
     /// <summary>Reads a state of the other storage, and checks that Raft could store all of it.</summary>
-    public async Task<StateVisit> RehearseAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken) =>
+    public async Task<StateMoveOutcome> RehearseAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    ) =>
         await type.ReadAsync(move.Other, id, cancellationToken) is { Exists: true } source
-            ? StateVisit.Present(
+            ? StateMoveOutcome.Present(
                 Serialize(id, type, await move.Serializers.ChooseAsync(cancellationToken), source).Length
             )
-            : StateVisit.Absent;
+            : StateMoveOutcome.Absent;
 
     /// <summary>Reads a state of Raft as its class.</summary>
-    public async Task<(object? State, StateVisit Visit)> ReadOwnAsync(
+    public async Task<(object? State, StateMoveOutcome Visit)> ReadOwnAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
     )
     {
         var found = await move.Groups.ReadAsync(id, cancellationToken);
-        var visit = found.Record is { Exists: true } record ? StateVisit.Present(record.StateBytes) : StateVisit.Absent;
+        var visit = found.Record is { Exists: true } record
+            ? StateMoveOutcome.Present(record.StateBytes)
+            : StateMoveOutcome.Absent;
         return (await DeserializeAsync(type, found, cancellationToken), visit);
     }
 
     /// <summary>Checks that Raft has a record of a listed state, on the way out or after a move in.</summary>
-    public async Task<StateVisit> RequireKnownAsync(
+    public async Task<StateMoveOutcome> RequireKnownAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
@@ -94,35 +107,42 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
                 $"Only '{move.Other.Name}' has this state. It was never copied into Raft, or was deleted there. "
                     + "If it is needed, bring it in with 'orleans-raft move fetch'."
             )
-            : StateVisit.Uncounted;
+            : StateMoveOutcome.Uncounted;
 
     /// <summary>Writes a pending state to the other storage. It stays pending if either storage changes meanwhile.</summary>
-    public async Task<StateVisit> MirrorAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
+    public async Task<StateMoveOutcome> MirrorAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    )
     {
         // The ETag is read first, so a write with it fails once any later version has been mirrored.
         var target = await type.ReadAsync(move.Other, id, cancellationToken);
         var found = await move.Groups.ReadAsync(id, cancellationToken);
         if (found is not { IsPending: true, Record: { } record })
         {
-            return StateVisit.Uncounted;
+            return StateMoveOutcome.Uncounted;
         }
 
         // The listing may miss a state that is cleared before the copy has ended, and is correct nevertheless.
-        if (!record.Exists && move.Note.Copied is null)
+        if (!record.Exists && move.State.Copied is null)
         {
             await CountAsListedAsync(found, cancellationToken);
         }
 
-        if (!found.Mark.Admits(target))
+        if (!found.PendingVersion.Admits(target))
         {
             throw Disagreement(ForeignRow);
         }
 
         var state = await DeserializeAsync(type, found, cancellationToken) ?? type.CreateEmpty(activators);
-        var claimed = found with { Mark = new(MarkKind.Claimed, (ulong)Platform.Current.Random.NextInt64()) };
-        if (found.Gate.IsWatched && !await move.Groups.TryMarkAsync(found, claimed.Mark, cancellationToken))
+        var reserved = found with
         {
-            return StateVisit.Pending;
+            PendingVersion = new(ExpectedVersionKind.Reserved, (ulong)Platform.Current.Random.NextInt64()),
+        };
+        if (found.Gate.IsWatched && !await move.Groups.TryMarkAsync(found, reserved.PendingVersion, cancellationToken))
+        {
+            return StateMoveOutcome.Pending;
         }
 
         if (
@@ -134,20 +154,20 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
             // A conflict may come from another writer, which the next round then notices.
             await (
                 found.Gate.IsWatched
-                    ? move.Groups.TryMarkAsync(claimed, found.Mark, cancellationToken)
+                    ? move.Groups.TryMarkAsync(reserved, found.PendingVersion, cancellationToken)
                     : Task.CompletedTask
             );
-            return StateVisit.Pending;
+            return StateMoveOutcome.Pending;
         }
 
         move.Watch.OnMirrored();
 
         // A storage from which the states came stores what it always has, and the way back must not depend on more.
-        var copy = move.Note.IsOutward ? await type.ReadAsync(move.Other, id, cancellationToken) : null;
+        var copy = move.State.IsOutward ? await type.ReadAsync(move.Other, id, cancellationToken) : null;
         if (copy is not null && await FindDifferenceAsync(id, type, found, copy, cancellationToken) is { } difference)
         {
             return copy.Exists && copy.ETag != written.ETag
-                ? StateVisit.Pending
+                ? StateMoveOutcome.Pending
                 : throw new RaftException(
                     $"It was written and read back, and {difference}. Make that storage's serializer store it, or add it to "
                         + $"RaftGrainStorageOptions.{nameof(IMoveOptions.TransientMembers)}."
@@ -158,26 +178,37 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         {
             Inserts = inserts,
         };
-        byte[] marks = found.Gate.IsWatched ? [.. claimed.Mark.Encode(), .. PendingMark.Of(written).Encode()] : [];
-        var kind = found.Gate.IsWatched ? MoveMessageKind.MirroredClaim : MoveMessageKind.Mirrored;
-        await SendAsync(kind, found, [.. marks, .. version.Encode(), .. found.Location.Key], cancellationToken);
-        return StateVisit.Present(record.StateBytes);
+        byte[] pendingVersions = found.Gate.IsWatched
+            ? [.. reserved.PendingVersion.Encode(), .. ExpectedVersion.Of(written).Encode()]
+            : [];
+        var kind = found.Gate.IsWatched ? MoveMessageKind.MirroredReservation : MoveMessageKind.Mirrored;
+        await SendAsync(
+            kind,
+            found,
+            [.. pendingVersions, .. version.Encode(), .. found.Location.Key],
+            cancellationToken
+        );
+        return StateMoveOutcome.Present(record.StateBytes);
     }
 
     /// <summary>Compares a state that Raft has a record of.</summary>
     /// <exception cref="RaftException">The storages differ in a way that no pending change explains.</exception>
-    public async Task<StateVisit> CompareAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken) =>
+    public async Task<StateMoveOutcome> CompareAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    ) =>
         await ExamineAsync(id, type, cancellationToken) switch
         {
             (_, { } difference) => throw Disagreement(difference),
             ({ IsPending: false, Record: { } record }, _) => record.Exists
-                ? StateVisit.Present(record.StateBytes)
-                : StateVisit.Absent,
-            _ => StateVisit.Pending,
+                ? StateMoveOutcome.Present(record.StateBytes)
+                : StateMoveOutcome.Absent,
+            _ => StateMoveOutcome.Pending,
         };
 
     /// <summary>Lets the mirror write a state that differs, or fails with the objection. Counts only those.</summary>
-    public async Task<StateVisit> RepairAsync(
+    public async Task<StateMoveOutcome> RepairAsync(
         RaftStateId id,
         StateClass type,
         string? objection,
@@ -186,7 +217,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
     {
         if (await ExamineAsync(id, type, cancellationToken) is not ({ Record: { } record } found, not null))
         {
-            return StateVisit.Uncounted;
+            return StateMoveOutcome.Uncounted;
         }
 
         await (
@@ -194,11 +225,11 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
                 ? move.Groups.OverwriteAsync(found, cancellationToken)
                 : throw new RaftException(objection)
         );
-        return StateVisit.Present(record.StateBytes);
+        return StateMoveOutcome.Present(record.StateBytes);
     }
 
     /// <summary>Stores the other storage's version of a state, as a grain's write would. Counts it if it was stored.</summary>
-    public async Task<StateVisit> FetchAsync(
+    public async Task<StateMoveOutcome> FetchAsync(
         RaftStateId id,
         StateClass type,
         bool overwrites,
@@ -214,50 +245,52 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
 
         if (found.Record is not null && !overwrites)
         {
-            return StateVisit.Uncounted;
+            return StateMoveOutcome.Uncounted;
         }
 
         var source = await type.ReadAsync(move.Other, id, cancellationToken);
         if (!source.Exists && !(clears && found.Record is { Exists: true }))
         {
-            return StateVisit.Uncounted;
+            return StateMoveOutcome.Uncounted;
         }
 
         var writer = await move.Serializers.ChooseAsync(cancellationToken);
-        var expected = found.Record is { } record ? Expectation.Exactly(record.Version) : Expectation.Absent;
-        var operation = OperationIds.Next(writer.Mark);
+        var expected = found.Record is { } record
+            ? WritePrecondition.Exactly(record.Version)
+            : WritePrecondition.Absent;
+        var operation = OperationIds.Next(writer.SerializerId);
         var command = source.Exists
             ? GrainCommand.Write(found.Location, operation, expected, Serialize(id, type, writer, source))
             : new GrainCommand(GrainCommandKind.Clear, found.Location, operation, expected);
         var answer = overwrites
             ? await move.Router.ProposeAsync(found.Location, move.Router.Pack(command), cancellationToken)
             : await move.Router.ProposeAsync(found.Location, move.Router.Pack(command).Encode(), cancellationToken);
-        if (answer.Verdict is GrainVerdict.Fenced)
+        if (answer.Result is GrainResult.Fenced)
         {
             throw new RaftException(
                 "The state may have been cleared and purged in Raft, so it is fetched only by name."
             );
         }
 
-        if (answer.Verdict is not (GrainVerdict.Written or GrainVerdict.Cleared))
+        if (answer.Result is not (GrainResult.Written or GrainResult.Cleared))
         {
             throw new RaftException("The state was not fetched, because its grain has written it meanwhile.");
         }
 
         // The row is now known, so the mirror may replace it.
-        if (await move.Groups.ReadAsync(id, cancellationToken) is var now && !now.Mark.Admits(source))
+        if (await move.Groups.ReadAsync(id, cancellationToken) is var now && !now.PendingVersion.Admits(source))
         {
-            await move.Groups.TryMarkAsync(now, PendingMark.Of(source), cancellationToken);
+            await move.Groups.TryMarkAsync(now, ExpectedVersion.Of(source), cancellationToken);
         }
 
-        return StateVisit.Present(command.Payload.Length);
+        return StateMoveOutcome.Present(command.Payload.Length);
     }
 
     public async Task CountAsListedAsync(MovedRecord found, CancellationToken cancellationToken)
     {
         if (found.IsUnlisted)
         {
-            var command = new GrainCommand(GrainCommandKind.Clear, found.Location, default, Expectation.Absent);
+            var command = new GrainCommand(GrainCommandKind.Clear, found.Location, default, WritePrecondition.Absent);
             await SendAsync(MoveMessageKind.CopyListed, found, command.Encode(), cancellationToken);
         }
     }
@@ -268,10 +301,10 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
                 + "'orleans-raft move repair' keeps Raft's."
         );
 
-    private async Task<OtherState?> TryWriteAsync(
+    private async Task<NonRaftState?> TryWriteAsync(
         RaftStateId id,
         StateClass type,
-        (OtherState Row, ulong Inserts) target,
+        (NonRaftState Row, ulong Inserts) target,
         (object? State, bool Exists) next,
         CancellationToken cancellationToken
     )
@@ -300,7 +333,10 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
     )
     {
         var found = await move.Groups.ReadAsync(id, cancellationToken);
-        if (found.Record is null || found.Mark.Kind is MarkKind.Any or MarkKind.Claimed)
+        if (
+            found.Record is null
+            || found.PendingVersion.Kind is ExpectedVersionKind.Any or ExpectedVersionKind.Reserved
+        )
         {
             return (found, null);
         }
@@ -323,7 +359,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
     }
 
     // The gate was read before the other storage, so no silo can have had a write acknowledged there since.
-    private async Task<StateVisit> CopyAsync(
+    private async Task<StateMoveOutcome> CopyAsync(
         RaftStateId id,
         StateClass type,
         MovedRecord found,
@@ -335,18 +371,23 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         var source = await type.ReadAsync(move.Other, id, cancellationToken);
         if (source is { Exists: false, HasETag: false } && kind is MoveMessageKind.CopyListed)
         {
-            return StateVisit.Absent;
+            return StateMoveOutcome.Absent;
         }
 
         var writer = await move.Serializers.ChooseAsync(cancellationToken);
-        var operation = MoveETags.CopyOf(source.ETag, writer.Mark);
+        var operation = MoveETags.CopyOf(source.ETag, writer.SerializerId);
         var command = source.Exists
-            ? GrainCommand.Write(found.Location, operation, Expectation.Absent, Serialize(id, type, writer, source))
-            : new GrainCommand(GrainCommandKind.Clear, found.Location, operation, Expectation.Absent);
+            ? GrainCommand.Write(
+                found.Location,
+                operation,
+                WritePrecondition.Absent,
+                Serialize(id, type, writer, source)
+            )
+            : new GrainCommand(GrainCommandKind.Clear, found.Location, operation, WritePrecondition.Absent);
         var answer = await SendAsync(kind, found, move.Router.Pack(command).Encode(), cancellationToken);
-        return answer.Verdict is GrainVerdict.Moved ? StateVisit.Pending
-            : source.Exists ? StateVisit.Present(command.Payload.Length)
-            : StateVisit.Absent;
+        return answer.Result is GrainResult.Moved ? StateMoveOutcome.Pending
+            : source.Exists ? StateMoveOutcome.Present(command.Payload.Length)
+            : StateMoveOutcome.Absent;
     }
 
     private Task<MoveAnswer> SendAsync(MoveMessageKind kind, MovedRecord found, byte[] body, CancellationToken token) =>
@@ -356,7 +397,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         RaftStateId id,
         StateClass type,
         StateSerializer writer,
-        OtherState source
+        NonRaftState source
     ) =>
         type.Serialize(move.Foreign, writer, id, source.State) is var payload
         && payload.Length <= move.Options.MaxStateSize
@@ -378,7 +419,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         RaftStateId id,
         StateClass type,
         MovedRecord found,
-        OtherState other,
+        NonRaftState other,
         CancellationToken cancellationToken
     )
     {

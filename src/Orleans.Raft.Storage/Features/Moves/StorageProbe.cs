@@ -13,26 +13,26 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
 
     private readonly ConcurrentDictionary<UInt128, UInt128> _owners = new();
     private readonly Lock _gate = new();
-    private Task<KeyFolding>? _folding;
+    private Task<KeyCollisionKinds>? _folding;
 
     /// <exception cref="RaftException">The storage does not store a marker.</exception>
-    public Task<KeyFolding> FindFoldingAsync(CancellationToken cancellationToken)
+    public Task<KeyCollisionKinds> FindFoldingAsync(CancellationToken cancellationToken)
     {
         lock (_gate)
         {
             return _folding = _folding is { IsFaulted: false, IsCanceled: false } ? _folding : FindAsync();
         }
 
-        async Task<KeyFolding> FindAsync()
+        async Task<KeyCollisionKinds> FindAsync()
         {
             var id = move.Other.RowOf($"0ab+a_{user}");
             var type = StateClass.Of<MoveMarker>();
             var stored = await StoreAsync(id, type, new MoveMarker(), cancellationToken);
-            var folding = new KeyFolding(
+            var folding = new KeyCollisionKinds(
                 await ExistsAsync(
                     id with
                     {
-                        GrainId = GrainId.Create($"{OtherStorage.MarkerName}2", $"{id.GrainId.Key}"),
+                        GrainId = GrainId.Create($"{NonRaftStorage.MarkerName}2", $"{id.GrainId.Key}"),
                     }
                 ),
                 await ExistsAsync(move.Other.RowOf($"AB+a_{user}")),
@@ -64,7 +64,7 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
 
     /// <summary>Whether a listed state exists under a key that may be wrong, and lead to its row anyway.</summary>
     public async Task<bool> IsGuessAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken) =>
-        move.Classes.IsBlurred(id, KeyFolding.All)
+        move.Classes.IsBlurred(id, KeyCollisionKinds.All)
         && !move.Declared.KeyRules.ContainsKey(id.GrainId.Type)
         && move.Classes.IsBlurred(id, await FindFoldingAsync(cancellationToken))
         && (await type.ReadAsync(move.Other, id, cancellationToken)).Exists;
@@ -89,7 +89,7 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
     public async Task RequireOwnRowAsync(RaftStateId id, CancellationToken cancellationToken)
     {
         var folding = await FindFoldingAsync(cancellationToken);
-        var own = default(KeyFolding).HashOf(id);
+        var own = default(KeyCollisionKinds).HashOf(id);
         if (folding != default && _owners.GetOrAdd(folding.HashOf(id), own) != own)
         {
             throw new RaftException(
@@ -139,7 +139,7 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
         }
     }
 
-    private async Task<OtherState> StoreAsync(
+    private async Task<NonRaftState> StoreAsync(
         RaftStateId id,
         StateClass type,
         object state,
@@ -158,7 +158,7 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
     private async Task ClearAsync(
         RaftStateId id,
         StateClass type,
-        OtherState stored,
+        NonRaftState stored,
         CancellationToken cancellationToken
     ) =>
         _ = await type.TryReplaceAsync(move.Other, id, stored, (stored.State, false), cancellationToken)

@@ -2,7 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
@@ -17,16 +17,16 @@ internal sealed class UndeclaredMove(string provider, IServiceProvider services)
     public IEnumerable<Finding> Report()
     {
         if (
-            ClusterLedger.Of(services) is { } ledger
+            ClusterMetadataStore.Of(services) is { } metadataStore
             && services.GetRequiredService<IFeatureHost>() is { IsOpen: true } local
-            && ledger.Known.MoveOf(provider)
+            && metadataStore.Known.MoveOf(provider)
                 is ({ Phase: not RaftMovePhase.InRaft } or { IsAbandoned: true, IsSettled: false })
-                    and var note
+                    and var moveState
         )
         {
             var text = $"The move of '{provider}' is not declared on {local.Silo}";
             var remedy = Remedies.MoveUndeclared(provider);
-            yield return note.Phase is RaftMovePhase.Moving
+            yield return moveState.Phase is RaftMovePhase.Moving
                 ? Finding.Degraded($"{text}, which therefore neither copies nor mirrors states.", remedy)
                 : Finding.Unavailable($"{text}, where calls fail because another storage has the states.", remedy);
         }
@@ -36,43 +36,47 @@ internal sealed class UndeclaredMove(string provider, IServiceProvider services)
     /// <exception cref="RaftException">A silo declares the move, or the groups have some of its states.</exception>
     public async Task AbandonAsync(CancellationToken cancellationToken)
     {
-        var ledger = services.GetRequiredService<ClusterLedger>();
-        var note = (await ledger.ReadAsync(cancellationToken)).MoveOf(provider);
-        if (note is not { IsAbandoned: true })
+        var metadataStore = services.GetRequiredService<ClusterMetadataStore>();
+        var moveState = (await metadataStore.ReadAsync(cancellationToken)).MoveOf(provider);
+        if (moveState is not { IsAbandoned: true })
         {
-            if (await WhyNotAsync(ledger, note) is { } reason)
+            if (await WhyNotAsync(metadataStore, moveState) is { } reason)
             {
                 throw MoveManagement.Refused(reason);
             }
 
-            var next = note!.Then(RaftMovePhase.InRaft) with { Epoch = note.GateEpoch + 1, IsAbandoned = true };
-            note = await ChangeAsync(note, next);
+            var next = moveState!.Then(RaftMovePhase.InRaft) with
+            {
+                Epoch = moveState.GateEpoch + 1,
+                IsAbandoned = true,
+            };
+            moveState = await ChangeAsync(moveState, next);
         }
 
         var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
         var groups = new MoveGroups(new(serviceId, provider, services.GetRequiredService<IRaftGroupFactory>()));
-        await groups.SetAsync(MoveGroups.GateOf(note, MoveStage.Open), cancellationToken);
-        await ChangeAsync(note, note with { IsSettled = true });
+        await groups.SetAsync(MoveGroups.GateOf(moveState, MoveStage.Open), cancellationToken);
+        await ChangeAsync(moveState, moveState with { IsSettled = true });
 
-        async Task<MoveNote> ChangeAsync(MoveNote from, MoveNote to)
+        async Task<MoveState> ChangeAsync(MoveState from, MoveState to)
         {
-            var (notes, _) = await ledger.ChangeAsync(
+            var (metadata, _) = await metadataStore.ChangeAsync(
                 all => all.MoveOf(provider) == from ? all.WithMove(provider, to) : all,
                 cancellationToken
             );
-            return notes.MoveOf(provider) == to ? to : throw MoveManagement.Superseded();
+            return metadata.MoveOf(provider) == to ? to : throw MoveManagement.Superseded();
         }
     }
 
-    private async Task<string?> WhyNotAsync(ClusterLedger ledger, MoveNote? note) =>
-        note switch
+    private async Task<string?> WhyNotAsync(ClusterMetadataStore metadataStore, MoveState? moveState) =>
+        moveState switch
         {
             null or { Phase: RaftMovePhase.InRaft } => $"No other storage has the states of '{provider}'.",
             { HasCopies: true } =>
                 "Raft keeps copies of the states. Declare the move again, and resume it or discard them.",
             not { Phase: RaftMovePhase.InOther, IsSettled: true } =>
                 "The move is under way. Declare it again, and finish it or go back.",
-            _ when !ledger.HasLevel(FeatureLevels.WatchedMoves) =>
+            _ when !metadataStore.HasLevel(FeatureLevels.WatchedMoves) =>
                 $"This needs feature level {FeatureLevels.WatchedMoves}. Finish the upgrade of the cluster.",
             _ => (await new MovePeers(provider, services.GetRequiredService<IFeatureHost>().Peers).AskAsync())
                 .Where(static one => !one.IsUndeclared)

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Hosting;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 
 namespace Orleans.Raft.Storage.Reminders;
 
@@ -16,7 +16,7 @@ internal sealed partial class MovingReminderTable(
     IReminderTable target,
     RaftReminderCatalog catalog,
     IFeatureHost host,
-    ClusterLedger ledger,
+    ClusterMetadataStore metadataStore,
     ILogger<MovingReminderTable> logger
 ) : IReminderTable, IDisposable
 {
@@ -93,8 +93,8 @@ internal sealed partial class MovingReminderTable(
         {
             try
             {
-                var note = (await ledger.ReadAsync(stopping)).MoveOf(Family);
-                if (note?.Phase == goal)
+                var moveState = (await metadataStore.ReadAsync(stopping)).MoveOf(Family);
+                if (moveState?.Phase == goal)
                 {
                     return;
                 }
@@ -103,7 +103,7 @@ internal sealed partial class MovingReminderTable(
                 await (
                     isLeader || pauses % QuietPauses == QuietPauses - 1 ? RequireAllMoveAsync() : Task.CompletedTask
                 );
-                await (isLeader ? CopyAsync(note, goal, stopping) : Task.CompletedTask);
+                await (isLeader ? CopyAsync(moveState, goal, stopping) : Task.CompletedTask);
                 await Task.Delay(Pauses.After(pauses), host.Time, stopping);
             }
             catch (Exception exception) when (!stopping.IsCancellationRequested)
@@ -126,23 +126,25 @@ internal sealed partial class MovingReminderTable(
         }
     }
 
-    private async Task CopyAsync(MoveNote? note, RaftMovePhase goal, CancellationToken cancellationToken)
+    private async Task CopyAsync(MoveState? moveState, RaftMovePhase goal, CancellationToken cancellationToken)
     {
-        if (!await ledger.ReachesLevelAsync(MoveNote.Level, cancellationToken))
+        if (!await metadataStore.ReachesLevelAsync(MoveState.Level, cancellationToken))
         {
-            throw new RaftException($"A move needs feature level {MoveNote.Level}. Finish the upgrade of the cluster.");
+            throw new RaftException(
+                $"A move needs feature level {MoveState.Level}. Finish the upgrade of the cluster."
+            );
         }
 
         // A copy in the other direction has never ended, so the target is still the one that has all reminders.
-        if (note?.Phase == (IsOutward ? RaftMovePhase.Starting : RaftMovePhase.Returning))
+        if (moveState?.Phase == (IsOutward ? RaftMovePhase.Starting : RaftMovePhase.Returning))
         {
-            await ChangeAsync(note, note.Then(goal) with { IsSettled = true }, cancellationToken);
+            await ChangeAsync(moveState, moveState.Then(goal) with { IsSettled = true }, cancellationToken);
             return;
         }
 
         var wanted = await ReadAsync(source, cancellationToken);
         var present = await ReadAsync(target, cancellationToken);
-        if (note is null && present.Count > 0 && (!IsOutward || wanted.Count == 0))
+        if (moveState is null && present.Count > 0 && (!IsOutward || wanted.Count == 0))
         {
             throw new RaftException(
                 $"The new table has {present.Count} reminders that a copy would replace or remove, and this cluster knows "
@@ -150,14 +152,14 @@ internal sealed partial class MovingReminderTable(
             );
         }
 
-        var epoch = (note?.Epoch ?? 0) + 1;
-        var own = ledger.BeginMove(
+        var epoch = (moveState?.Epoch ?? 0) + 1;
+        var own = metadataStore.BeginMove(
             Family,
             IsOutward ? RaftMovePhase.Returning : RaftMovePhase.Starting,
             epoch,
             IsOutward
         );
-        await ChangeAsync(note, own, cancellationToken);
+        await ChangeAsync(moveState, own, cancellationToken);
         await ImportRun.RunAsync(
             wanted.Keys.Union(present.Keys).ToAsyncEnumerable(),
             MatchAsync,
@@ -169,7 +171,7 @@ internal sealed partial class MovingReminderTable(
 
         async Task<ImportOutcome> MatchAsync((GrainId Grain, string Name) key, CancellationToken token)
         {
-            RequireNote(ledger.Known, own);
+            RequireMoveState(metadataStore.Known, own);
             var found = present.GetValueOrDefault(key);
             if (wanted.GetValueOrDefault(key) is not { } entry)
             {
@@ -186,21 +188,21 @@ internal sealed partial class MovingReminderTable(
         }
     }
 
-    private static void RequireNote(ClusterNotes notes, MoveNote expected)
+    private static void RequireMoveState(ClusterMetadata metadata, MoveState expected)
     {
-        if (notes.MoveOf(Family) != expected)
+        if (metadata.MoveOf(Family) != expected)
         {
             throw new RaftException("Another silo has taken the copy over.");
         }
     }
 
-    private async Task ChangeAsync(MoveNote? from, MoveNote to, CancellationToken cancellationToken)
+    private async Task ChangeAsync(MoveState? from, MoveState to, CancellationToken cancellationToken)
     {
-        var (notes, _) = await ledger.ChangeAsync(
+        var (metadata, _) = await metadataStore.ChangeAsync(
             all => all.MoveOf(Family) == from ? all.WithMove(Family, to) : all,
             cancellationToken
         );
-        RequireNote(notes, to);
+        RequireMoveState(metadata, to);
     }
 
     private async Task<Dictionary<(GrainId, string), ReminderEntry>> ReadAsync(
@@ -209,7 +211,7 @@ internal sealed partial class MovingReminderTable(
     )
     {
         // During a restore, Raft's table shows no reminders.
-        ledger.RequireOpen();
+        metadataStore.RequireOpen();
         var all = new Dictionary<(GrainId, string), ReminderEntry>();
         await foreach (var entry in catalog.ReadAsync(table, cancellationToken))
         {

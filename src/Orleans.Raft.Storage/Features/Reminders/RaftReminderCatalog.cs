@@ -127,7 +127,7 @@ internal sealed class RaftReminderCatalog(
     internal static RaftStateRecord RecordOf(Row row)
     {
         var (grain, name) = ReminderKey.Parse(row.Key);
-        return new RaftStateRecord(grain, name, default(SerializerMark), row.Value);
+        return new RaftStateRecord(grain, name, default(SerializerId), row.Value);
     }
 
     // Every attempt sends the same command, so a retry recognizes an earlier attempt's write by its ETag.
@@ -148,8 +148,8 @@ internal sealed class RaftReminderCatalog(
         {
             try
             {
-                var verdict = (await rows.ProposeAsync(command, cancellationToken)).Verdict;
-                return verdict is RowVerdict.Done ? ImportOutcome.Written : ImportOutcome.Kept;
+                var result = (await rows.ProposeAsync(command, cancellationToken)).Result;
+                return result is RowResult.Done ? ImportOutcome.Written : ImportOutcome.Kept;
             }
             catch (OutcomeUnknownException) when (attempt < ImportRun.MaxAttempts)
             {

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Reminders;
 
 namespace Orleans.Hosting;
@@ -58,7 +58,7 @@ public static class RaftReminderMoveExtensions
                 tables[isOutward ? 0 : 1],
                 (RaftReminderCatalog)provider.GetRequiredService<IRaftReminderCatalog>(),
                 provider.GetRequiredService<IFeatureHost>(),
-                provider.GetRequiredService<ClusterLedger>(),
+                provider.GetRequiredService<ClusterMetadataStore>(),
                 provider.GetRequiredService<ILogger<MovingReminderTable>>()
             );
         });

@@ -52,7 +52,7 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, RowFamily r
                     .Select(part =>
                         RetryAsync(
                             deadline,
-                            token => RangeReading.ReadAsync(SeriesReads.Of(part.Group), part.Ranges, token),
+                            token => RangeReading.ReadAsync(SingleReplicaReads.Of(part.Group), part.Ranges, token),
                             stopping
                         )
                     )
@@ -108,7 +108,7 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, RowFamily r
         }
 
         var command = new RowCommand(ReminderMachine.Remove, key, tag.ToByteArray());
-        return (await rows.ProposeAsync(command, cancellationToken)).Verdict is RowVerdict.Done;
+        return (await rows.ProposeAsync(command, cancellationToken)).Result is RowResult.Done;
     }
 
     /// <inheritdoc/>

@@ -24,7 +24,7 @@ internal sealed class ReminderBackupFamily(
 
     private static bool HasRange => Range?.PropertyType == typeof(IRingRange);
 
-    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
         HasRange ? [] : ["GrainService lacks the property RingRange"];
 
@@ -60,18 +60,21 @@ internal sealed class ReminderBackupFamily(
     public override void OnRestored() => RefreshAsync().Ignore();
 
     /// <inheritdoc/>
-    protected override IAsyncEnumerable<MarkedPage> ReadAsync(MarkedGroup group, CancellationToken cancellationToken) =>
+    protected override IAsyncEnumerable<BarrierViewPage> ReadAsync(
+        BarrierView group,
+        CancellationToken cancellationToken
+    ) =>
         RangeReading
             .ReadPagesAsync(group, cancellationToken)
-            .Select(static page => new MarkedPage(
+            .Select(static page => new BarrierViewPage(
                 [.. page.Rows.Select(RaftReminderCatalog.RecordOf)],
                 page.Index,
                 page.IsLast
             ));
 
     /// <inheritdoc/>
-    protected override IAsyncEnumerable<MarkedPage> ReadChangesAsync(
-        MarkedGroup group,
+    protected override IAsyncEnumerable<BarrierViewPage> ReadChangesAsync(
+        BarrierView group,
         uint since,
         CancellationToken cancellationToken
     ) => ChangePages.ReadAsync(group, since, RaftReminderCatalog.RecordOf, cancellationToken);

@@ -23,23 +23,23 @@ internal sealed class ReminderMachine : IRowMachine
     /// <inheritdoc/>
     public bool ReadsRow(byte kind) => kind != Upsert;
 
-    private static RowVerdict Decide(in SlotRows rows, in RowCommand command)
+    private static RowResult Decide(in SlotRows rows, in RowCommand command)
     {
         switch (command.Kind)
         {
             case Upsert when ReminderRow.TryDecode(command.Content, out _):
                 rows.Put(command.Key.Span, command.Content.ToArray());
-                return RowVerdict.Done;
+                return RowResult.Done;
             case Add when ReminderRow.TryDecode(command.Content, out var added):
                 if (rows.Get(command.Key.Span) is { } present)
                 {
                     return ReminderRow.TryDecode(present, out var found) && found.ETag == added.ETag
-                        ? RowVerdict.Done
-                        : RowVerdict.NoMatch;
+                        ? RowResult.Done
+                        : RowResult.NoMatch;
                 }
 
                 rows.Put(command.Key.Span, command.Content.ToArray());
-                return RowVerdict.Done;
+                return RowResult.Done;
             case Remove when command.Content.Length == 16:
                 if (
                     rows.Get(command.Key.Span) is not { } stored
@@ -47,13 +47,13 @@ internal sealed class ReminderMachine : IRowMachine
                     || row.ETag != new Guid(command.Content.Span)
                 )
                 {
-                    return RowVerdict.NoMatch;
+                    return RowResult.NoMatch;
                 }
 
                 rows.Delete(command.Key.Span);
-                return RowVerdict.Done;
+                return RowResult.Done;
             default:
-                return RowVerdict.Malformed;
+                return RowResult.Malformed;
         }
     }
 }

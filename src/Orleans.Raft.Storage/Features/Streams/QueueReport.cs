@@ -68,8 +68,8 @@ internal sealed record QueueReport(string Provider, int Queue, string Group)
             {
                 Entries = head.Entries,
                 Failing = FailureList.Decode(await queue.ReadRowAsync(queue.Keys.Failures, token)).Total,
-                DeadLetters = LetterTotals
-                    .Decode((await queue.ReadRowAsync(queue.Keys.LetterTotals, token)).Span)
+                DeadLetters = DeadLetterTotals
+                    .Decode((await queue.ReadRowAsync(queue.Keys.DeadLetterTotals, token)).Span)
                     .Count,
                 Bytes = head.Bytes,
                 Lag = head.Lag,

@@ -19,17 +19,17 @@ internal sealed partial class SiloStreamAdapter
         IStreamQueueMapper,
         IDisposable
 {
-    private const int MaxMarkAttempts = 20;
+    private const int MaxAnnounceAttempts = 20;
 
-    private static readonly TimeSpan MarkInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan AnnounceInterval = TimeSpan.FromSeconds(1);
 
     private readonly IServiceProvider _services;
     private readonly StreamQueues _queues;
     private readonly Serializer _serializer;
     private readonly ILogger _logger;
-    private readonly SubscriptionWatch _watch;
-    private readonly ConcurrentDictionary<int, Agent> _agents = new();
-    private readonly ForgottenStreams _forgotten;
+    private readonly SubscriptionMonitor _watch;
+    private readonly ConcurrentDictionary<int, PullingAgentContext> _agents = new();
+    private readonly StaleProducerRemover _forgotten;
     private readonly CancellationTokenSource _stopping = new();
     private volatile bool _isDisposed;
 
@@ -40,18 +40,18 @@ internal sealed partial class SiloStreamAdapter
         _serializer = services.GetRequiredService<Serializer>();
         _logger = services.GetSummarizedLog<SiloStreamAdapter>();
         var silo = services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
-        _forgotten = new ForgottenStreams(
+        _forgotten = new StaleProducerRemover(
             OrleansStreaming.PubSubOf(services, queues.Name),
             queues.Name,
             queues.Time,
             _logger
         );
-        _watch = new SubscriptionWatch(queues.Name, silo, OnSubscriptionEvent);
+        _watch = new SubscriptionMonitor(queues.Name, silo, OnSubscriptionEvent);
         services.GetRequiredService<StreamMetrics>().Add(queues);
         var abandoned = new AbandonedRegistrations(services, queues, _logger);
         var stopping = _stopping.Token;
         Task.Run(() => abandoned.RunAsync(stopping), stopping).Ignore();
-        var stalls = new QueueWatch(queues, queue => _agents.GetValueOrDefault(queue), _logger);
+        var stalls = new QueueMonitor(queues, queue => _agents.GetValueOrDefault(queue), _logger);
         Task.Run(() => stalls.RunAsync(stopping), stopping).Ignore();
     }
 
@@ -94,11 +94,11 @@ internal sealed partial class SiloStreamAdapter
         {
             IsFiltered = isFiltered,
             EntriesPerBatch = isFiltered ? 1 : _services.GetRequiredKeyedService<AgentSettings>(Name).EntriesPerBatch,
-            Pace = new ReadPace(_queues.Time),
+            Pace = new QueueReadThrottle(_queues.Time),
             IsUpToDate = () => queue.Replica is { IsLeader: true },
         };
         var context = _services.GetRequiredService<IGrainContextAccessor>().GrainContext;
-        var agent = new Agent(
+        var agent = new PullingAgentContext(
             context.GrainId,
             _queues,
             queue,
@@ -168,7 +168,7 @@ internal sealed partial class SiloStreamAdapter
         switch (happened)
         {
             case StreamingEvents.SubscriptionRegistered registered:
-                Task.Run(() => MarkAsync(registered.StreamId)).Ignore();
+                Task.Run(() => AnnounceAsync(registered.StreamId)).Ignore();
                 break;
             case StreamingEvents.PullingAgentStreamRegistered { SubscriberCount: > 0 } found:
                 CacheOf(found.StreamId)?.OnLookedUp(found.StreamId);
@@ -191,15 +191,16 @@ internal sealed partial class SiloStreamAdapter
         }
     }
 
-    private Agent? AgentOf(StreamId stream) => _agents.GetValueOrDefault(QueueKeys.QueueOf(stream, Count));
+    private PullingAgentContext? AgentOf(StreamId stream) =>
+        _agents.GetValueOrDefault(QueueKeys.QueueOf(stream, Count));
 
     private QueueCache? CacheOf(StreamId stream) => AgentOf(stream)?.Cache;
 
     // An agent knows only the streams of which it has read an entry. Without a mark, a subscriber that rewinds a silent
     // stream would get nothing until the next event.
-    private async Task MarkAsync(StreamId stream)
+    private async Task AnnounceAsync(StreamId stream)
     {
-        using var pace = new PeriodicTimer(MarkInterval, _queues.Time);
+        using var pace = new PeriodicTimer(AnnounceInterval, _queues.Time);
         for (var attempt = 1; !_isDisposed; attempt++)
         {
             try
@@ -209,7 +210,7 @@ internal sealed partial class SiloStreamAdapter
             }
             catch (Exception exception) when (exception is RaftException or OutcomeUnknownException)
             {
-                if (attempt == MaxMarkAttempts)
+                if (attempt == MaxAnnounceAttempts)
                 {
                     LogNotMarked(exception, Name, stream);
                     return;

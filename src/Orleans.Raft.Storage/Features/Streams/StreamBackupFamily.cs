@@ -25,7 +25,7 @@ internal sealed class StreamBackupFamily(RowFamily family, TimeProvider time) : 
     /// <inheritdoc/>
     public Task<(long Records, int Largest)> WriteAsync(
         Stream destination,
-        IReadOnlyList<MarkedGroup> groups,
+        IReadOnlyList<BarrierView> groups,
         Action<int, double> onProgress,
         CancellationToken cancellationToken
     ) => _rows.WriteAsync(destination, groups, onProgress, cancellationToken);

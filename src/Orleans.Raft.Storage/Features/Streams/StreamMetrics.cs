@@ -43,7 +43,8 @@ internal sealed class StreamMetrics
             "orleans-raft-stream-fill",
             () =>
                 ObserveAll<double>(
-                    static (provider, queue) => [(QueueFill.ShareOf(queue.Local, provider.Options.MaxQueueBytes), [])]
+                    static (provider, queue) =>
+                        [(QueueBacklogEstimator.ShareOf(queue.Local, provider.Options.MaxQueueBytes), [])]
                 ),
             "1",
             "Share of a queue's limit that undelivered entries take."

@@ -38,7 +38,7 @@ internal sealed class StreamQueue
 
     public bool IsLedHere => Replica is { IsLeader: true };
 
-    /// <summary>Set by the <see cref="QueueWatch"/> while this silo leads the queue and that makes no progress.</summary>
+    /// <summary>Set by the <see cref="QueueMonitor"/> while this silo leads the queue and that makes no progress.</summary>
     public StalledQueue? Stall { get; set; }
 
     /// <summary>Whether all silos know the commands that hold, skip and park events.</summary>
@@ -112,6 +112,6 @@ internal sealed class StreamQueue
         // Checkpoints and expiry make room for the events that wait in line.
         var skipsLine =
             command.Kind is not (QueueCommandKind.Append or QueueCommandKind.Relay or QueueCommandKind.Skip);
-        return (await _family.ProposeAsync(command.For(Keys), skipsLine, cancellationToken)).Verdict is RowVerdict.Done;
+        return (await _family.ProposeAsync(command.For(Keys), skipsLine, cancellationToken)).Result is RowResult.Done;
     }
 }

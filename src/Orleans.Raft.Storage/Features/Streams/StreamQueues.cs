@@ -104,7 +104,7 @@ internal sealed class StreamQueues(
         async ValueTask<bool> TryAppendAsync() =>
             await queue.AddAsync(QueueCommandKind.Append, entry, usesReserve: false, cancellationToken)
             || (
-                DeliveryMark.IsSet
+                DeliveryContext.IsSet
                 && await queue.AddAsync(QueueCommandKind.Append, entry, usesReserve: true, cancellationToken)
             );
     }

@@ -34,7 +34,7 @@ internal sealed partial class BackedStateMachine
         return writer.ToArray();
     }
 
-    private async Task<ExportPage> ExportAsync(ReplicaPlace place, GrainQuery query)
+    private async Task<ExportPage> ExportAsync(ReplicaRowsLocation place, GrainQuery query)
     {
         if (query.PageBytes == 0)
         {
@@ -50,7 +50,7 @@ internal sealed partial class BackedStateMachine
         return scope.Complete(await ReadPageAsync(place, view, query).ConfigureAwait(false));
     }
 
-    private async Task<ExportPage> ReadPageAsync(ReplicaPlace place, QueryView view, GrainQuery query)
+    private async Task<ExportPage> ReadPageAsync(ReplicaRowsLocation place, QueryView view, GrainQuery query)
     {
         var facts = ExportPage.Read(view, query);
         var page = new PageBuilder(query.PageBytes);
@@ -80,7 +80,7 @@ internal sealed partial class BackedStateMachine
             new(item.Key, await FillAsOfViewAsync(place, item).ConfigureAwait(false));
     }
 
-    private async Task<ChangeAnswer> ReadChangesAsync(ReplicaPlace place, ReadOnlyMemory<byte> query)
+    private async Task<ChangeAnswer> ReadChangesAsync(ReplicaRowsLocation place, ReadOnlyMemory<byte> query)
     {
         var answer = Changes.Query(place.Rows, query);
         if (answer.Page is not { } facts)
@@ -125,7 +125,7 @@ internal sealed partial class BackedStateMachine
 
     // A batch that began before the view was reserved may overwrite payloads without keeping them. So the view is
     // opened only once that batch is visible in the engine's rows.
-    private async Task<QueryView> HoldViewAsync(ReplicaPlace place)
+    private async Task<QueryView> HoldViewAsync(ReplicaRowsLocation place)
     {
         var views = place.Rows.Views;
         views.Reserve();
@@ -159,12 +159,12 @@ internal sealed partial class BackedStateMachine
         }
     }
 
-    private static bool IsVisible(ReplicaPlace place, byte[] rowKey, in GrainRecord? decided) =>
+    private static bool IsVisible(ReplicaRowsLocation place, byte[] rowKey, in GrainRecord? decided) =>
         RecordRow.Find(place.Rows, rowKey) is { } stored
             ? decided is { } record && !record.Version.IsAfter(stored.Version)
             : decided is null;
 
-    private async Task<GrainRecord> FillAsOfViewAsync(ReplicaPlace place, KeyedRecord item)
+    private async Task<GrainRecord> FillAsOfViewAsync(ReplicaRowsLocation place, KeyedRecord item)
     {
         var (recordKey, record) = item;
         if (record.IsComplete)
@@ -202,13 +202,13 @@ internal sealed partial class BackedStateMachine
             );
     }
 
-    private static GrainRecord? Kept(ReplicaPlace place, in GrainRecord record)
+    private static GrainRecord? Kept(ReplicaRowsLocation place, in GrainRecord record)
     {
-        var kept = record with { Payload = place.Rows.GetNote(KeptKey(place.Rows.Views.Period, record.Version)) };
+        var kept = record with { Payload = place.Rows.GetMetadata(KeptKey(place.Rows.Views.Period, record.Version)) };
         return kept.Payload.IsEmpty || !kept.IsComplete ? null : kept;
     }
 
-    private async Task KeepAsync(ReplicaPlace place, BackedPayload overwritten)
+    private async Task KeepAsync(ReplicaRowsLocation place, BackedPayload overwritten)
     {
         if (
             overwritten.Payload is not null
@@ -217,17 +217,17 @@ internal sealed partial class BackedStateMachine
         )
         {
             await place
-                .Rows.NoteAsync(KeptKey(place.Rows.Views.Period, version), overwritten.Payload)
+                .Rows.SetMetadataAsync(KeptKey(place.Rows.Views.Period, version), overwritten.Payload)
                 .ConfigureAwait(false);
         }
     }
 
     // Drops kept payloads, including those left by a crashed process or received in another replica's snapshot.
-    private async Task ForgetKeptAsync(ReplicaPlace place, byte[] prefix)
+    private async Task ForgetKeptAsync(ReplicaRowsLocation place, byte[] prefix)
     {
         try
         {
-            await place.Rows.DeleteNotesAsync(prefix).ConfigureAwait(false);
+            await place.Rows.DeleteChangeRecordsAsync(prefix).ConfigureAwait(false);
         }
         catch (Exception exception) when (exception is LogStoreException or ObjectDisposedException)
         {

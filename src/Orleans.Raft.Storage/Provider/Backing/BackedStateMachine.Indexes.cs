@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// <content>Queries for indexes: entries and records come from the engine, and then the payloads from the storage.</content>
 internal sealed partial class BackedStateMachine
 {
-    private async Task<IndexPage> ReadIndexAsync(ReplicaPlace place, IndexRead read)
+    private async Task<IndexPage> ReadIndexAsync(ReplicaRowsLocation place, IndexRead read)
     {
         var (page, index) = place.Rows.AtOneMoment(now =>
         {
@@ -16,7 +16,7 @@ internal sealed partial class BackedStateMachine
             var definition = IndexReads.Read(now, facts, layout, new IndexRead(IndexReadKind.Definition, read.Index));
             return (IndexReads.Read(now, facts, layout, read), definition.Index);
         });
-        if (page.Verdict is not IndexVerdict.Done || index is null)
+        if (page.Result is not IndexReadResult.Done || index is null)
         {
             return page;
         }
@@ -25,7 +25,7 @@ internal sealed partial class BackedStateMachine
             .ConfigureAwait(false);
         if (!morePending.IsEmpty)
         {
-            return new IndexPage(IndexVerdict.TooManyPending, page.Slots) { Indexes = [index] };
+            return new IndexPage(IndexReadResult.TooManyPending, page.Slots) { Indexes = [index] };
         }
 
         if (!read.Wants(IndexReadFlags.Payloads))
@@ -42,7 +42,7 @@ internal sealed partial class BackedStateMachine
     // Returns the records that fit, and the position of the first that does not. A state that was written meanwhile comes
     // in its newer version, which the entry may no longer match.
     private async Task<(List<IndexedRecord> Records, ReadOnlyMemory<byte> Next)> FillAsync(
-        ReplicaPlace place,
+        ReplicaRowsLocation place,
         StoredIndex index,
         IReadOnlyList<IndexedRecord> records,
         int maxBytes,
@@ -82,7 +82,7 @@ internal sealed partial class BackedStateMachine
         Task<GrainRecord?> FindAsync(IndexedRecord one) =>
             FillAsync(
                 place,
-                index.RowOf((areStates ? one.Position : IndexKeys.GrainKeyOf(one.Position)).Span),
+                index.RowOf((areStates ? one.Position : IndexRowKeys.GrainKeyOf(one.Position)).Span),
                 one.Record
             );
     }

@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Provider;
 internal sealed partial class BackedStateMachine
 {
     /// <inheritdoc/>
-    public async ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReplicaPlace place, ReadOnlyMemory<byte> query)
+    public async ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReplicaRowsLocation place, ReadOnlyMemory<byte> query)
     {
         if (IndexRead.TryDecode(query, out var read))
         {
@@ -34,10 +34,10 @@ internal sealed partial class BackedStateMachine
         };
     }
 
-    private async ValueTask<ReadOnlyMemory<byte>> GetAsync(ReplicaPlace place, GrainQuery query)
+    private async ValueTask<ReadOnlyMemory<byte>> GetAsync(ReplicaRowsLocation place, GrainQuery query)
     {
         var answer = _machine.Get(place.Rows, query);
-        if (answer.Verdict is GrainVerdict.Read && answer.Record is { Exists: true } record)
+        if (answer.Result is GrainResult.Read && answer.Record is { Exists: true } record)
         {
             answer = answer with
             {
@@ -48,7 +48,7 @@ internal sealed partial class BackedStateMachine
         return answer.Encode();
     }
 
-    private async Task<GrainPage> ListAsync(ReplicaPlace place, GrainQuery query)
+    private async Task<GrainPage> ListAsync(ReplicaRowsLocation place, GrainQuery query)
     {
         var builder = new PageBuilder(query.PageBytes);
 
@@ -83,7 +83,11 @@ internal sealed partial class BackedStateMachine
     }
 
     // Null if the row is not to be listed, which includes a state that was cleared meanwhile.
-    private async Task<GrainRecord?> FindListedAsync(ReplicaPlace place, StateRow row, ReadOnlyMemory<byte> after) =>
+    private async Task<GrainRecord?> FindListedAsync(
+        ReplicaRowsLocation place,
+        StateRow row,
+        ReadOnlyMemory<byte> after
+    ) =>
         RecordRow.Listed(row, after) is { } facts
         && await FillAsync(place, row.Key, facts).ConfigureAwait(false) is { Exists: true } record
             ? record
@@ -91,7 +95,7 @@ internal sealed partial class BackedStateMachine
 
     /// <summary>The record with its payload; if the state has changed meanwhile, the newer record or null.</summary>
     /// <exception cref="StateElsewhereException">The storage lacks the payload or can't be read.</exception>
-    private async Task<GrainRecord?> FillAsync(ReplicaPlace place, byte[] rowKey, GrainRecord record)
+    private async Task<GrainRecord?> FillAsync(ReplicaRowsLocation place, byte[] rowKey, GrainRecord record)
     {
         var key = KeyOf(place, rowKey);
         while (true)
@@ -178,7 +182,7 @@ internal sealed partial class BackedStateMachine
     private StateElsewhereException Replaced() => new($"{_group}: a snapshot has replaced the rows meanwhile");
 
     private StateElsewhereException Elsewhere(
-        ReplicaPlace place,
+        ReplicaRowsLocation place,
         byte[] rowKey,
         in GrainRecord record,
         BackedPayload? stored

@@ -31,7 +31,7 @@ internal sealed partial class BackedStateMachine
     private static readonly TimeSpan LongestRebuildPause = TimeSpan.FromMinutes(5);
 
     /// <summary>The result of checking one row; all values after <see cref="Fetched"/> mean missing.</summary>
-    private enum Found
+    private enum RowCheckResult
     {
         There,
         Fetched,
@@ -44,11 +44,12 @@ internal sealed partial class BackedStateMachine
         Unread,
     }
 
-    private static bool IsWhole(ReplicaPlace place) =>
-        place.Rows.GetNote(WholeNote.Key) is { } note && WholeNote.IsWhole(note, place.Home, place.Generation);
+    private static bool IsWhole(ReplicaRowsLocation place) =>
+        place.Rows.GetMetadata(CompletenessRow.Key) is { } completenessRow
+        && CompletenessRow.IsWhole(completenessRow, place.Home, place.Generation);
 
     // After a new loss the next search begins at once.
-    private void StartRebuild(ReplicaPlace place, bool isNewLoss = true)
+    private void StartRebuild(ReplicaRowsLocation place, bool isNewLoss = true)
     {
         if (Interlocked.Exchange(ref _isRebuilding, 1) == 0)
         {
@@ -60,7 +61,7 @@ internal sealed partial class BackedStateMachine
         }
     }
 
-    private async Task RebuildAsync(ReplicaPlace place)
+    private async Task RebuildAsync(ReplicaRowsLocation place)
     {
         try
         {
@@ -77,7 +78,7 @@ internal sealed partial class BackedStateMachine
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The replica has stopped; the WholeNote makes the next start rebuild again.
+            // The replica has stopped; the CompletenessRow makes the next start rebuild again.
         }
         catch (LogStoreException)
         {
@@ -95,11 +96,11 @@ internal sealed partial class BackedStateMachine
         }
     }
 
-    private async Task RebuildWholeAsync(ReplicaPlace place)
+    private async Task RebuildWholeAsync(ReplicaRowsLocation place)
     {
         MarkUnverified(place);
         var wasWhole = IsWhole(place);
-        await place.Rows.NoteAsync(WholeNote.Key, WholeNote.Partial).ConfigureAwait(false);
+        await place.Rows.SetMetadataAsync(CompletenessRow.Key, CompletenessRow.Partial).ConfigureAwait(false);
         if (wasWhole)
         {
             // A crash must not bring the old note back: the next start samples the first rows, which are restored
@@ -117,7 +118,7 @@ internal sealed partial class BackedStateMachine
     }
 
     // If one payload is missing, others may be too: this replica is not a full copy until all were checked.
-    private void MarkUnverified(ReplicaPlace place)
+    private void MarkUnverified(ReplicaRowsLocation place)
     {
         _unansweredSince = time.GetTimestamp();
         if (!_keepsPayloads)
@@ -127,7 +128,7 @@ internal sealed partial class BackedStateMachine
     }
 
     // Waits until the next search is due; true if a new loss or a new place ended the wait early.
-    private async Task<bool> IsWokenAsync(ReplicaPlace place, TimeSpan pause)
+    private async Task<bool> IsWokenAsync(ReplicaRowsLocation place, TimeSpan pause)
     {
         var searchNow = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -143,9 +144,9 @@ internal sealed partial class BackedStateMachine
         return isWoken;
     }
 
-    // Checks a sample of rows, because the WholeNote dates from the previous process. A storage that was emptied or
+    // Checks a sample of rows, because the CompletenessRow dates from the previous process. A storage that was emptied or
     // replaced since then lacks every row, so a sample is enough.
-    private async Task<bool> IsStillThereAsync(ReplicaPlace place)
+    private async Task<bool> IsStillThereAsync(ReplicaRowsLocation place)
     {
         var some = RecordRow
             .Scan(place.Rows, RecordRow.KeyOf(default))
@@ -183,7 +184,7 @@ internal sealed partial class BackedStateMachine
     }
 
     /// <summary>The record as the engine has it, if the storage lacks its payload.</summary>
-    private async Task<GrainRecord?> FindLackingAsync(ReplicaPlace place, byte[] rowKey)
+    private async Task<GrainRecord?> FindLackingAsync(ReplicaRowsLocation place, byte[] rowKey)
     {
         var stored = await backing.ReadAsync(KeyOf(place, rowKey), _stopping.Token).ConfigureAwait(false);
 
@@ -197,11 +198,11 @@ internal sealed partial class BackedStateMachine
     }
 
     // Whether the state exists once the batch under way is applied.
-    private bool IsThere(ReplicaPlace place, byte[] rowKey) =>
+    private bool IsThere(ReplicaRowsLocation place, byte[] rowKey) =>
         (_decided.TryGet(place, rowKey, out var decided) ? decided : RecordRow.Find(place.Rows, rowKey))
             is { Exists: true };
 
-    private static byte[][] RowsAfter(ReplicaPlace place, byte[] after) =>
+    private static byte[][] RowsAfter(ReplicaRowsLocation place, byte[] after) =>
         [
             .. RecordRow
                 .Scan(place.Rows, after)
@@ -214,7 +215,7 @@ internal sealed partial class BackedStateMachine
         TimeSpan.FromTicks(Math.Clamp(search.Ticks * PausePerSearch, RebuildPause.Ticks, LongestRebuildPause.Ticks));
 
     // Searches once. Returns the pause before the next search; null if no further search is needed.
-    private async Task<TimeSpan?> TryRebuildAsync(ReplicaPlace place)
+    private async Task<TimeSpan?> TryRebuildAsync(ReplicaRowsLocation place)
     {
         var started = time.GetTimestamp();
         var rows = 0;
@@ -233,14 +234,14 @@ internal sealed partial class BackedStateMachine
                     async (key, _) =>
                     {
                         var found = await EnsureAsync(place, key).ConfigureAwait(false);
-                        if (found > Found.Fetched && Interlocked.Increment(ref missing) <= MaxMissed)
+                        if (found > RowCheckResult.Fetched && Interlocked.Increment(ref missing) <= MaxMissed)
                         {
                             missed.TryAdd(key, true);
                         }
 
-                        Interlocked.Add(ref rebuilt, found is Found.Fetched ? 1 : 0);
-                        Interlocked.Add(ref unread, found is Found.Unread ? 1 : 0);
-                        Interlocked.Add(ref unanswered, found is Found.Unanswered ? 1 : 0);
+                        Interlocked.Add(ref rebuilt, found is RowCheckResult.Fetched ? 1 : 0);
+                        Interlocked.Add(ref unread, found is RowCheckResult.Unread ? 1 : 0);
+                        Interlocked.Add(ref unanswered, found is RowCheckResult.Unanswered ? 1 : 0);
                     }
                 )
                 .ConfigureAwait(false);
@@ -272,19 +273,21 @@ internal sealed partial class BackedStateMachine
             return pause;
         }
 
-        await place.Rows.NoteAsync(WholeNote.Key, WholeNote.Of(place.Home, place.Generation)).ConfigureAwait(false);
+        await place
+            .Rows.SetMetadataAsync(CompletenessRow.Key, CompletenessRow.Of(place.Home, place.Generation))
+            .ConfigureAwait(false);
         LogRebuilt(_group, rows, rebuilt);
         return null;
     }
 
-    private async Task<Found> EnsureAsync(ReplicaPlace place, byte[] rowKey)
+    private async Task<RowCheckResult> EnsureAsync(ReplicaRowsLocation place, byte[] rowKey)
     {
         var key = KeyOf(place, rowKey);
         try
         {
             if (await FindLackingAsync(place, rowKey).ConfigureAwait(false) is not { } record)
             {
-                return Found.There;
+                return RowCheckResult.There;
             }
 
             // A record from the last batch still has its payload in memory. If that batch is under way, it writes the
@@ -292,7 +295,7 @@ internal sealed partial class BackedStateMachine
             if ((_decided.TryGet(place, rowKey, out var decided) ? decided : record) is not { Exists: true } written)
             {
                 // The batch removes the row. A second removal here could land after the next write and delete it.
-                return Found.There;
+                return RowCheckResult.There;
             }
 
             if (written.IsComplete)
@@ -308,7 +311,9 @@ internal sealed partial class BackedStateMachine
             else
             {
                 // Either the other replicas are ahead and the log will replace this row, or they lack it too.
-                return RecordRow.Find(place.Rows, rowKey)?.Version == written.Version ? Found.Nowhere : Found.There;
+                return RecordRow.Find(place.Rows, rowKey)?.Version == written.Version
+                    ? RowCheckResult.Nowhere
+                    : RowCheckResult.There;
             }
 
             if (!IsThere(place, rowKey))
@@ -319,7 +324,7 @@ internal sealed partial class BackedStateMachine
                     .ConfigureAwait(false);
             }
 
-            return Found.Fetched;
+            return RowCheckResult.Fetched;
         }
         catch (Exception exception) when (!_stopping.IsCancellationRequested)
         {
@@ -328,11 +333,11 @@ internal sealed partial class BackedStateMachine
             // The fetch also fails as "unavailable" when no other replica has the payload.
             if (exception is RaftUnavailableException)
             {
-                return Found.Unanswered;
+                return RowCheckResult.Unanswered;
             }
 
             _unread = exception.Message;
-            return Found.Unread;
+            return RowCheckResult.Unread;
         }
     }
 

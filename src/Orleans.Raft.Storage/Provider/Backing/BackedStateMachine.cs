@@ -22,7 +22,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// </para>
 /// <para>
 /// A batch of commands is applied in three steps. <see cref="Apply"/> decides each command.
-/// <see cref="ProjectAsync(ReplicaPlace, IReadOnlyList{DecidedRow})"/> writes the resulting payloads to the storage, and
+/// <see cref="ProjectAsync(ReplicaRowsLocation, IReadOnlyList{DecidedRow})"/> writes the resulting payloads to the storage, and
 /// retries until it has taken all. Only then does the engine store its rows, from which <see cref="Reduce"/> has removed
 /// the payloads, and the applied index. After a crash the Raft log therefore still has every payload that the storage may
 /// lack. Payloads that are too large for the storage stay in the engine. So do those with a base, which only silos
@@ -32,7 +32,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// A read takes the payload from the storage, and uses it only if its version and checksum match the engine's row.
 /// Otherwise the read goes to another replica, and this replica starts a rebuild: it checks its rows in the background,
 /// and fetches missing payloads from the other replicas. A snapshot carries only the engine's rows, so it is followed by
-/// a rebuild too. A <see cref="ReplicaPlace"/> names the generation of rows that a snapshot replaces; it is part of each
+/// a rebuild too. A <see cref="ReplicaRowsLocation"/> names the generation of rows that a snapshot replaces; it is part of each
 /// key in the storage, so late writes for an old generation can't damage the new one.
 /// </para>
 /// <para>This file applies commands. The class's other files read, query indexes, rebuild and export.</para>
@@ -68,10 +68,10 @@ internal sealed partial class BackedStateMachine(
     // still have the rows from before the batch.
     private volatile DecidedBatch _decided = new(null, new Dictionary<byte[], GrainRecord?>());
 
-    private volatile ReplicaPlace? _place;
+    private volatile ReplicaRowsLocation? _place;
 
     // The latest place whose payloads have all been checked once.
-    private volatile ReplicaPlace? _searched;
+    private volatile ReplicaRowsLocation? _searched;
     private int _isRebuilding;
     private volatile Task _rebuilding = Task.CompletedTask;
 
@@ -87,7 +87,7 @@ internal sealed partial class BackedStateMachine(
     // Ends the pause between two searches.
     private TaskCompletionSource _searchNow = new();
 
-    private ChangeNotes Changes => field ??= new(_machine);
+    private ChangeRecords Changes => field ??= new(_machine);
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
@@ -98,7 +98,7 @@ internal sealed partial class BackedStateMachine(
         ChangeCodec.IsMessage(command) ? null : _machine.RowOf(command);
 
     /// <inheritdoc/>
-    public QueryReach ReachOf(ReadOnlyMemory<byte> query) => _machine.ReachOf(query);
+    public QueryScope ReachOf(ReadOnlyMemory<byte> query) => _machine.ReachOf(query);
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Query(IStateReader rows, ReadOnlyMemory<byte> query) =>
@@ -130,7 +130,7 @@ internal sealed partial class BackedStateMachine(
     public string? Refusal => backing.Refusal ?? _unread;
 
     /// <inheritdoc/>
-    public void Attach(ReplicaPlace place)
+    public void Attach(ReplicaRowsLocation place)
     {
         if (_place is null)
         {
@@ -150,7 +150,7 @@ internal sealed partial class BackedStateMachine(
     }
 
     /// <inheritdoc/>
-    public async Task ProjectAsync(ReplicaPlace place, IReadOnlyList<DecidedRow> rows)
+    public async Task ProjectAsync(ReplicaRowsLocation place, IReadOnlyList<DecidedRow> rows)
     {
         // A row that comes without its payload has only got new terms from the builder of an index.
         var decided = rows.Where(row => RecordRow.IsRecord(row.Key))
@@ -178,7 +178,7 @@ internal sealed partial class BackedStateMachine(
     }
 
     /// <inheritdoc/>
-    public async Task ForgetAsync(ReplicaPlace place, CancellationToken cancellationToken)
+    public async Task ForgetAsync(ReplicaRowsLocation place, CancellationToken cancellationToken)
     {
         try
         {
@@ -216,14 +216,18 @@ internal sealed partial class BackedStateMachine(
         _ = _stopping.CancelAsync();
     }
 
-    private Task ClearAsync(ReplicaPlace place, IEnumerable<byte[]> rowKeys, CancellationToken cancellationToken) =>
+    private Task ClearAsync(
+        ReplicaRowsLocation place,
+        IEnumerable<byte[]> rowKeys,
+        CancellationToken cancellationToken
+    ) =>
         Parallel.ForEachAsync(
             rowKeys,
             new ParallelOptions { MaxDegreeOfParallelism = Parallelism, CancellationToken = cancellationToken },
             (key, stopping) => new ValueTask(backing.ClearAsync(KeyOf(place, key), null, null, stopping))
         );
 
-    private async Task ProjectAsync(ReplicaPlace place, byte[] rowKey, GrainRecord? record)
+    private async Task ProjectAsync(ReplicaRowsLocation place, byte[] rowKey, GrainRecord? record)
     {
         Task Keep(BackedPayload overwritten) => KeepAsync(place, overwritten);
         var key = KeyOf(place, rowKey);
@@ -247,7 +251,7 @@ internal sealed partial class BackedStateMachine(
         record.BaseId != 0
         || ((!_keepsPayloads || record.Payload.Length > _largest) && !record.Payload.IsEmpty && record.IsComplete);
 
-    private GrainId KeyOf(ReplicaPlace place, byte[] rowKey) =>
+    private GrainId KeyOf(ReplicaRowsLocation place, byte[] rowKey) =>
         BackingRows.KeyOf(place, _group, RecordRow.RecordKeyOf(rowKey).Span);
 
     private static BackedPayload PayloadOf(byte[] rowKey, in GrainRecord record)
@@ -264,7 +268,7 @@ internal sealed partial class BackedStateMachine(
     }
 
     /// <summary>The records that a batch decided, and their place: they don't apply to another generation.</summary>
-    private sealed record DecidedBatch(ReplicaPlace? Place, IReadOnlyDictionary<byte[], GrainRecord?> Rows)
+    private sealed record DecidedBatch(ReplicaRowsLocation? Place, IReadOnlyDictionary<byte[], GrainRecord?> Rows)
     {
         /// <summary>
         /// Writes that found a newer row in the storage. Their payloads stay in the engine: after a crash the newer
@@ -272,7 +276,7 @@ internal sealed partial class BackedStateMachine(
         /// </summary>
         public ConcurrentDictionary<RecordVersion, bool> NotStored { get; } = new();
 
-        public bool TryGet(ReplicaPlace place, byte[] rowKey, out GrainRecord? record)
+        public bool TryGet(ReplicaRowsLocation place, byte[] rowKey, out GrainRecord? record)
         {
             record = null;
             return place == Place && Rows.TryGetValue(rowKey, out record);

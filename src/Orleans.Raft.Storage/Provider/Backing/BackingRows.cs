@@ -42,7 +42,7 @@ internal sealed partial class BackingRows(
     /// The key of a state's row. The record key is hashed, because databases limit key length; if two hashes collide,
     /// version and checksum tell the rows apart.
     /// </summary>
-    public static GrainId KeyOf(ReplicaPlace place, RaftGroupId group, ReadOnlySpan<byte> recordKey)
+    public static GrainId KeyOf(ReplicaRowsLocation place, RaftGroupId group, ReadOnlySpan<byte> recordKey)
     {
         var hash = Convert.ToHexStringLower(SHA256.HashData(recordKey));
         var key = $"{place.Home.Store:N}-{place.Home.Replica}-{place.Generation}-{group.Index}-{hash}";

@@ -20,7 +20,7 @@ internal static class GroupExport
 
     /// <summary>The pages of a group's states at a backup's mark.</summary>
     public static IAsyncEnumerable<ExportPage> ReadAsync(
-        MarkedGroup group,
+        BarrierView group,
         int pageBytes,
         CancellationToken cancellationToken
     ) => ViewReader.ReadAsync(group, new Format(pageBytes), cancellationToken);

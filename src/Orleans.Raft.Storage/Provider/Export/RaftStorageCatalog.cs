@@ -31,7 +31,7 @@ internal sealed class RaftStorageCatalog(
     public StateExpiry? Expiry { get; init; }
 
     /// <summary>Copies states from and to other kinds of grain storage.</summary>
-    public required ForeignStates Foreign { get; init; }
+    public required StateCopier Foreign { get; init; }
 
     /// <summary>Throws while a move leaves states in another grain storage.</summary>
     public required Action RequireWhole { get; init; }
@@ -201,12 +201,12 @@ internal sealed class RaftStorageCatalog(
     }
 
     private RaftStateRecord? ToImported(RaftStateRecord record, StateSerializer writer) =>
-        FamilyNotes.IsNote(record.GrainId) || OutboxBackup.IsEvent(record) ? null
-        : record.Mark.IsNone
+        FamilyMetadata.IsMetadata(record.GrainId) || OutboxBackup.IsEvent(record) ? null
+        : record.SerializerId.IsNone
             ? new RaftStateRecord(
                 texts.Restore(record.GrainId),
                 record.StateName,
-                serializers.MarkOf(writer, record.Payload),
+                serializers.SerializerIdOf(writer, record.Payload),
                 record.Payload
             )
         : record;
@@ -224,7 +224,7 @@ internal sealed class RaftStorageCatalog(
             yield return page;
         }
 
-        async IAsyncEnumerable<MarkedPage> PagesAsync(IReplicaReads group)
+        async IAsyncEnumerable<BarrierViewPage> PagesAsync(IReplicaReads group)
         {
             await foreach (
                 var page in GroupExport
@@ -233,7 +233,7 @@ internal sealed class RaftStorageCatalog(
             )
             {
                 var records = await ToRecordsAsync(group.Id, page.Page.Records, cancellationToken);
-                yield return new MarkedPage(records, page.Index, page.Page.IsLast);
+                yield return new BarrierViewPage(records, page.Index, page.Page.IsLast);
             }
         }
     }

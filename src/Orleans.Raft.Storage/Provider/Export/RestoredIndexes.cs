@@ -20,40 +20,40 @@ internal sealed class RestoredIndexes(IndexGroups groups, LocalIndexes indexes, 
             foreach (var some in parts.Chunk(Parallelism))
             {
                 await Task.WhenAll(
-                    some.Select(part => BuildAsync(new GroupBuilder(groups, indexes, index, part.Group)))
+                    some.Select(part => BuildAsync(new GroupIndexBuilder(groups, indexes, index, part.Group)))
                 );
             }
         }
 
-        Task BuildAsync(GroupBuilder builder) =>
+        Task BuildAsync(GroupIndexBuilder builder) =>
             builder.WorkAsync(cancellationToken).CountAsync(cancellationToken).AsTask();
     }
 
     /// <summary>Runs the selectors on some states.</summary>
-    public async Task<List<RestoredState>> AddTermsAsync(
+    public async Task<List<RestoredState>> AddIndexKeysAsync(
         IEnumerable<RaftStateRecord> records,
         CancellationToken cancellationToken
     )
     {
         var states = new List<RestoredState>();
-        var now = default(TermList?);
+        var now = default(IndexKeyList?);
         foreach (var record in records)
         {
             var own = (groups.KnowLongValues ? indexes.Of(record.GrainId.Type, record.StateName) : null) ?? [];
-            var terms = TermsOf(own, record);
+            var indexKeys = IndexKeysOf(own, record);
             if (Array.Find(own, static index => index.Stored.IsOfWriteTime) is { } timed)
             {
                 now ??= await indexes.WriteTimeAsync(cancellationToken);
-                terms = StateTerms.With(terms, timed.Id, now.Value);
+                indexKeys = StateIndexKeys.With(indexKeys, timed.Id, now.Value);
             }
 
-            states.Add(new(record, terms));
+            states.Add(new(record, indexKeys));
         }
 
         return states;
     }
 
-    private ReadOnlyMemory<byte> TermsOf(LocalIndex[] own, RaftStateRecord stored)
+    private ReadOnlyMemory<byte> IndexKeysOf(LocalIndex[] own, RaftStateRecord stored)
     {
         if (own is not [var first, ..])
         {
@@ -65,7 +65,7 @@ internal sealed class RestoredIndexes(IndexGroups groups, LocalIndexes indexes, 
             var record = new RaftStateRecord(
                 stored.GrainId,
                 stored.StateName,
-                stored.Mark,
+                stored.SerializerId,
                 stored.Payload,
                 "",
                 serializers

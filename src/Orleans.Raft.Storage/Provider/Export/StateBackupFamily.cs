@@ -20,14 +20,14 @@ internal sealed class StateBackupFamily(
 ) : RecordBackupFamily(provider, "states", time)
 {
     // Not the router's, which grains keep current: an overtaken restore could then revive the states that they have cleared.
-    private readonly KnownFences _approvedFences = new();
+    private readonly PurgeFenceCache _approvedFences = new();
 
     /// <inheritdoc/>
     public override string? MoveCall => options.Move is { IsOutward: false } ? nameof(options.MoveFrom) : null;
 
     /// <inheritdoc/>
     public override async Task<bool> IsEmptyAsync(CancellationToken cancellationToken) =>
-        await FamilyNotes.FindStatesAsync(router, cancellationToken) is [];
+        await FamilyMetadata.FindStatesAsync(router, cancellationToken) is [];
 
     /// <inheritdoc/>
     public override string? WhyUnfit(RaftBackupPart part) =>
@@ -37,8 +37,8 @@ internal sealed class StateBackupFamily(
                 + $"{options.MaxStateSize}. Raise {nameof(RaftGrainStorageOptions)}.{nameof(options.MaxStateSize)}.";
 
     /// <inheritdoc/>
-    protected override async IAsyncEnumerable<MarkedPage> ReadAsync(
-        MarkedGroup group,
+    protected override async IAsyncEnumerable<BarrierViewPage> ReadAsync(
+        BarrierView group,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
@@ -55,17 +55,17 @@ internal sealed class StateBackupFamily(
             {
                 await foreach (var events in OutboxBackup.ReadAsync(group, cancellationToken))
                 {
-                    yield return new MarkedPage(events, page.Index, IsLast: false);
+                    yield return new BarrierViewPage(events, page.Index, IsLast: false);
                 }
             }
 
-            yield return new MarkedPage(records, page.Index, page.Page.IsLast);
+            yield return new BarrierViewPage(records, page.Index, page.Page.IsLast);
         }
     }
 
     /// <inheritdoc/>
-    protected override async IAsyncEnumerable<MarkedPage> ReadChangesAsync(
-        MarkedGroup group,
+    protected override async IAsyncEnumerable<BarrierViewPage> ReadChangesAsync(
+        BarrierView group,
         uint since,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
@@ -92,7 +92,7 @@ internal sealed class StateBackupFamily(
             }
 
             records.AddRange(await catalog.ToRecordsAsync(group.Id, existing, cancellationToken));
-            yield return new MarkedPage(records, page.Index, page.IsLast);
+            yield return new BarrierViewPage(records, page.Index, page.IsLast);
         }
     }
 
@@ -110,7 +110,7 @@ internal sealed class StateBackupFamily(
     )
     {
         var owners = await router.OwnersAsync(cancellationToken);
-        var states = await indexes.AddTermsAsync(
+        var states = await indexes.AddIndexKeysAsync(
             records.Where(static one => !OutboxBackup.IsEvent(one)),
             cancellationToken
         );
@@ -142,7 +142,7 @@ internal sealed class StateBackupFamily(
         var record = restored.Record;
         var import = new StateImport(router, options.MaxStateSize, RaftImportMode.RestoreCleared, IsStrayAsync)
         {
-            Terms = restored.Terms,
+            IndexKeys = restored.IndexKeys,
             Fences = _approvedFences,
             BeforeReviving = () => approve(null),
         };

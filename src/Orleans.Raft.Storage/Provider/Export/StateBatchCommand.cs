@@ -13,7 +13,7 @@ internal static class StateBatchCommand
     /// <summary>Fits every message, and keeps a replica busy for only a moment.</summary>
     public const int MaxBytes = 64 << 10;
 
-    private const byte Tag = StoredTags.StateMessages.Batch;
+    private const byte Tag = StoredTags.StateMessageTags.Batch;
 
     // Each write gets a version of its own: its place in the batch goes above the bits that count an entry's commands.
     // No write is shorter than 40 bytes, so the places fit.
@@ -59,6 +59,6 @@ internal static class StateBatchCommand
 
     // By the checksum, because only some replicas may have a payload that is in a backing storage.
     private static bool Has(in GrainAnswer answer, in GrainCommand write) =>
-        answer is { Verdict: GrainVerdict.Written or GrainVerdict.Conflict, Record: { Exists: true } stored }
+        answer is { Result: GrainResult.Written or GrainResult.Conflict, Record: { Exists: true } stored }
         && stored.Checksum == write.Checksum;
 }

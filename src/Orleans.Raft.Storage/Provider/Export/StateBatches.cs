@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>A state of a backup, with the terms of its index entries.</summary>
-internal readonly record struct RestoredState(RaftStateRecord Record, ReadOnlyMemory<byte> Terms);
+internal readonly record struct RestoredState(RaftStateRecord Record, ReadOnlyMemory<byte> IndexKeys);
 
 /// <summary>Sorts states by their groups, and sends each group's as <see cref="StateBatchCommand"/>s.</summary>
 internal static class StateBatches
@@ -35,7 +35,7 @@ internal static class StateBatches
             var write = (
                 import.InsertOf(at, state.Record) with
                 {
-                    Terms = state.Terms,
+                    IndexKeys = state.IndexKeys,
                     Fence = import.Fences.Of(at),
                 }
             ).Encode();

@@ -24,10 +24,10 @@ internal sealed class StateImport(
     public Func<Task>? BeforeReviving { get; init; }
 
     /// <summary>The fences that its commands name.</summary>
-    public KnownFences Fences { get; init; } = router.Fences;
+    public PurgeFenceCache Fences { get; init; } = router.Fences;
 
     /// <summary>The index terms of the state, if the import writes only one.</summary>
-    public ReadOnlyMemory<byte> Terms { get; init; }
+    public ReadOnlyMemory<byte> IndexKeys { get; init; }
 
     /// <summary>The command that writes a state if it has no record.</summary>
     public GrainCommand InsertOf(StateLocation location, RaftStateRecord state)
@@ -40,7 +40,12 @@ internal sealed class StateImport(
             );
         }
 
-        var command = GrainCommand.Write(location, OperationIds.Next(state.Mark), Expectation.Absent, state.Payload);
+        var command = GrainCommand.Write(
+            location,
+            OperationIds.Next(state.SerializerId),
+            WritePrecondition.Absent,
+            state.Payload
+        );
         return router.Pack(command);
     }
 
@@ -48,7 +53,7 @@ internal sealed class StateImport(
     public async Task<ImportOutcome> WriteAsync(RaftStateRecord state, CancellationToken cancellationToken)
     {
         var location = await router.LocateAsync(state.GrainId, state.StateName, cancellationToken);
-        var command = InsertOf(location, state) with { Terms = Terms };
+        var command = InsertOf(location, state) with { IndexKeys = IndexKeys };
         var wasCleared = false;
         for (var attempt = 1; ; attempt++)
         {
@@ -68,39 +73,39 @@ internal sealed class StateImport(
                 continue;
             }
 
-            if (BeforeReviving is not null && answer is { Verdict: GrainVerdict.Fenced } or { Record.Exists: false })
+            if (BeforeReviving is not null && answer is { Result: GrainResult.Fenced } or { Record.Exists: false })
             {
                 await BeforeReviving();
             }
 
             switch (answer)
             {
-                case { Verdict: GrainVerdict.Written }:
-                case { Verdict: GrainVerdict.Conflict, Record: { } ours } when ours.Operation == command.Operation:
+                case { Result: GrainResult.Written }:
+                case { Result: GrainResult.Conflict, Record: { } ours } when ours.Operation == command.Operation:
                     return wasCleared ? ImportOutcome.Restored : ImportOutcome.Written;
-                case { Verdict: GrainVerdict.Conflict, Record.Exists: true }
+                case { Result: GrainResult.Conflict, Record.Exists: true }
                     when mode is not RaftImportMode.Replace && (mayReplace is null || !await mayReplace()):
                     return ImportOutcome.Kept;
-                case { Verdict: GrainVerdict.Conflict, Record.Exists: false } when mode is RaftImportMode.KeepCleared:
+                case { Result: GrainResult.Conflict, Record.Exists: false } when mode is RaftImportMode.KeepCleared:
                     return ImportOutcome.Cleared;
-                case { Verdict: GrainVerdict.Fenced } when mode is RaftImportMode.KeepCleared:
+                case { Result: GrainResult.Fenced } when mode is RaftImportMode.KeepCleared:
                     return StopsAtPurged ? throw Purged(state) : ImportOutcome.Untraced;
-                case { Verdict: GrainVerdict.Fenced }:
+                case { Result: GrainResult.Fenced }:
                     Fences.Learn(location, answer.Fence);
                     break;
-                case { Verdict: GrainVerdict.Conflict } when attempt < ImportRun.MaxAttempts:
+                case { Result: GrainResult.Conflict } when attempt < ImportRun.MaxAttempts:
                     // The next attempt expects the record that was found, or no record if it was deleted meanwhile.
                     wasCleared = answer.Record is { Exists: false };
                     command = command with
                     {
-                        Expectation = answer.Record is { } found
-                            ? Expectation.Exactly(found.Version)
-                            : Expectation.Absent,
+                        Precondition = answer.Record is { } found
+                            ? WritePrecondition.Exactly(found.Version)
+                            : WritePrecondition.Absent,
                     };
                     break;
                 default:
                     throw new RaftException(
-                        $"Group {location.Group.Id} answered {answer.Verdict} to the import of state "
+                        $"Group {location.Group.Id} answered {answer.Result} to the import of state "
                             + $"'{state.StateName}' of grain {state.GrainId}, at attempt {attempt}."
                     );
             }

@@ -36,7 +36,7 @@ internal static class ExpiryRegistration
     }
 
     private static bool IsOfCluster(IServiceProvider services) =>
-        SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
+        CustomGroupFactoryAdapter.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
 
     private static ExpiryServices CreateShared(IServiceProvider services) =>
         new(

@@ -6,7 +6,7 @@ using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Indexes;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
@@ -33,7 +33,7 @@ internal static class IndexRegistration
             )
         );
         services.TryAddKeyedSingleton(name, (provider, _) =>
-            new IndexWatch(
+            new IndexMonitor(
                 Get<IndexGroups>(provider),
                 Get<LocalIndexes>(provider),
                 CreatePeers(provider, name)!,
@@ -42,21 +42,21 @@ internal static class IndexRegistration
             )
         );
         services.TryAddKeyedSingleton(name, (provider, _) =>
-            new SiloPages(name, provider.GetRequiredService<IFeatureHost>())
+            new BatchedPageReader(name, provider.GetRequiredService<IFeatureHost>())
         );
         services.TryAddKeyedSingleton<IIndexReader>(name, (provider, _) => new IndexReader(
                 Get<IndexGroups>(provider),
                 Get<LocalIndexes>(provider),
-                ClusterLedger.Of(provider)
+                ClusterMetadataStore.Of(provider)
             )
             {
-                Watch = IsOfCluster(provider) ? Get<IndexWatch>(provider) : null,
+                Watch = IsOfCluster(provider) ? Get<IndexMonitor>(provider) : null,
                 Builder = HasBuilder(provider, name) ? Get<IndexBuilder>(provider) : null,
 
                 // The payloads in a backing storage are read by the replica of each group.
                 Silos =
                     IsOfCluster(provider) && OptionsOf(provider, name).BackingStorageName is null
-                        ? Get<SiloPages>(provider)
+                        ? Get<BatchedPageReader>(provider)
                         : null,
             });
         services.TryAddKeyedSingleton<IRaftIndexManagement>(name, (provider, _) =>
@@ -85,7 +85,7 @@ internal static class IndexRegistration
         OptionsOf(services, name).Indexes.Count > 0 && IsOfCluster(services);
 
     private static bool IsOfCluster(IServiceProvider services) =>
-        SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
+        CustomGroupFactoryAdapter.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
 
     private static IndexPeers? CreatePeers(IServiceProvider services, string name) =>
         IsOfCluster(services) ? ActivatorUtilities.CreateInstance<IndexPeers>(services, name) : null;
@@ -100,8 +100,8 @@ internal static class IndexRegistration
         : ILifecycleParticipant<ISiloLifecycle>,
             IHealthFindings
     {
-        private IndexWatch? Watch =>
-            field ??= IsOfCluster(services) ? services.GetRequiredKeyedService<IndexWatch>(name) : null;
+        private IndexMonitor? Watch =>
+            field ??= IsOfCluster(services) ? services.GetRequiredKeyedService<IndexMonitor>(name) : null;
 
         public IEnumerable<Finding> Find() => Watch?.Find() ?? [];
 
@@ -127,7 +127,7 @@ internal static class IndexRegistration
         }
 
         private Task<PeerAnswer> AnswerAsync(PeerRequest request) =>
-            services.GetKeyedService<SiloPages>(request.IndexPages.Provider)?.AnswerAsync(request.IndexPages)
+            services.GetKeyedService<BatchedPageReader>(request.IndexPages.Provider)?.AnswerAsync(request.IndexPages)
             ?? Task.FromResult(new PeerAnswer { Failure = "it does not have the provider" });
 
         private bool Declares(IndexQuestion question) =>

@@ -117,7 +117,7 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
             sample.Ignored.UnionWith(options.TransientMembers);
             if (StateComparison.FindChanged(state, copy, sample.Ignored) is { Count: > 0 } lost)
             {
-                LogLosing(name, typeof(T), grain, string.Join(", ", lost.Keys), SerializerMark.NameOf(serializer));
+                LogLosing(name, typeof(T), grain, string.Join(", ", lost.Keys), SerializerId.NameOf(serializer));
             }
         }
         catch (Exception exception)
@@ -125,7 +125,7 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
             // Any other error may come from the made-up values, which the class's own code can reject.
             var isCertain = exception is CodecNotFoundException || !CanStoreNew<T>(serializer);
             var level = isCertain ? LogLevel.Warning : LogLevel.Debug;
-            LogUnserializable(level, name, typeof(T), grain, SerializerMark.NameOf(serializer), exception.Message);
+            LogUnserializable(level, name, typeof(T), grain, SerializerId.NameOf(serializer), exception.Message);
         }
     }
 

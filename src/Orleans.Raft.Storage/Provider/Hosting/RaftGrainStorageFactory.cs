@@ -8,8 +8,8 @@ using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Moves;
-using Orleans.Raft.Storage.Notes;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization.Serializers;
@@ -27,7 +27,7 @@ internal static class RaftGrainStorageFactory
         var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
         return new GroupRouter(serviceId, name, services.GetRequiredService<IRaftGroupFactory>())
         {
-            Busy = services.GetService<BusyStates>(),
+            Busy = services.GetService<HotStateTracker>(),
             Packing = options.BackingStorageName is null ? options.Packing : RaftStatePacking.None,
         };
     }
@@ -82,7 +82,15 @@ internal static class RaftGrainStorageFactory
         var inDoubt = new InDoubtWrites(router);
         var proposer = new CommandProposer(router, inDoubt, seams, logger);
         services.GetKeyedService<ProviderCheck>(name)?.IsCreated = true;
-        return new RaftGrainStorage(options, router, codec, proposer, inDoubt, seams, ClusterLedger.Of(services));
+        return new RaftGrainStorage(
+            options,
+            router,
+            codec,
+            proposer,
+            inDoubt,
+            seams,
+            ClusterMetadataStore.Of(services)
+        );
     }
 
     /// <summary>Creates what enumerates the provider's states.</summary>
@@ -105,7 +113,7 @@ internal static class RaftGrainStorageFactory
     public static IndexGroups CreateIndexGroups(IServiceProvider services, string name)
     {
         var (_, router, serializers) = PartsOf(services, name);
-        var catalog = SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>());
+        var catalog = CustomGroupFactoryAdapter.Adapt(services.GetRequiredService<IRaftGroupFactory>());
         return new IndexGroups(name, router, new StateRecords(router, serializers), catalog);
     }
 
@@ -136,7 +144,7 @@ internal static class RaftGrainStorageFactory
         return new StateBackupFamily(name, catalog, router, options, indexes, time);
     }
 
-    private static ForeignStates ForeignOf(IServiceProvider services, string name, RaftGrainStorageOptions options) =>
+    private static StateCopier ForeignOf(IServiceProvider services, string name, RaftGrainStorageOptions options) =>
         new(
             name,
             options,

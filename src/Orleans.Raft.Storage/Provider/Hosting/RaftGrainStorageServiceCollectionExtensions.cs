@@ -74,12 +74,12 @@ public static class RaftGrainStorageServiceCollectionExtensions
             >()
         );
         services.ConfigureNamedOptionForLogging<RaftGrainStorageOptions>(name);
-        services.TryAddSingleton<BusyStates>();
+        services.TryAddSingleton<HotStateTracker>();
         services.TryAddSingleton(static _ => BaseCache.ForMemory(Platform.Current.MemoryBytes));
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateCatalog(provider, name));
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateRouter(provider, name));
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateSerializers(provider, name));
-        services.TryAddKeyedSingleton<IMarkedSerializers>(name, (provider, _) =>
+        services.TryAddKeyedSingleton<ISerializersById>(name, (provider, _) =>
             provider.GetRequiredKeyedService<StateSerializers>(name)
         );
         services.AddKeyedSingleton<IStateList>(name, (provider, _) =>

@@ -25,9 +25,9 @@ namespace Orleans.Raft.Storage.Provider;
 /// </remarks>
 internal sealed class Tombstones(IRowLayout layout)
 {
-    private const byte Tag = StoredTags.StateMessages.Purge;
+    private const byte Tag = StoredTags.StateMessageTags.Purge;
     private const byte Records = StoredTags.StateRows.Record;
-    private const byte Notes = StoredTags.StateRows.PurgeNote;
+    private const byte StatePrefix = StoredTags.StateRows.PurgeState;
     private const int ScannedBytes = 1 << 20;
     private const int KeyBytes = 32 << 10;
     private const int MaxKnownFences = 256;
@@ -46,17 +46,17 @@ internal sealed class Tombstones(IRowLayout layout)
     {
         if (rows.Get(PassKey) is not null)
         {
-            rows.Put([Notes, .. key], BytesOf((ulong)index));
+            rows.Put([StatePrefix, .. key], BytesOf((ulong)index));
         }
     }
 
     /// <summary>The command that is due, from rows that are of one moment; empty if there is none.</summary>
-    public static byte[] FindStep(IStateReader rows, GroupFacts facts, ReadOnlyMemory<byte> bytes)
+    public static byte[] FindStep(IStateReader rows, GroupConstants facts, ReadOnlyMemory<byte> bytes)
     {
         var query = Decode(PurgeQuery.Parser, bytes);
         var gate = MoveGate.Decode(rows.Get([StoredTags.StateRows.MoveGate]));
         var pass = PassOf(rows.Get(PassKey), gate);
-        if (!MayPurge(facts, gate) || (pass is not null && Math.Abs(query.Now - pass.MarkedAt) < query.Retention))
+        if (!MayPurge(facts, gate) || (pass is not null && Math.Abs(query.Now - pass.CutoffTime) < query.Retention))
         {
             return [];
         }
@@ -74,7 +74,7 @@ internal sealed class Tombstones(IRowLayout layout)
             }
 
             scanned += row.Key.Length + row.Value.Length;
-            if (from[0] == Notes ? (long)NumberOf(row.Value) < pass!.Mark : !RecordRow.Decode(row.Value).Exists)
+            if (from[0] == StatePrefix ? (long)NumberOf(row.Value) < pass!.Cutoff : !RecordRow.Decode(row.Value).Exists)
             {
                 step.Keys.Add(ByteString.CopyFrom(row.Key.AsSpan(1)));
                 taken += row.Key.Length;
@@ -82,7 +82,9 @@ internal sealed class Tombstones(IRowLayout layout)
         }
 
         // A group that is known to have no tombstones keeps sleeping.
-        var hasNone = pass is null ? step is { Keys.Count: 0, Next.IsEmpty: true } : from is [Notes] && scanned == 0;
+        var hasNone = pass is null
+            ? step is { Keys.Count: 0, Next.IsEmpty: true }
+            : from is [StatePrefix] && scanned == 0;
         return hasNone ? [] : Encode(pass is null ? new PurgeStep { Now = query.Now } : step);
     }
 
@@ -104,7 +106,7 @@ internal sealed class Tombstones(IRowLayout layout)
     }
 
     /// <summary>Applies a step, unless it is late or repeated. The answer is empty once a new pass has begun.</summary>
-    public byte[] Apply(IScannedRows rows, CommandPosition position, GroupFacts facts, ReadOnlyMemory<byte> command)
+    public byte[] Apply(IScannedRows rows, CommandPosition position, GroupConstants facts, ReadOnlyMemory<byte> command)
     {
         var step = Decode(PurgeStep.Parser, command);
         var gate = MoveGate.Decode(rows.Get([StoredTags.StateRows.MoveGate]));
@@ -116,7 +118,7 @@ internal sealed class Tombstones(IRowLayout layout)
 
         foreach (var key in step.Keys)
         {
-            Purge(rows, facts, pass?.Mark ?? 0, key.Span);
+            Purge(rows, facts, pass?.Cutoff ?? 0, key.Span);
         }
 
         var next =
@@ -124,9 +126,9 @@ internal sealed class Tombstones(IRowLayout layout)
                 ? new PurgePass(pass) { Cursor = step.Next }
                 : new PurgePass
                 {
-                    Mark = position.Index,
-                    MarkedAt = step.Now,
-                    Cursor = ByteString.CopyFrom(pass is null ? Records : Notes),
+                    Cutoff = position.Index,
+                    CutoffTime = step.Now,
+                    Cursor = ByteString.CopyFrom(pass is null ? Records : StatePrefix),
                     MoveEpoch = gate.Epoch,
                 };
         rows.Put(PassKey, next.ToByteArray());
@@ -134,7 +136,7 @@ internal sealed class Tombstones(IRowLayout layout)
     }
 
     // During a move, and among kept copies, a tombstone says that the other storage's version must not be used.
-    private static bool MayPurge(GroupFacts facts, MoveGate gate) =>
+    private static bool MayPurge(GroupConstants facts, MoveGate gate) =>
         !facts.Slots.IsEmpty && gate.Stage is MoveStage.Open;
 
     // A move copies tombstones without notes, so a first pass follows it.
@@ -157,7 +159,7 @@ internal sealed class Tombstones(IRowLayout layout)
         PrefixedMessages.TryRead(Tag, parser, bytes)
         ?? throw new NotSupportedException("A purge of cleared states is of a later release. Upgrade this silo.");
 
-    private void Purge(IScannedRows rows, GroupFacts facts, long mark, ReadOnlySpan<byte> key)
+    private void Purge(IScannedRows rows, GroupConstants facts, long cutoff, ReadOnlySpan<byte> key)
     {
         var rowKey = RecordRow.KeyOf(key);
         if (
@@ -168,14 +170,14 @@ internal sealed class Tombstones(IRowLayout layout)
         )
         {
             // A record of another incarnation came with a split, and so before any mark of this group.
-            if (record.Version.Incarnation == facts.Incarnation && record.Version.Index >= mark)
+            if (record.Version.Incarnation == facts.Incarnation && record.Version.Index >= cutoff)
             {
                 OnCleared(rows, key, record.Version.Index);
                 return;
             }
 
             rows.Delete(rowKey, row.Length);
-            var fence = facts.Incarnation ^ (ulong)mark;
+            var fence = facts.Incarnation ^ (ulong)cutoff;
             if (FenceOf(rows, key) != fence)
             {
                 rows.Put(FenceKeyOf(RecordKey.KindOf(key)), BytesOf(fence));
@@ -183,6 +185,6 @@ internal sealed class Tombstones(IRowLayout layout)
             }
         }
 
-        rows.Delete([Notes, .. key], sizeof(ulong));
+        rows.Delete([StatePrefix, .. key], sizeof(ulong));
     }
 }

@@ -19,7 +19,7 @@ public sealed class RaftStateRecord
     /// <param name="payload">Its <see cref="Payload"/>. The import assumes the importing provider's serializer, unless
     /// the payload has the form of Orleans' binary serializer.</param>
     public RaftStateRecord(GrainId grainId, string stateName, ReadOnlyMemory<byte> payload)
-        : this(grainId, stateName, mark: default, payload)
+        : this(grainId, stateName, serializerId: default, payload)
     {
         ArgumentException.ThrowIfNullOrEmpty(stateName);
     }
@@ -28,7 +28,7 @@ public sealed class RaftStateRecord
     internal RaftStateRecord(
         GrainId grainId,
         string stateName,
-        SerializerMark mark,
+        SerializerId serializerId,
         ReadOnlyMemory<byte> payload,
         string etag = "",
         IRecordSerializers? serializers = null
@@ -39,7 +39,7 @@ public sealed class RaftStateRecord
         ETag = etag;
         Payload = payload;
         _serializers = serializers;
-        Mark = mark;
+        SerializerId = serializerId;
     }
 
     /// <summary>The grain that owns the state.</summary>
@@ -55,7 +55,7 @@ public sealed class RaftStateRecord
     public ReadOnlyMemory<byte> Payload { get; }
 
     /// <summary>Which serializer wrote it; none in a record that a user made from parts.</summary>
-    internal SerializerMark Mark { get; }
+    internal SerializerId SerializerId { get; }
 
     /// <summary>In an increment: the state no longer exists.</summary>
     internal bool IsDeleted { get; private init; }
@@ -71,7 +71,7 @@ public sealed class RaftStateRecord
 
     /// <summary>The record by which an increment says that a state no longer exists.</summary>
     internal static RaftStateRecord Deletion(GrainId grainId, string stateName) =>
-        new(grainId, stateName, mark: default, payload: default) { IsDeleted = true };
+        new(grainId, stateName, serializerId: default, payload: default) { IsDeleted = true };
 
     /// <inheritdoc/>
     public override string ToString() => $"{GrainId} {StateName} {ETag} {Payload.Length} bytes";

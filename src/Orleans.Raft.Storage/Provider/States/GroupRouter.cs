@@ -19,23 +19,23 @@ internal readonly record struct StateLocation(ushort Slot, ushort Groups, byte[]
 /// </summary>
 internal sealed class GroupRouter(string serviceId, string providerName, IRaftGroupFactory factory)
 {
-    private readonly IFamilyCatalog _catalog = SuppliedGroups.Adapt(factory);
+    private readonly IFamilyCatalog _catalog = CustomGroupFactoryAdapter.Adapt(factory);
     private volatile Family? _family;
 
     // Null until the silo is crowded for the first time.
-    private FollowedReads? _followed;
+    private ReadThenWriteEstimator? _followed;
 
     /// <summary>The fences that the groups have told this silo.</summary>
-    public KnownFences Fences { get; } = new();
+    public PurgeFenceCache Fences { get; } = new();
 
     /// <summary>Counts the calls of grains; null if nothing does.</summary>
-    public BusyStates? Busy { get; init; }
+    public HotStateTracker? Busy { get; init; }
 
     /// <summary>Whether all replicas know the parts of a command that concern indexes.</summary>
-    public bool TakesTerms => _catalog.FeatureLevel >= FeatureLevels.Indexes;
+    public bool TakesIndexKeys => _catalog.FeatureLevel >= FeatureLevels.Indexes;
 
     /// <summary>Whether all silos know the terms of long values.</summary>
-    public bool TakesLongTerms => _catalog.FeatureLevel >= FeatureLevels.LongValues;
+    public bool TakesLongIndexKeys => _catalog.FeatureLevel >= FeatureLevels.LongValues;
 
     /// <summary>How writes are packed now: as configured, once all silos can read that.</summary>
     public RaftStatePacking Packing
@@ -74,7 +74,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     /// <summary>Notes a grain's request. Returns a failed task if it would be rejected for overload; else null.</summary>
     public Task? RejectEarly(GrainId grainId, string stateName, bool isRead)
     {
-        Busy?.Note(new(providerName, grainId, stateName), isRead);
+        Busy?.Record(new(providerName, grainId, stateName), isRead);
         if (!isRead)
         {
             _followed?.OnWrite(grainId);
@@ -85,7 +85,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
             return null;
         }
 
-        var followed = _followed ??= new FollowedReads();
+        var followed = _followed ??= new ReadThenWriteEstimator();
         var kind =
             !isRead ? RequestKind.Write
             : followed.AreMost ? RequestKind.ReadBeforeWrite
@@ -110,14 +110,14 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         {
             var bytes = await location.Group.ReadAsync(query, options, cancellationToken);
             var answer = GrainAnswer.Decode(location.Group.Id, bytes);
-            if (answer.Verdict is GrainVerdict.Read)
+            if (answer.Result is GrainResult.Read)
             {
                 return answer.Record;
             }
 
             // The local replica may be behind a split.
             options = RaftReadOptions.Linearizable;
-            (location, wait) = await FollowAsync(location, answer.Verdict, wait, cancellationToken);
+            (location, wait) = await FollowAsync(location, answer.Result, wait, cancellationToken);
         }
     }
 
@@ -127,12 +127,12 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
             found is { Exists: true } ? GrainCommandKind.Write : GrainCommandKind.Clear,
             location,
             OperationIds.Next(found?.Operation.Serializer ?? default),
-            found is { } present ? Expectation.Exactly(present.Version) : Expectation.Absent,
+            found is { } present ? WritePrecondition.Exactly(present.Version) : WritePrecondition.Absent,
             found?.Checksum ?? 0,
             found?.Payload ?? default
         )
         {
-            KeepsTerms = TakesTerms,
+            KeepsIndexKeys = TakesIndexKeys,
         };
 
     /// <summary>Proposes a command to the group that owns its slot by now.</summary>
@@ -148,7 +148,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         {
             command = command with { Fence = Fences.Of(location) };
             var answer = await ProposeAsync(location, command.Encode(), cancellationToken);
-            if (answer.Verdict is not GrainVerdict.Fenced)
+            if (answer.Result is not GrainResult.Fenced)
             {
                 return answer;
             }
@@ -169,12 +169,12 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         {
             var bytes = await location.Group.ProposeAsync(command, cancellationToken);
             var answer = GrainAnswer.Decode(location.Group.Id, bytes);
-            if (answer.Verdict is not (GrainVerdict.NotOwned or GrainVerdict.Moved))
+            if (answer.Result is not (GrainResult.NotOwned or GrainResult.Moved))
             {
                 return answer;
             }
 
-            (location, wait) = await FollowAsync(location, answer.Verdict, wait, cancellationToken);
+            (location, wait) = await FollowAsync(location, answer.Result, wait, cancellationToken);
         }
     }
 
@@ -183,17 +183,17 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     /// state is unchanged.</exception>
     public async ValueTask<(StateLocation Location, SlotWait Wait)> FollowAsync(
         StateLocation location,
-        GrainVerdict refusal,
+        GrainResult refusal,
         SlotWait? wait,
         CancellationToken cancellationToken
     )
     {
-        if (refusal is GrainVerdict.Moved)
+        if (refusal is GrainResult.Moved)
         {
             throw MoveGate.Refusal(location.Group.Id);
         }
 
-        if (refusal is not GrainVerdict.NotOwned)
+        if (refusal is not GrainResult.NotOwned)
         {
             throw new RaftException(
                 $"Group {location.Group.Id} answered {refusal}. Do all silos run the same release, and is the group this "

@@ -7,6 +7,6 @@ internal static class OperationIds
 {
     /// <summary>An identity that no other operation has or will have.</summary>
     /// <param name="serializer">Which serializer wrote the operation's payload, if it has one.</param>
-    public static OperationId Next(SerializerMark serializer = default) =>
+    public static OperationId Next(SerializerId serializer = default) =>
         new(Platform.Current.Id, Platform.Current.NextSerial(), serializer);
 }

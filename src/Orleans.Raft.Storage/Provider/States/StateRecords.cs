@@ -23,7 +23,7 @@ internal sealed class StateRecords(GroupRouter router, StateSerializers serializ
             );
         }
 
-        if (FamilyNotes.IsNote(grainId))
+        if (FamilyMetadata.IsMetadata(grainId))
         {
             return null;
         }
@@ -35,13 +35,22 @@ internal sealed class StateRecords(GroupRouter router, StateSerializers serializ
             );
         }
 
-        var mark = plain.Serializer;
-        if (mark.IsNone)
+        var serializerId = plain.Serializer;
+        if (serializerId.IsNone)
         {
             var location = await router.LocateAsync(grainId, stateName, cancellationToken);
-            mark = (await serializers.OfUnmarkedAsync(location, plain.Bytes, options, cancellationToken)).Mark;
+            serializerId = (
+                await serializers.OfUnmarkedAsync(location, plain.Bytes, options, cancellationToken)
+            ).SerializerId;
         }
 
-        return new RaftStateRecord(grainId, stateName, mark, plain.Bytes, record.Version.ToString(), serializers);
+        return new RaftStateRecord(
+            grainId,
+            stateName,
+            serializerId,
+            plain.Bytes,
+            record.Version.ToString(),
+            serializers
+        );
     }
 }

@@ -13,10 +13,10 @@ using Orleans.Storage;
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>A serializer with its mark.</summary>
-internal sealed record StateSerializer(SerializerMark Mark, IGrainStorageSerializer Serializer)
+internal sealed record StateSerializer(SerializerId SerializerId, IGrainStorageSerializer Serializer)
 {
     public StateSerializer(IGrainStorageSerializer serializer)
-        : this(SerializerMark.Of(serializer), serializer) { }
+        : this(SerializerId.Of(serializer), serializer) { }
 
     /// <summary>What the provider's default serializer writes with; null for any other.</summary>
     public Serializer? Binary { get; init; }
@@ -33,12 +33,12 @@ internal sealed record StateSerializer(SerializerMark Mark, IGrainStorageSeriali
 /// follows from the options and, for the silo's serializer, from whether the provider already had states when that was
 /// chosen. The reader follows from the mark stored with the state.
 /// </summary>
-internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSerializers
+internal sealed partial class StateSerializers : IRecordSerializers, ISerializersById
 {
     private readonly string _provider;
     private readonly IServiceProvider _services;
     private readonly ILogger _logger;
-    private readonly FamilyNotes _notes;
+    private readonly FamilyMetadata _metadata;
     private readonly StateWrappers _wrappers;
     private readonly StateSerializer _own;
     private readonly StateSerializer? _silo;
@@ -46,7 +46,7 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
 
     // By group: which serializer wrote payloads without a mark. Read once.
     private readonly ConcurrentDictionary<RaftGroupId, StateSerializer> _unmarked = new();
-    private readonly ConcurrentDictionary<RaftGroupId, bool> _noting = new();
+    private readonly ConcurrentDictionary<RaftGroupId, bool> _recording = new();
     private volatile StateSerializer? _writer;
 
     public StateSerializers(
@@ -60,7 +60,7 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
         _provider = provider;
         _services = services;
         _logger = logger;
-        _notes = new FamilyNotes(router);
+        _metadata = new FamilyMetadata(router);
         _wrappers = new StateWrappers(services);
         _own = new StateSerializer(configured.Own)
         {
@@ -109,11 +109,11 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
     /// a payload that parses completely as an object of Orleans' binary serializer gets the binary mark, since it
     /// predates a change of the writer.
     /// </summary>
-    public SerializerMark MarkOf(StateSerializer writer, ReadOnlyMemory<byte> payload)
+    public SerializerId SerializerIdOf(StateSerializer writer, ReadOnlyMemory<byte> payload)
     {
-        if (writer.Mark == SerializerMark.Binary)
+        if (writer.SerializerId == SerializerId.Binary)
         {
-            return writer.Mark;
+            return writer.SerializerId;
         }
 
         try
@@ -123,13 +123,13 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
             var field = reader.ReadFieldHeader();
             reader.ConsumeUnknownField(field);
             return field is { FieldIdDelta: 0, WireType: WireType.TagDelimited } && reader.Position == payload.Length
-                ? SerializerMark.Binary
-                : writer.Mark;
+                ? SerializerId.Binary
+                : writer.SerializerId;
         }
         catch (Exception)
         {
             // Orleans' reader fails on the payload, so the binary serializer did not write it.
-            return writer.Mark;
+            return writer.SerializerId;
         }
     }
 
@@ -139,20 +139,20 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
         _wrappers
             .Find(_provider, record.GrainId.Type, record.StateName)
             ?.RequireReadableAs(typeof(T), record.GrainId, record.StateName);
-        return Of(record.Mark).Serializer.Deserialize<T>(new BinaryData(record.Payload));
+        return Of(record.SerializerId).Serializer.Deserialize<T>(new BinaryData(record.Payload));
     }
 
     /// <inheritdoc/>
-    public IGrainStorageSerializer SerializerOf(uint mark) => Of(new SerializerMark(mark)).Serializer;
+    public IGrainStorageSerializer SerializerOf(uint serializerId) => Of(new SerializerId(serializerId)).Serializer;
 
     /// <summary>The serializer that wrote a state.</summary>
     /// <exception cref="RaftException">It is not registered in this silo.</exception>
-    public StateSerializer Of(SerializerMark mark) =>
-        mark == _own.Mark ? _own
-        : mark == _silo?.Mark ? _silo
-        : Array.Find(_registered.Value, serializer => serializer.Mark == mark)
+    public StateSerializer Of(SerializerId serializerId) =>
+        serializerId == _own.SerializerId ? _own
+        : serializerId == _silo?.SerializerId ? _silo
+        : Array.Find(_registered.Value, serializer => serializer.SerializerId == serializerId)
             ?? throw new RaftException(
-                $"Raft grain storage '{_provider}': states were written by {mark}, which this silo does not have. Register "
+                $"Raft grain storage '{_provider}': states were written by {serializerId}, which this silo does not have. Register "
                     + $"it with the silo's services as {nameof(IGrainStorageSerializer)}, under any key; a class that was "
                     + $"renamed gets its former full name as [Alias]. Registered are "
                     + $"{string.Join(", ", _registered.Value.Select(Describe))}."
@@ -173,9 +173,9 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
 
         // Without a note the options decide, as they did when the state was written. MarkOf covers options that were
         // changed from the binary serializer together with the upgrade.
-        return await _notes.FindUnmarkedAsync(location, options, cancellationToken) is { } noted
-            ? _unmarked[location.Group.Id] = Of(noted)
-            : Of(MarkOf(_silo ?? _own, payload));
+        return await _metadata.FindUnmarkedAsync(location, options, cancellationToken) is { } recorded
+            ? _unmarked[location.Group.Id] = Of(recorded)
+            : Of(SerializerIdOf(_silo ?? _own, payload));
     }
 
     /// <summary>
@@ -184,33 +184,39 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
     /// </summary>
     public void Confirm(StateSerializer serializer, StateLocation location)
     {
-        if (!_unmarked.ContainsKey(location.Group.Id) && _noting.TryAdd(location.Group.Id, true))
+        if (!_unmarked.ContainsKey(location.Group.Id) && _recording.TryAdd(location.Group.Id, true))
         {
-            _ = NoteAsync(serializer, location);
+            _ = RecordAsync(serializer, location);
         }
     }
 
-    private async Task NoteAsync(StateSerializer serializer, StateLocation location)
+    private async Task RecordAsync(StateSerializer serializer, StateLocation location)
     {
         try
         {
-            await _notes.NoteUnmarkedAsync(location, serializer.Mark);
+            await _metadata.RecordUnmarkedAsync(location, serializer.SerializerId);
             _unmarked[location.Group.Id] = serializer;
         }
         catch (Exception exception)
         {
             // The group has no majority, or the silo is stopping. The next read of an unmarked state tries again.
             LogNotNoted(exception, location.Group.Id);
-            _noting.TryRemove(location.Group.Id, out _);
+            _recording.TryRemove(location.Group.Id, out _);
         }
     }
 
     private async Task<StateSerializer> AskAsync(CancellationToken cancellationToken)
     {
-        var writer = Of(await _notes.ChooseAsync(_silo!.Mark, payload => MarkOf(_silo, payload), cancellationToken));
+        var writer = Of(
+            await _metadata.ChooseAsync(
+                _silo!.SerializerId,
+                payload => SerializerIdOf(_silo, payload),
+                cancellationToken
+            )
+        );
         if (Interlocked.Exchange(ref _writer, writer) is null && writer != _silo)
         {
-            LogStays(_provider, SerializerMark.NameOf(writer.Serializer), SerializerMark.NameOf(_silo.Serializer));
+            LogStays(_provider, SerializerId.NameOf(writer.Serializer), SerializerId.NameOf(_silo.Serializer));
         }
 
         return writer;
@@ -227,9 +233,9 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
                     .Append(new OrleansGrainStorageSerializer(_services.GetRequiredService<Serializer>()))
                     .Select(serializer => new StateSerializer(serializer))
             )
-            .DistinctBy(serializer => (serializer.Mark, SerializerMark.NameOf(serializer.Serializer)))
+            .DistinctBy(serializer => (serializer.SerializerId, SerializerId.NameOf(serializer.Serializer)))
             .ToArray();
-        return all.GroupBy(serializer => serializer.Mark).FirstOrDefault(same => same.Count() > 1) is { } twins
+        return all.GroupBy(serializer => serializer.SerializerId).FirstOrDefault(same => same.Count() > 1) is { } twins
             ? throw new RaftException(
                 $"Raft grain storage '{_provider}': the serializers {string.Join(" and ", twins.Select(Describe))} have the "
                     + "same mark. Give the newer one an [Alias]."
@@ -238,7 +244,7 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
     }
 
     private static string Describe(StateSerializer serializer) =>
-        $"{SerializerMark.NameOf(serializer.Serializer)} ({serializer.Mark.Value:x5})";
+        $"{SerializerId.NameOf(serializer.Serializer)} ({serializer.SerializerId.Value:x5})";
 
     private static (BinaryData? Payload, ExceptionDispatchInfo? Failure) Draft<T>(StateSerializer serializer, T state)
     {

@@ -31,7 +31,7 @@ internal sealed class DeactivatingStorage(IGrainStorage inner, IGrainContextAcce
     /// <inheritdoc/>
     public ProviderSeams? Seams => (inner as IHasSeams)?.Seams;
 
-    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences() =>
         GetParticipants?.ReturnType.IsAssignableTo(typeof(IEnumerable<IGrainMigrationParticipant>)) is true
             ? []

@@ -25,7 +25,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
     }
 
     // A provider whose groups do not exist yet has no states.
-    private bool MayHideStates => !move.IsKnownEmpty && move.Note.Epoch == 0 && move.Family is not null;
+    private bool MayHideStates => !move.IsKnownEmpty && move.State.Epoch == 0 && move.Family is not null;
 
     /// <inheritdoc/>
     public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
@@ -91,7 +91,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
                     $"State {call.Id}: neither '{move.Other.Name}' nor '{move.Provider}' has served it within "
                         + $"{PauseLimit}. Nothing was done. "
                         + (
-                            move.Note.Epoch == 0
+                            move.State.Epoch == 0
                                 ? $"A Raft cluster has taken over the states of '{move.Other.Name}', and this silo knows "
                                     + "of no such move. If this cluster was restored from a backup that was taken after "
                                     + "the move had finished, remove MoveFrom. Otherwise run 'orleans-raft move back'."
@@ -104,7 +104,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
 
     private async Task<bool> TryAsync<T>(Call<T> call, CancellationToken cancellationToken)
     {
-        if (move.Note.Phase is RaftMovePhase.Moving or RaftMovePhase.InRaft)
+        if (move.State.Phase is RaftMovePhase.Moving or RaftMovePhase.InRaft)
         {
             if (!_isKnownCurrent)
             {
@@ -114,7 +114,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
 
             if (
                 call.Operation is Operation.Write
-                && (await move.Serializers.ChooseAsync(cancellationToken)).Mark != call.Snapshot?.Mark
+                && (await move.Serializers.ChooseAsync(cancellationToken)).SerializerId != call.Snapshot?.SerializerId
             )
             {
                 // It began during the switch, Raft would lose one of its members, or another serializer was chosen.
@@ -130,7 +130,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         var began = move.Time.GetTimestamp();
         try
         {
-            return move.Note.Phase is RaftMovePhase.InOther && await TryOtherAsync(call, cancellationToken);
+            return move.State.Phase is RaftMovePhase.InOther && await TryOtherAsync(call, cancellationToken);
         }
         catch (Exception exception) when (exception is not (InconsistentStateException or OperationCanceledException))
         {
@@ -150,7 +150,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
     // Null if the other storage takes the call at once, or would store more than these bytes have.
     private SerializedState? TakeSnapshot<T>(Call<T> call)
     {
-        var phase = move.Note.Phase;
+        var phase = move.State.Phase;
         var state = call.State.State;
         var writer = move.Serializers.LikelyWriter;
         if (
@@ -171,7 +171,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
                 || StateComparison
                     .FindChanged(state, writer.Serializer.Deserialize<T>(payload), move.Options.TransientMembers)
                     .Count == 0
-                ? new(writer.Mark, payload)
+                ? new(writer.SerializerId, payload)
                 : null;
         }
         catch (Exception)
@@ -184,12 +184,12 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
     // A member that had its default in all stored states has passed the rehearsal, and the way back would lose it.
     private void RequireWhole<T>(Call<T> call)
     {
-        if (call.Snapshot is not { } bytes || move.Note is not { Phase: RaftMovePhase.Moving, IsOutward: false })
+        if (call.Snapshot is not { } bytes || move.State is not { Phase: RaftMovePhase.Moving, IsOutward: false })
         {
             return;
         }
 
-        var writer = move.Serializers.Of(bytes.Mark);
+        var writer = move.Serializers.Of(bytes.SerializerId);
         var lost = FindLost(call.State.State, bytes.Payload);
         if (lost.Count > 0 && move.Other.Serializer is { } other)
         {
@@ -289,7 +289,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
     {
         var id = call.Id;
         var state = call.State;
-        var copies = Expectation.Parse(state.ETag).Operations;
+        var copies = WritePrecondition.Parse(state.ETag).Operations;
         state.ETag = MoveETags.WithoutCopies(state.ETag);
         try
         {
@@ -344,7 +344,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
 
         var passed = new GrainState<T>(
             call.Snapshot is { } bytes
-                ? move.Serializers.Of(bytes.Mark).Serializer.Deserialize<T>(bytes.Payload)!
+                ? move.Serializers.Of(bytes.SerializerId).Serializer.Deserialize<T>(bytes.Payload)!
                 : call.State.State!
         )
         {

@@ -3,13 +3,13 @@ using System.Buffers.Binary;
 namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
-/// The keys of <see cref="ChangeNotes"/>, which must never change. They begin with 0, so no listing or export meets them.
+/// The keys of <see cref="ChangeRecords"/>, which must never change. They begin with 0, so no listing or export meets them.
 /// A note's key is 0, 4, its round (4, big-endian) and the key of the changed row.
 /// </summary>
 internal static class ChangeKeys
 {
-    private const byte NoteTable = StoredTags.OwnRows.ChangeNote;
-    private const int NoteHeader = 2 + sizeof(uint);
+    private const byte ChangeRecordTable = StoredTags.OwnRows.ChangeRecord;
+    private const int RememberHeader = 2 + sizeof(uint);
 
     /// <summary>The row with the group's rounds. It sorts before the others.</summary>
     public static byte[] Rounds { get; } = [StoredTags.GroupRows.Own, StoredTags.OwnRows.ChangeRounds];
@@ -17,17 +17,17 @@ internal static class ChangeKeys
     /// <summary>The row with the key before which no note is left to be deleted.</summary>
     public static byte[] Swept { get; } = [StoredTags.GroupRows.Own, StoredTags.OwnRows.ChangesSwept];
 
-    public static byte[] NoteOf(uint round, ReadOnlySpan<byte> key)
+    public static byte[] ChangeRecordOf(uint round, ReadOnlySpan<byte> key)
     {
-        var note = new byte[NoteHeader + key.Length];
-        note[1] = NoteTable;
-        BinaryPrimitives.WriteUInt32BigEndian(note.AsSpan(2), round);
-        key.CopyTo(note.AsSpan(NoteHeader));
-        return note;
+        var changeRecord = new byte[RememberHeader + key.Length];
+        changeRecord[1] = ChangeRecordTable;
+        BinaryPrimitives.WriteUInt32BigEndian(changeRecord.AsSpan(2), round);
+        key.CopyTo(changeRecord.AsSpan(RememberHeader));
+        return changeRecord;
     }
 
     /// <summary>The key of the row that a note is about.</summary>
-    public static ReadOnlySpan<byte> RowOf(ReadOnlySpan<byte> note) => note[NoteHeader..];
+    public static ReadOnlySpan<byte> RowOf(ReadOnlySpan<byte> changeRecord) => changeRecord[RememberHeader..];
 
     /// <summary>A family's layout with these rows: a split moves each note with its row, and copies the rounds.</summary>
     public static IRowLayout AddTo(IRowLayout layout) => new Layout(layout);
@@ -35,7 +35,7 @@ internal static class ChangeKeys
     private sealed class Layout(IRowLayout family) : IRowLayout
     {
         public int SlotOf(ReadOnlySpan<byte> key) =>
-            key is [0, NoteTable, ..] ? family.SlotOf(RowOf(key))
+            key is [0, ChangeRecordTable, ..] ? family.SlotOf(RowOf(key))
             : key.SequenceEqual(Rounds) ? IRowLayout.Shared
             : family.SlotOf(key);
 

@@ -6,32 +6,32 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
-/// The rows that <see cref="ChangeNotes"/> name, as of a backup's mark. The notes of all rounds are merged, so the rows
+/// The rows that <see cref="ChangeRecords"/> name, as of a backup's mark. The notes of all rounds are merged, so the rows
 /// come in the order of their keys, and each once.
 /// </summary>
 internal static class ChangePages
 {
     // A page looks at about so many notes, in all rounds together.
-    private const int Notes = 1024;
-    private const int LeastNotesPerRound = 16;
+    private const int MaxChangeRecords = 1024;
+    private const int LeastChangeRecordsPerRound = 16;
 
     /// <summary>Reads all pages of a group, at least one.</summary>
     /// <exception cref="RaftException">The view is gone, or its notes are not complete.</exception>
     public static IAsyncEnumerable<ChangePage> ReadAsync(
-        MarkedGroup group,
+        BarrierView group,
         uint since,
         CancellationToken cancellationToken
     ) => ViewReader.ReadAsync(group, new Format(since), cancellationToken);
 
     /// <summary>The same for a family in which each row is a record.</summary>
-    public static IAsyncEnumerable<MarkedPage> ReadAsync(
-        MarkedGroup group,
+    public static IAsyncEnumerable<BarrierViewPage> ReadAsync(
+        BarrierView group,
         uint since,
         Func<Row, RaftStateRecord> recordOf,
         CancellationToken cancellationToken
     ) =>
         ReadAsync(group, since, cancellationToken)
-            .Select(page => new MarkedPage(
+            .Select(page => new BarrierViewPage(
                 [.. page.Rows.Select(row => RecordOf(row, recordOf))],
                 page.Index,
                 page.IsLast
@@ -101,17 +101,19 @@ internal static class ChangePages
     // If the notes of a round are cut off, the keys are known only up to the last one that was read there.
     private static (IEnumerable<byte[]> Keys, bool IsAll) NextKeys(QueryView view, ChangeQuery query, uint lastRound)
     {
-        var perRound = Math.Max(LeastNotesPerRound, Notes / (lastRound - query.Since + 1L));
+        var perRound = Math.Max(LeastChangeRecordsPerRound, MaxChangeRecords / (lastRound - query.Since + 1L));
         var keys = new SortedSet<byte[]>(KeyComparer.Instance);
         var bound = default(byte[]);
         byte[] from = query.After.IsEmpty ? [] : [.. query.After.Span, 0];
         for (var round = query.Since; round <= lastRound; round++)
         {
             var count = 0;
-            var end = bound is null ? ChangeKeys.NoteOf(round + 1, []) : ChangeKeys.NoteOf(round, bound);
-            view.Scan(ChangeKeys.NoteOf(round, from), end, note =>
+            var end = bound is null
+                ? ChangeKeys.ChangeRecordOf(round + 1, [])
+                : ChangeKeys.ChangeRecordOf(round, bound);
+            view.Scan(ChangeKeys.ChangeRecordOf(round, from), end, changeRecord =>
             {
-                var key = ChangeKeys.RowOf(note.Key).ToArray();
+                var key = ChangeKeys.RowOf(changeRecord.Key).ToArray();
                 keys.Add(key);
                 bound = ++count == perRound ? key : bound;
                 return count < perRound;

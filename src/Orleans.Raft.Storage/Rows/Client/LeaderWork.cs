@@ -64,7 +64,7 @@ internal sealed partial class LeaderWork(
             {
                 isChanged |=
                     RowCommand.TryDecode(bytes, out var command)
-                    && (await family.ProposeAsync(command, cancellationToken)).Verdict is RowVerdict.Done;
+                    && (await family.ProposeAsync(command, cancellationToken)).Result is RowResult.Done;
             }
 
             return isChanged;

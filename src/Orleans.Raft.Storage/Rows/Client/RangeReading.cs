@@ -43,15 +43,15 @@ internal static class RangeReading
     ) => ViewReader.ReadAsync(group, new Format(ranges, isExport), cancellationToken);
 
     /// <summary>All rows of a group at a backup's mark, in at least one page.</summary>
-    public static IAsyncEnumerable<RowAnswer> ReadPagesAsync(MarkedGroup group, CancellationToken cancellationToken) =>
+    public static IAsyncEnumerable<RowAnswer> ReadPagesAsync(BarrierView group, CancellationToken cancellationToken) =>
         ViewReader.ReadAsync(group, new Format([KeyRange.All], isExport: true), cancellationToken);
 
     /// <summary>Reads the answer to a query.</summary>
     /// <exception cref="RaftException">It is a refusal, or unreadable.</exception>
     public static RowAnswer Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes) =>
         !RowAnswer.TryDecode(bytes, out var answer) ? throw Unreadable(group, bytes)
-        : answer.Verdict is RowVerdict.NotOwned ? throw new SlotElsewhereException(group)
-        : answer.Verdict is RowVerdict.Done ? answer
+        : answer.Result is RowResult.NotOwned ? throw new SlotElsewhereException(group)
+        : answer.Result is RowResult.Done ? answer
         : throw Unreadable(group, bytes);
 
     private static RaftException Unreadable(RaftGroupId group, ReadOnlyMemory<byte> answer) =>

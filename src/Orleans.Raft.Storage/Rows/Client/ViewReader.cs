@@ -54,14 +54,14 @@ internal static class ViewReader
 
     /// <summary>Reads the view at a backup's mark, which the backup has opened on all replicas and closes itself.</summary>
     public static async IAsyncEnumerable<TPage> ReadAsync<TPage>(
-        MarkedGroup group,
+        BarrierView group,
         IViewFormat<TPage> format,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
         for (ViewPage<TPage> page = default; !page.IsLast; )
         {
-            var query = format.EncodeQuery(group.Mark, page.Next);
+            var query = format.EncodeQuery(group.BarrierId, page.Next);
             page = format.DecodePage(group.Id, await group.ReadAsync(query, cancellationToken));
             yield return page.Content;
         }

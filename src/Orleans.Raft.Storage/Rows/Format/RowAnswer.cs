@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>What became of a command or query.</summary>
-internal enum RowVerdict : byte
+internal enum RowResult : byte
 {
     /// <summary>It was done.</summary>
     Done = 1,
@@ -23,14 +23,14 @@ internal readonly record struct Row(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byt
 /// An answer. Format 1, little-endian: format byte, verdict byte, view (16), index (8), then of each row its key and
 /// its value (4 + n each).
 /// </summary>
-/// <param name="Verdict">What became of it.</param>
+/// <param name="Result">What became of it.</param>
 /// <param name="Rows">The page's rows in the order of their keys. For a command, none or one that has only a
 /// value.</param>
 /// <param name="View">The view from which the next page is read; empty on the last page.</param>
 /// <param name="Index">The log index as of which the view was taken; 0 or <see cref="More"/> if the page was
 /// read without a view.</param>
 internal readonly record struct RowAnswer(
-    RowVerdict Verdict,
+    RowResult Result,
     IReadOnlyList<Row> Rows,
     Guid View = default,
     long Index = 0
@@ -39,7 +39,7 @@ internal readonly record struct RowAnswer(
     /// <summary>The index of a live page that is not the last one.</summary>
     public const long More = -1;
 
-    private const byte Format = StoredTags.RowMessages.Row;
+    private const byte Format = StoredTags.RowMessageTags.Row;
 
     /// <summary>The value that a command has answered.</summary>
     public ReadOnlyMemory<byte> Value => Rows is [var only] ? only.Value : default;
@@ -48,10 +48,10 @@ internal readonly record struct RowAnswer(
     public bool IsLast => View == Guid.Empty;
 
     /// <summary>An answer without rows.</summary>
-    public static RowAnswer Of(RowVerdict verdict) => new(verdict, []);
+    public static RowAnswer Of(RowResult result) => new(result, []);
 
     /// <summary>An answer with a value.</summary>
-    public static RowAnswer Of(RowVerdict verdict, byte[] value) => new(verdict, [new Row(default, value)]);
+    public static RowAnswer Of(RowResult result, byte[] value) => new(result, [new Row(default, value)]);
 
     /// <summary>Encodes the answer.</summary>
     public byte[] Encode()
@@ -65,7 +65,7 @@ internal readonly record struct RowAnswer(
         var bytes = new byte[2 + 16 + sizeof(long) + size];
         var writer = new ByteWriter(bytes);
         writer.Byte(Format);
-        writer.Byte((byte)Verdict);
+        writer.Byte((byte)Result);
         writer.Guid(View);
         writer.UInt64(unchecked((ulong)Index));
         foreach (var (key, value) in Rows)
@@ -84,7 +84,7 @@ internal readonly record struct RowAnswer(
     {
         var reader = new ByteReader(bytes);
         var format = reader.Byte();
-        var verdict = (RowVerdict)reader.Byte();
+        var result = (RowResult)reader.Byte();
         var view = reader.Guid();
         var index = unchecked((long)reader.UInt64());
         var rows = new List<Row>();
@@ -93,7 +93,7 @@ internal readonly record struct RowAnswer(
             rows.Add(new(reader.Bytes(), reader.Bytes()));
         }
 
-        answer = new RowAnswer(verdict, rows, view, index);
+        answer = new RowAnswer(result, rows, view, index);
         return reader.IsAtEnd && format == Format;
     }
 }

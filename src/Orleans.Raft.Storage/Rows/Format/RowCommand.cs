@@ -17,7 +17,7 @@ internal readonly record struct RowCommand(
 )
 {
     /// <summary>The format that this code writes.</summary>
-    public const byte Format = StoredTags.RowMessages.Row;
+    public const byte Format = StoredTags.RowMessageTags.Row;
 
     /// <summary>The kind that writes a row of a backup (<see cref="RowBackupFamily"/>).</summary>
     public const byte Restore = StoredTags.RowCommands.Restore;

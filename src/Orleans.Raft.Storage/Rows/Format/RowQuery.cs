@@ -21,7 +21,7 @@ internal readonly record struct RowQuery(
 )
 {
     /// <summary>The format that this code writes.</summary>
-    public const byte Format = StoredTags.RowMessages.Row;
+    public const byte Format = StoredTags.RowMessageTags.Row;
 
     private const byte ExportFlag = 1;
     private const byte FactsFlag = 2;

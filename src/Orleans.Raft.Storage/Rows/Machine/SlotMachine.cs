@@ -16,7 +16,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
     private readonly bool _hasSlots = origin.SlotRule is not SlotRule.State;
 
     /// <inheritdoc/>
-    public StoredFacts Facts { get; } = new(origin);
+    public StoredGroupConstants Facts { get; } = new(origin);
 
     /// <inheritdoc/>
     public IRowLayout Layout => RowKeyLayout.Instance;
@@ -34,12 +34,12 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
             );
         }
 
-        return (isKnown ? Decide(rows, position, decoded) : RowAnswer.Of(RowVerdict.Malformed)).Encode();
+        return (isKnown ? Decide(rows, position, decoded) : RowAnswer.Of(RowResult.Malformed)).Encode();
     }
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Query(GenerationRows rows, ReadOnlyMemory<byte> query) =>
-        !RowQuery.TryDecode(query, out var decoded) ? RowAnswer.Of(RowVerdict.Malformed).Encode()
+        !RowQuery.TryDecode(query, out var decoded) ? RowAnswer.Of(RowResult.Malformed).Encode()
         : decoded.AreFactsWanted ? ReadFacts(rows).Encode()
         : decoded.IsWorkWanted ? FindWork(rows, decoded.After.Span).Encode()
         : Read(rows, decoded);
@@ -52,11 +52,11 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
             : null;
 
     /// <inheritdoc/>
-    public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
+    public QueryScope ReachOf(ReadOnlyMemory<byte> query) =>
         RowQuery.TryDecode(query, out var decoded)
         && (decoded.IsExport || !decoded.After.IsEmpty || decoded.View != Guid.Empty)
-            ? QueryReach.Page
-            : QueryReach.Ranges;
+            ? QueryScope.Page
+            : QueryScope.Ranges;
 
     private RowAnswer Decide(IScannedRows rows, CommandPosition position, in RowCommand command)
     {
@@ -65,13 +65,13 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
         {
             if (!RowKey.TryGetSlot(command.Key.Span, out var slot))
             {
-                return RowAnswer.Of(RowVerdict.Malformed);
+                return RowAnswer.Of(RowResult.Malformed);
             }
 
             var facts = Facts.Of(rows);
             if (!facts.Owns(slot))
             {
-                return RowAnswer.Of(RowVerdict.NotOwned);
+                return RowAnswer.Of(RowResult.NotOwned);
             }
 
             incarnation = facts.Incarnation;
@@ -86,7 +86,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
 
     // Release 0.1.0 asks for them after a refusal.
     private RowAnswer ReadFacts(GenerationRows rows) =>
-        _hasSlots ? RowAnswer.Of(RowVerdict.Done, Facts.Of(rows).Encode()) : RowAnswer.Of(RowVerdict.Malformed);
+        _hasSlots ? RowAnswer.Of(RowResult.Done, Facts.Of(rows).Encode()) : RowAnswer.Of(RowResult.Malformed);
 
     private RowAnswer FindWork(GenerationRows rows, ReadOnlySpan<byte> time)
     {
@@ -96,10 +96,10 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
             .FindWork(rows, now)
             .Where(one => !_hasSlots || (RowKey.TryGetSlot(one.Key.Span, out var slot) && facts.Owns(slot)))
             .Take(MaxWork);
-        return new RowAnswer(RowVerdict.Done, [.. commands.Select(static one => new Row(default, one.Encode()))]);
+        return new RowAnswer(RowResult.Done, [.. commands.Select(static one => new Row(default, one.Encode()))]);
     }
 
-    private static bool OwnsAll(GroupFacts facts, KeyRange[] ranges)
+    private static bool OwnsAll(GroupConstants facts, KeyRange[] ranges)
     {
         foreach (var range in ranges)
         {
@@ -128,7 +128,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
             var owned = new OwnedRows(this, rows);
             if (!MayRead(owned, query))
             {
-                return RowAnswer.Of(RowVerdict.NotOwned).Encode();
+                return RowAnswer.Of(RowResult.NotOwned).Encode();
             }
 
             var page = IsListing(query)
@@ -136,14 +136,14 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
                 : RowPage.Read(query, OwnedRows.ScanOf(rows), query.After.IsEmpty ? rows.Get : null);
             if (page.IsLast || query.IsLive)
             {
-                return Encode(new(RowVerdict.Done, page.Rows, Index: page.IsLast ? 0 : RowAnswer.More), owned, query);
+                return Encode(new(RowResult.Done, page.Rows, Index: page.IsLast ? 0 : RowAnswer.More), owned, query);
             }
         }
 
         if (query.Ranges.Length == 0)
         {
             rows.Views.Close(query.View);
-            return RowAnswer.Of(RowVerdict.Done).Encode();
+            return RowAnswer.Of(RowResult.Done).Encode();
         }
 
         return ReadView(rows, query);
@@ -158,7 +158,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
         var owned = new OwnedRows(this, view);
         if (!MayRead(owned, query))
         {
-            return RowAnswer.Of(RowVerdict.NotOwned).Encode();
+            return RowAnswer.Of(RowResult.NotOwned).Encode();
         }
 
         var next = scope.Complete(RowPage.Read(query, IsListing(query) ? owned.Scan : view.Scan, null));
@@ -169,7 +169,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
             rows.Views.Close(view.Id);
         }
 
-        return Encode(new(RowVerdict.Done, next.Rows, next.IsLast ? Guid.Empty : view.Id, view.Index), owned, query);
+        return Encode(new(RowResult.Done, next.Rows, next.IsLast ? Guid.Empty : view.Id, view.Index), owned, query);
     }
 
     // An export or a range of names gets the rows of whichever slots the group owns. Other queries name their slots.

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Rows;
 internal interface ISlotMachine : IScanningStateMachine, IViewingStateMachine, IKeyedStateMachine, ISharingStateMachine
 {
     /// <summary>The facts by which it refuses slots.</summary>
-    StoredFacts Facts { get; }
+    StoredGroupConstants Facts { get; }
 
     /// <summary>Where its rows belong.</summary>
     IRowLayout Layout { get; }

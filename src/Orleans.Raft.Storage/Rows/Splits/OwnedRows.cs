@@ -11,7 +11,7 @@ internal sealed class OwnedRows
 {
     private readonly RowPage.RowScan _scan;
     private readonly IRowLayout _layout;
-    private readonly GroupFacts _facts;
+    private readonly GroupConstants _facts;
     private readonly bool _isSplit;
 
     /// <summary>The rows of a query.</summary>
@@ -22,7 +22,7 @@ internal sealed class OwnedRows
     public OwnedRows(ISlotMachine machine, QueryView view)
         : this(machine, machine.Facts.Of(view), view.Scan) { }
 
-    private OwnedRows(ISlotMachine machine, GroupFacts facts, RowPage.RowScan scan)
+    private OwnedRows(ISlotMachine machine, GroupConstants facts, RowPage.RowScan scan)
     {
         _scan = scan;
         _layout = machine.Layout;
@@ -31,7 +31,7 @@ internal sealed class OwnedRows
     }
 
     /// <summary>The facts as of the same moment as the rows.</summary>
-    public GroupFacts Facts => _facts;
+    public GroupConstants Facts => _facts;
 
     /// <summary>Scans rows, whatever their slots.</summary>
     public static RowPage.RowScan ScanOf(IStateReader rows) =>

@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
 /// Lets a group take part in splits, whatever its family stores. It applies the commands of a <see cref="SplitDriver"/>,
-/// which explains the steps, and passes all others on, through the group's <see cref="ChangeNotes"/>. Rows keep their content, so ETags stay valid.
+/// which explains the steps, and passes all others on, through the group's <see cref="ChangeRecords"/>. Rows keep their content, so ETags stay valid.
 /// </summary>
 /// <param name="origin">The group.</param>
 /// <param name="machine">The family's own state machine.</param>
@@ -21,7 +21,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
 {
     private static readonly byte[] ProgressKey = [StoredTags.GroupRows.Own, StoredTags.OwnRows.SplitProgress];
 
-    private readonly ChangeNotes _changes = new(machine);
+    private readonly ChangeRecords _changes = new(machine);
     private readonly IRowLayout _layout = ChangeKeys.AddTo(machine.Layout);
 
     // The progress as of the commands so far. Queries read it from the rows.
@@ -33,8 +33,8 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         var progress = ProgressOf(rows);
         if (!SplitCodec.IsMessage(command))
         {
-            var noted = progress.Stage is SplitStage.Sending ? new NotingRows(rows, _layout, progress) : rows;
-            return _changes.Apply(noted, position, command);
+            var changed = progress.Stage is SplitStage.Sending ? new RecordingRows(rows, _layout, progress) : rows;
+            return _changes.Apply(changed, position, command);
         }
 
         _changes.Reload();
@@ -121,12 +121,12 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     public bool IsSteady(ReadOnlySpan<byte> key) => machine.IsSteady(key);
 
     /// <inheritdoc/>
-    public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
-        query.IsEmpty ? QueryReach.Nothing
-        : ChangeCodec.IsMessage(query) ? QueryReach.Page
+    public QueryScope ReachOf(ReadOnlyMemory<byte> query) =>
+        query.IsEmpty ? QueryScope.Nothing
+        : ChangeCodec.IsMessage(query) ? QueryScope.Page
         : !SplitCodec.IsMessage(query) ? machine.ReachOf(query)
-        : query.Length == SplitCodec.Status.Length ? QueryReach.Ranges
-        : QueryReach.Page;
+        : query.Length == SplitCodec.Status.Length ? QueryScope.Ranges
+        : QueryScope.Page;
 
     /// <inheritdoc/>
     public byte[] RowOfQuery(ReadOnlyMemory<byte> query) => machine.RowOfQuery(query);
@@ -136,7 +136,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
 
     private static ulong TokenOf(SplitProgress progress) => XxHash64.HashToUInt64(progress.ToByteArray());
 
-    private static SplitAnswer AnswerOf(SplitProgress progress, GroupFacts facts) =>
+    private static SplitAnswer AnswerOf(SplitProgress progress, GroupConstants facts) =>
         new()
         {
             Progress = progress,
@@ -219,12 +219,12 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     }
 
     // Slots never return to a group that has given them up, so this is safe whatever the page has.
-    private void Reclaim(IScannedRows rows, GroupFacts facts, SplitPage page)
+    private void Reclaim(IScannedRows rows, GroupConstants facts, SplitPage page)
     {
         foreach (var row in page.Rows)
         {
             if (
-                SplitPages.IsNote(row.Key.Span)
+                SplitPages.IsChangeRecord(row.Key.Span)
                 || (_layout.SlotOf(row.Key.Span) is var slot and >= 0 && !facts.Owns((ushort)slot))
             )
             {
@@ -323,9 +323,10 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         : new SplitProgress { Stage = SplitStage.Receiving };
 
     /// <summary>Rows that note each change in the slots that are being copied.</summary>
-    private sealed class NotingRows(IScannedRows rows, IRowLayout layout, SplitProgress progress) : WatchedRows(rows)
+    private sealed class RecordingRows(IScannedRows rows, IRowLayout layout, SplitProgress progress)
+        : ChangeTrackingRows(rows)
     {
-        protected override byte[]? NoteOf(ReadOnlySpan<byte> key) =>
-            SplitPages.IsCopied(layout.SlotOf(key), progress) ? SplitPages.NoteOf(progress.Round, key) : null;
+        protected override byte[]? ChangeRecordOf(ReadOnlySpan<byte> key) =>
+            SplitPages.IsCopied(layout.SlotOf(key), progress) ? SplitPages.ChangeRecordOf(progress.Round, key) : null;
     }
 }

@@ -16,8 +16,8 @@ namespace Orleans.Raft.Storage.Rows;
 /// <param name="pageBytes">The size of a page, which has one row at least.</param>
 internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pageBytes)
 {
-    private const byte NotePrefix = StoredTags.GroupRows.SplitNote;
-    private const int NoteHeader = 1 + sizeof(uint);
+    private const byte ChangeRecordPrefix = StoredTags.GroupRows.SplitChangeRecord;
+    private const int RememberHeader = 1 + sizeof(uint);
 
     // What a row takes in a page beside its key and value.
     private const int RowOverhead = 16;
@@ -26,24 +26,24 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
     private const int LookFactor = 8;
 
     private static readonly byte[] FirstRow = ChangeKeys.Rounds;
-    private static readonly byte[] FirstNote = [NotePrefix];
+    private static readonly byte[] FirstChangeRecord = [ChangeRecordPrefix];
 
     private readonly SplitPage _page = new();
     private long _taken;
     private long _seen;
 
     /// <summary>The key of the note that a row has changed in a round.</summary>
-    public static byte[] NoteOf(uint round, ReadOnlySpan<byte> key)
+    public static byte[] ChangeRecordOf(uint round, ReadOnlySpan<byte> key)
     {
-        var note = new byte[NoteHeader + key.Length];
-        note[0] = NotePrefix;
-        BinaryPrimitives.WriteUInt32BigEndian(note.AsSpan(1), round);
-        key.CopyTo(note.AsSpan(NoteHeader));
-        return note;
+        var changeRecord = new byte[RememberHeader + key.Length];
+        changeRecord[0] = ChangeRecordPrefix;
+        BinaryPrimitives.WriteUInt32BigEndian(changeRecord.AsSpan(1), round);
+        key.CopyTo(changeRecord.AsSpan(RememberHeader));
+        return changeRecord;
     }
 
     /// <summary>Whether a row is a note.</summary>
-    public static bool IsNote(ReadOnlySpan<byte> key) => key is [NotePrefix, ..];
+    public static bool IsChangeRecord(ReadOnlySpan<byte> key) => key is [ChangeRecordPrefix, ..];
 
     /// <summary>Whether the target of a split gets a row that has this slot.</summary>
     public static bool IsCopied(int slot, SplitProgress progress) =>
@@ -52,22 +52,22 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
     /// <summary>The source's page that begins at a cursor.</summary>
     public SplitPage ReadRows(SplitProgress progress, ByteString from)
     {
-        if (!IsNote(from.Span))
+        if (!IsChangeRecord(from.Span))
         {
             Scan(SlotRange.Of(progress.First, progress.Last), from, (row, slot) =>
                 TryAdd(row, IsCopied(slot, progress) ? CopyOf(row.Key, row.Value) : null)
             );
-            return EndAt(FirstNote);
+            return EndAt(FirstChangeRecord);
         }
 
         var isSealed = progress.Stage is SplitStage.Sealed;
-        var end = NoteOf(isSealed ? uint.MaxValue : progress.Round, []);
+        var end = ChangeRecordOf(isSealed ? uint.MaxValue : progress.Round, []);
         if (from.Span.SequenceCompareTo(end) < 0)
         {
-            OwnedRows.ScanOf(rows)(from.Memory, end, note =>
+            OwnedRows.ScanOf(rows)(from.Memory, end, changeRecord =>
                 TryAdd(
-                    note,
-                    note.Key[NoteHeader..] is var key && IsCopied(layout.SlotOf(key), progress)
+                    changeRecord,
+                    changeRecord.Key[RememberHeader..] is var key && IsCopied(layout.SlotOf(key), progress)
                         ? CopyOf(key, rows.Get(key))
                         : null
                 )
@@ -82,13 +82,13 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
     /// <summary>The keys of the rows of some slots, and then of the notes, from a cursor on.</summary>
     public SplitPage ReadLeftovers(SlotRange slots, ByteString from)
     {
-        if (!IsNote(from.Span))
+        if (!IsChangeRecord(from.Span))
         {
             Scan(slots, from, (row, slot) => TryAdd(row, slots.Contains(slot) ? KeyOf(row) : null));
-            return EndAt(FirstNote);
+            return EndAt(FirstChangeRecord);
         }
 
-        OwnedRows.ScanOf(rows)(from.Memory, default, note => TryAdd(note, KeyOf(note)));
+        OwnedRows.ScanOf(rows)(from.Memory, default, changeRecord => TryAdd(changeRecord, KeyOf(changeRecord)));
         _page.IsLast = _page.Next.IsEmpty;
         return _page;
     }
@@ -101,7 +101,7 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
             OwnedRows.ScanOf(rows),
             layout,
             slots,
-            new KeyRange(from.IsEmpty ? FirstRow : from.Memory, FirstNote),
+            new KeyRange(from.IsEmpty ? FirstRow : from.Memory, FirstChangeRecord),
             wantsMore
         );
 

@@ -62,7 +62,7 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
         var due = await FindDueAsync(stopping);
         var steps = new List<CatalogStep>();
         var deadline = Deadline.After(PictureLife, settings.Time);
-        while (!deadline.HasPassed && !steps.Exists(static step => step is CatalogStep.Note))
+        while (!deadline.HasPassed && !steps.Exists(static step => step is CatalogStep.RecordEvent))
         {
             while (MayAudit && due.Find(AreSilosFree) is { } next)
             {
@@ -96,7 +96,7 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
     {
         if (
             found is [CatalogStep.SetAudit { Audit: var audit }]
-            && AuditVerdicts.Agree(audit, group.Audit)
+            && AuditRules.Agree(audit, group.Audit)
             && audit.NextReplica == group.Audit!.NextReplica
         )
         {
@@ -117,7 +117,7 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
             || silo.Catalog.Current is not { FeatureLevel: >= FeatureLevels.Audits } known
             || !FindDue(known).Any()
             || await silo.Survey.ObserveAsync(stopping) is not var (catalog, seen)
-            || new ClusterPicture(catalog, seen) is not { Settings.Mode: not AutopilotMode.Off } picture
+            || new ObservedCluster(catalog, seen) is not { Settings.Mode: not AutopilotMode.Off } picture
         )
         {
             return [];
@@ -125,7 +125,7 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
 
         _mode = picture.Settings.Mode!.Value;
         var groups = picture.Groups.ToDictionary(static group => group.Id);
-        return [.. FindDue(catalog).Select(id => groups[id]).Where(AuditVerdicts.IsReady)];
+        return [.. FindDue(catalog).Select(id => groups[id]).Where(AuditRules.IsReady)];
     }
 
     private IEnumerable<RaftGroupId> FindDue(Catalog catalog)
@@ -133,7 +133,7 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
         var now = settings.Clock.Now;
         var interval = Interval;
         var retry = interval < LongestRetry ? interval : LongestRetry;
-        return AuditVerdicts
+        return AuditRules
             .FindDue(
                 catalog with
                 {
@@ -158,19 +158,19 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
         var round = new DigestRound(settings, silo.Peers, group);
         var mode = _mode;
         var digests = await round.RunAsync([], stopping);
-        if (AuditVerdicts.Judge(group, digests, settings.Time.GetUtcNow(), mode) is not { } found)
+        if (AuditRules.Judge(group, digests, settings.Time.GetUtcNow(), mode) is not { } found)
         {
             return [];
         }
 
-        if (!AuditVerdicts.IsNews(group, found))
+        if (!AuditRules.IsNews(group, found))
         {
             return [new CatalogStep.SetAudit(found)];
         }
 
         var differing = RowDigest.FindDifferences([.. digests.Select(static one => one.Digest)]);
         digests = await round.RunAsync([.. differing.Take(MaxListed)], stopping);
-        if (!AuditVerdicts.Agree(found, AuditVerdicts.Judge(group, digests, found.Time, mode)))
+        if (!AuditRules.Agree(found, AuditRules.Judge(group, digests, found.Time, mode)))
         {
             return [];
         }
@@ -179,17 +179,17 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
         var concerned = digests.Where(one => isDispute || found.Damaged.Contains(one.Id)).ToArray();
         var files = await Task.WhenAll(concerned.Select(one => SaveEvidenceAsync(one.Placed, found, digests)));
         var reason = $"{group.Id}: {found.Detail}. Evidence: {string.Join("; ", files)}";
-        var noted = new PlanEvent(isDispute ? StepKind.Dispute : StepKind.Damage, reason)
+        var recorded = new PlanEvent(isDispute ? StepKind.Dispute : StepKind.Damage, reason)
         {
             Time = found.Time,
             Silo = concerned is [var only] ? only.Placed.Silo : "",
         };
-        return [new CatalogStep.SetAudit(found), new CatalogStep.Note(noted)];
+        return [new CatalogStep.SetAudit(found), new CatalogStep.RecordEvent(recorded)];
     }
 
     private async Task<string> SaveEvidenceAsync(PlacedReplica replica, GroupAudit found, ReplicaDigest[] digests)
     {
-        var request = new PeerRequest { Evidence = Evidence.Describe(found, digests) };
+        var request = new PeerRequest { Evidence = DamageReportWriter.Describe(found, digests) };
         var answer = await silo.Peers.AskAsync(replica.Silo, request, settings.RequestTimeout);
         return answer?.Outcome is { } saved
             ? $"{saved.Reason} on {replica.Silo}"
@@ -212,7 +212,7 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
             && await silo.Control.TryProposeAsync(new CatalogChange(null, [.. steps]), stopping) is (true, null)
         )
         {
-            foreach (var note in steps.OfType<CatalogStep.Note>())
+            foreach (var note in steps.OfType<CatalogStep.RecordEvent>())
             {
                 LogFinding(settings.Logger, settings.Silo, note.Event.Reason);
             }

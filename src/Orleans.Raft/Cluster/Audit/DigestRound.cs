@@ -34,11 +34,11 @@ internal sealed class DigestRound(RaftSiloSettings settings, PeerClient peers, P
         var begun = await BeginAsync(id, DigestRequest.Types.Step.Now, listed);
         if (begun.Any(one => one.Digest.Applied == 0 || one.Digest.Applied != begun[0].Digest.Applied))
         {
-            id = StateMarks.NewExpectedMark();
-            begun = await BeginAsync(id, DigestRequest.Types.Step.AtMark, listed);
-            var mark = new GroupMark { Group = group.Id.ToString(), Mark = id.ToBytes() };
-            var outcome = await peers.ActAsync(group.Leader!.Name, new PeerRequest { Mark = mark });
-            if (outcome.Verdict is not GroupOutcome.Types.Verdict.Accepted)
+            id = ChecksumEntries.NewExpectedId();
+            begun = await BeginAsync(id, DigestRequest.Types.Step.AtChecksumEntry, listed);
+            var entry = new ChecksumEntryRequest { Group = group.Id.ToString(), ChecksumId = id.ToBytes() };
+            var outcome = await peers.ActAsync(group.Leader!.Name, new PeerRequest { ProposeChecksum = entry });
+            if (outcome.Result is not GroupOutcome.Types.Result.Accepted)
             {
                 return [];
             }

@@ -37,7 +37,7 @@ internal sealed class RenewalCheck(RaftSiloSettings settings, IClusterMembers me
         TimeSpan? scrubbedWithin = null
     )
     {
-        var picture = new ClusterPicture(catalog, seen);
+        var picture = new ObservedCluster(catalog, seen);
         var own = Array.Find(picture.Silos, one => one.Name == silo);
         var groups = Array.FindAll(picture.Groups, group => group.IsControl || (own is not null && group.IsOn(own)));
         var needing = groups
@@ -52,7 +52,7 @@ internal sealed class RenewalCheck(RaftSiloSettings settings, IClusterMembers me
         }
 
         return new(
-            $"without this silo, {Words.List(needing.Select(static group => group.Id))} would have no "
+            $"without this silo, {MessageText.List(needing.Select(static group => group.Id))} would have no "
                 + "majority of working replicas that agree",
             IsLasting: needing.Any(group => group.Replicas.Count(one => one.Silo != own) <= group.Staying.Length / 2)
         );
@@ -100,7 +100,7 @@ internal sealed class RenewalCheck(RaftSiloSettings settings, IClusterMembers me
             if (obstacle is not null && obstacle.Reason != logged)
             {
                 logged = obstacle.Reason;
-                DirectoryWatch.LogKept(settings.Logger, settings.Silo, logged);
+                DataDirectoryMonitor.LogKept(settings.Logger, settings.Silo, logged);
             }
 
             if (obstacle is null or { IsLasting: true } || !await deadline.TryPauseAsync(Pause, cancellationToken))

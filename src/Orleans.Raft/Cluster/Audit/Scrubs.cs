@@ -32,11 +32,10 @@ internal sealed class Scrubs(RaftSiloSettings settings, ILogStore log, Pacer pac
         var placement = settings.Placement();
         lock (_gate)
         {
-            var due =
-                _beganAt + placement.AuditInterval ?? _openedAt + AuditVerdicts.FirstDelay(placement.AuditInterval);
+            var due = _beganAt + placement.AuditInterval ?? _openedAt + AuditRules.FirstDelay(placement.AuditInterval);
             if (Running.IsCompleted && placement.Mode is not AutopilotMode.Off && settings.Clock.Now >= due)
             {
-                Begin_NeedsGate(speed: 1);
+                Begin_Locked(speed: 1);
             }
         }
     }
@@ -51,7 +50,7 @@ internal sealed class Scrubs(RaftSiloSettings settings, ILogStore log, Pacer pac
             var isCovered = now - (Running.IsCompleted ? _cleanAt : _beganAt) < within;
             if (within > TimeSpan.Zero && !isCovered && Damage is null && settings.Files is not null)
             {
-                Begin_NeedsGate(Hurry);
+                Begin_Locked(Hurry);
             }
 
             if (Damage is null && now - _cleanAt is { } age)
@@ -61,7 +60,7 @@ internal sealed class Scrubs(RaftSiloSettings settings, ILogStore log, Pacer pac
         }
     }
 
-    private void Begin_NeedsGate(int speed)
+    private void Begin_Locked(int speed)
     {
         var earlier = Running;
         var began = settings.Clock.Now;

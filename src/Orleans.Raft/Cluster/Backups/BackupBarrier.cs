@@ -3,10 +3,10 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>A moment at which all groups of a backup have a view.</summary>
-/// <param name="Mark">The id of the views.</param>
+/// <param name="BarrierId">The id of the views.</param>
 /// <param name="Time">When it was, by the clock of the silo that takes the backup.</param>
 /// <param name="Indexes">The index of the mark in each group's log, by name/index.</param>
-internal sealed record BackupMoment(Guid Mark, DateTimeOffset Time, IReadOnlyDictionary<string, long> Indexes);
+internal sealed record BarrierResult(Guid BarrierId, DateTimeOffset Time, IReadOnlyDictionary<string, long> Indexes);
 
 /// <summary>
 /// Gets views of many groups as of one moment, without stopping the cluster and without trusting clocks
@@ -30,21 +30,21 @@ internal sealed class BackupBarrier(PeerClient peers, Func<IEnumerable<string>> 
     private static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(15);
 
     /// <summary>Makes one attempt. Returns the moment, or why there is none.</summary>
-    public async Task<(BackupMoment? Moment, string? Failure)> TryAsync(
+    public async Task<(BarrierResult? Moment, string? Failure)> TryAsync(
         IReadOnlyCollection<RaftGroupId> groups,
         TimeSpan maxHold
     )
     {
-        var mark = Platform.Current.NewGuid();
-        var (leading, leaderless) = await PrepareAsync(mark, groups);
+        var barrierId = Platform.Current.NewGuid();
+        var (leading, leaderless) = await PrepareAsync(barrierId, groups);
         var failure = leaderless.Count > 0 ? $"no leader has answered for {Describe(leaderless)}" : null;
-        failure ??= await HoldAsync(mark, leading, maxHold);
+        failure ??= await HoldAsync(barrierId, leading, maxHold);
         if (failure is null)
         {
             var now = time.GetUtcNow();
             var answers = await AskAsync(
                 leading,
-                mark,
+                barrierId,
                 new() { Step = BarrierRequest.Types.Step.Release },
                 ReleaseTimeout
             );
@@ -57,13 +57,13 @@ internal sealed class BackupBarrier(PeerClient peers, Func<IEnumerable<string>> 
             string[] unmarked = [.. groups.Select(static id => id.ToString()).Where(id => !indexes.ContainsKey(id))];
             if (unmarked.Length == 0)
             {
-                return (new BackupMoment(mark, now, indexes), null);
+                return (new BarrierResult(barrierId, now, indexes), null);
             }
 
             failure = FailureOf(answers) ?? $"the leader has changed or is stalled in {Describe(unmarked)}";
         }
 
-        Keep(mark, []);
+        Keep(barrierId, []);
         return (null, failure);
     }
 
@@ -71,26 +71,26 @@ internal sealed class BackupBarrier(PeerClient peers, Func<IEnumerable<string>> 
     /// Renews the views of some groups on all silos, and closes the others. It does not wait: a view that is not
     /// renewed closes itself, and its group is then read from another replica.
     /// </summary>
-    public void Keep(Guid mark, IEnumerable<RaftGroupId> groups)
+    public void Keep(Guid barrierId, IEnumerable<RaftGroupId> groups)
     {
         var request = new BarrierRequest
         {
             Step = BarrierRequest.Types.Step.Keep,
             Groups = { groups.Select(static id => id.ToString()) },
         };
-        _ = AskAsync(silos(), mark, request, PeerClient.Timeout);
+        _ = AskAsync(silos(), barrierId, request, PeerClient.Timeout);
     }
 
     // Returns as soon as each group has a leader, so that a silo that has just died delays nothing.
     private async Task<(List<string> Leading, HashSet<string> Leaderless)> PrepareAsync(
-        Guid mark,
+        Guid barrierId,
         IReadOnlyCollection<RaftGroupId> groups
     )
     {
         var request = new BarrierRequest
         {
             Step = BarrierRequest.Types.Step.Prepare,
-            Mark = mark.ToBytes(),
+            BarrierId = barrierId.ToBytes(),
             Families = { groups.Select(static id => id.Name).Distinct() },
         };
         var leading = new List<string>();
@@ -114,11 +114,11 @@ internal sealed class BackupBarrier(PeerClient peers, Func<IEnumerable<string>> 
         return ([.. leading.OrderBy(silo => silo == own)], leaderless);
     }
 
-    private async Task<string?> HoldAsync(Guid mark, List<string> leading, TimeSpan maxHold)
+    private async Task<string?> HoldAsync(Guid barrierId, List<string> leading, TimeSpan maxHold)
     {
         var request = new BarrierRequest { Step = BarrierRequest.Types.Step.Hold, LimitTicks = maxHold.Ticks };
         var began = time.GetTimestamp();
-        var failure = FailureOf(await AskAsync(leading, mark, request, maxHold + PeerClient.Timeout));
+        var failure = FailureOf(await AskAsync(leading, barrierId, request, maxHold + PeerClient.Timeout));
 
         // Some holds have ended by then, and the marks of the other silos would be appended in vain.
         var took = time.GetElapsedTime(began);
@@ -130,12 +130,12 @@ internal sealed class BackupBarrier(PeerClient peers, Func<IEnumerable<string>> 
 
     private Task<(string Silo, PeerAnswer? Answer)[]> AskAsync(
         IEnumerable<string> some,
-        Guid mark,
+        Guid barrierId,
         BarrierRequest request,
         TimeSpan timeout
     )
     {
-        request.Mark = mark.ToBytes();
+        request.BarrierId = barrierId.ToBytes();
         return Task.WhenAll(some.Select(silo => AskAsync(silo, request, timeout)));
     }
 

@@ -36,19 +36,19 @@ internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry gr
 
     private Task<BarrierAnswer> TakeAsync(BarrierRequest request)
     {
-        var mark = request.Mark.ToIdentity();
+        var barrierId = request.BarrierId.ToIdentity();
         return request.Step switch
         {
-            BarrierRequest.Types.Step.Prepare => PrepareAsync(mark, [.. request.Families]),
-            BarrierRequest.Types.Step.Hold => Task.FromResult(Hold(mark, TimeSpan.FromTicks(request.LimitTicks))),
-            BarrierRequest.Types.Step.Release => ReleaseAsync(mark),
-            BarrierRequest.Types.Step.Keep => Task.Run(() => Keep(mark, [.. request.Groups])),
+            BarrierRequest.Types.Step.Prepare => PrepareAsync(barrierId, [.. request.Families]),
+            BarrierRequest.Types.Step.Hold => Task.FromResult(Hold(barrierId, TimeSpan.FromTicks(request.LimitTicks))),
+            BarrierRequest.Types.Step.Release => ReleaseAsync(barrierId),
+            BarrierRequest.Types.Step.Keep => Task.Run(() => Keep(barrierId, [.. request.Groups])),
         };
     }
 
-    private async Task<BarrierAnswer> PrepareAsync(Guid mark, HashSet<string> families)
+    private async Task<BarrierAnswer> PrepareAsync(Guid barrierId, HashSet<string> families)
     {
-        var hold = new WriteHold(mark, settings.Clock);
+        var hold = new ProposalPause(barrierId, settings.Clock);
         Replica[] leaders = [.. groups.Replicas.Where(one => one.IsLeader && families.Contains(one.Group.Name))];
         Task<bool>[] joins;
         lock (_gate)
@@ -68,11 +68,11 @@ internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry gr
         );
     }
 
-    private BarrierAnswer Hold(Guid mark, TimeSpan limit)
+    private BarrierAnswer Hold(Guid barrierId, TimeSpan limit)
     {
         lock (_gate)
         {
-            if (_attempt is not { } attempt || attempt.Hold.Mark != mark || !attempt.Hold.TryBegin(limit))
+            if (_attempt is not { } attempt || attempt.Hold.BarrierId != barrierId || !attempt.Hold.TryBegin(limit))
             {
                 throw settings.Errors.Refused("it has restarted, or takes part in another backup");
             }
@@ -82,29 +82,29 @@ internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry gr
         }
     }
 
-    private async Task<BarrierAnswer> ReleaseAsync(Guid mark)
+    private async Task<BarrierAnswer> ReleaseAsync(Guid barrierId)
     {
-        (Replica Leader, Task<long> Index)[] marks;
+        (Replica Leader, Task<long> Index)[] barriers;
         lock (_gate)
         {
-            marks =
-                _attempt is { } attempt && attempt.Hold.Mark == mark && attempt.Hold.TryRelease()
+            barriers =
+                _attempt is { } attempt && attempt.Hold.BarrierId == barrierId && attempt.Hold.TryRelease()
                     ? End(attempt.Hold)
                     : throw settings.Errors.Refused("its leaders had stopped holding writes when the release arrived");
         }
 
         var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
-        var applied = new Task<long>[marks.Length];
-        for (var i = 0; i < marks.Length; i++)
+        var applied = new Task<long>[barriers.Length];
+        for (var i = 0; i < barriers.Length; i++)
         {
             // One loop polls for all leaders, and their views are asked for side by side.
-            var (leader, appended) = marks[i];
+            var (leader, appended) = barriers[i];
             var index = await AwaitAppliedAsync(leader, appended, deadline).ConfigureAwait(false);
-            applied[i] = index == 0 ? Task.FromResult(0L) : ConfirmViewAsync(leader, mark, index);
+            applied[i] = index == 0 ? Task.FromResult(0L) : ConfirmViewAsync(leader, barrierId, index);
         }
 
         var indexes = await Task.WhenAll(applied).ConfigureAwait(false);
-        return AnswerOf([.. marks.Select(static one => one.Leader)], indexes);
+        return AnswerOf([.. barriers.Select(static one => one.Leader)], indexes);
     }
 
     // The index of the mark once an entry is applied there; 0 if there is none.
@@ -125,32 +125,32 @@ internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry gr
     }
 
     // 0 if another leader has replaced the mark, or the replica does not answer.
-    private async Task<long> ConfirmViewAsync(Replica leader, Guid mark, long index)
+    private async Task<long> ConfirmViewAsync(Replica leader, Guid barrierId, long index)
     {
-        var hasView = leader.HasViewAsync(mark);
+        var hasView = leader.HasViewAsync(barrierId);
         await hasView
             .CompletesWithinAsync(settings.RequestTimeout, settings.Time, CancellationToken.None)
             .ConfigureAwait(false);
         return hasView is { IsCompletedSuccessfully: true, Result: true } ? index : 0;
     }
 
-    private BarrierAnswer Keep(Guid mark, HashSet<string> needed)
+    private BarrierAnswer Keep(Guid barrierId, HashSet<string> needed)
     {
         lock (_gate)
         {
-            End(_attempt?.Hold.Mark == mark ? _attempt.Hold : null);
+            End(_attempt?.Hold.BarrierId == barrierId ? _attempt.Hold : null);
         }
 
         foreach (var replica in groups.Replicas)
         {
-            replica.KeepView(mark, needed.Contains(replica.Group.ToString()));
+            replica.KeepView(barrierId, needed.Contains(replica.Group.ToString()));
         }
 
         return new BarrierAnswer();
     }
 
     // Lets the leaders go on, if the hold is still the current one.
-    private (Replica Leader, Task<long> Index)[] End(WriteHold? hold)
+    private (Replica Leader, Task<long> Index)[] End(ProposalPause? hold)
     {
         lock (_gate)
         {
@@ -177,5 +177,5 @@ internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry gr
         return answer;
     }
 
-    private sealed record Attempt(WriteHold Hold, Replica[] Leaders, ITimer Timer);
+    private sealed record Attempt(ProposalPause Hold, Replica[] Leaders, ITimer Timer);
 }

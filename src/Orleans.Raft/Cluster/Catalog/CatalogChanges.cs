@@ -45,10 +45,10 @@ internal static class CatalogChanges
         {
             case CatalogStep.Declare declare:
                 return TryUpdate(ref catalog, declare.Silo, silo =>
-                    silo.Process == declare.Process ? silo with { Claim = declare.Claim } : silo
+                    silo.Process == declare.Process ? silo with { HolderSetting = declare.HolderSetting } : silo
                 );
-            case CatalogStep.SetBackupNotes set:
-                catalog = catalog with { BackupNotes = set.Notes };
+            case CatalogStep.SetBackupMetadata set:
+                catalog = catalog with { BackupMetadata = set.Metadata };
                 return null;
             case CatalogStep.Create create:
                 return TryCreate(ref catalog, create.Family);
@@ -110,8 +110,8 @@ internal static class CatalogChanges
                 return TryUpdate(ref catalog, pin.Group, placement => placement with { IsPinned = pin.IsPinned });
             case CatalogStep.Keep keep:
                 return TryKeep(ref catalog, keep);
-            case CatalogStep.Note note:
-                catalog = catalog with { Events = [.. catalog.Events.TakeLast(PlanEvent.Kept - 1), note.Event] };
+            case CatalogStep.RecordEvent eventStep:
+                catalog = catalog with { Events = [.. catalog.Events.TakeLast(PlanEvent.Kept - 1), eventStep.Event] };
                 return null;
             case CatalogStep.Drop drop:
                 catalog = CatalogDrops.With(catalog, drop.Family);

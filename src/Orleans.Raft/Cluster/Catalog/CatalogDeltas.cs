@@ -23,15 +23,15 @@ namespace Orleans.Raft.Cluster;
 internal sealed class CatalogDeltas
 {
     private readonly Lock _gate = new();
-    private readonly Notes<GroupPlacement> _placements = new(MetaCodec.Encode);
-    private readonly Notes<GroupAudit> _audits = new(MetaCodec.Encode);
+    private readonly VersionTable<GroupPlacement> _placements = new(MetaCodec.Encode);
+    private readonly VersionTable<GroupAudit> _audits = new(MetaCodec.Encode);
 
     /// <summary>The delta for a silo that has <paramref name="knownVersion"/>, and the checksum.</summary>
     public (Catalog Delta, ByteString Checksum) Make(Catalog catalog, long knownVersion)
     {
         lock (_gate)
         {
-            var checksum = Note(catalog);
+            var checksum = Record(catalog);
             var delta = catalog with
             {
                 Placements = _placements.After(knownVersion),
@@ -51,28 +51,28 @@ internal sealed class CatalogDeltas
         };
         lock (_gate)
         {
-            return Note(whole) == checksum ? whole : null;
+            return Record(whole) == checksum ? whole : null;
         }
     }
 
     // Returns the checksum, which does not depend on the catalogs that were noted before.
-    private ByteString Note(Catalog catalog)
+    private ByteString Record(Catalog catalog)
     {
         Span<byte> checksum = stackalloc byte[32];
-        BinaryPrimitives.WriteUInt128LittleEndian(checksum, _placements.Note(catalog.Placements, catalog.Version));
-        BinaryPrimitives.WriteUInt128LittleEndian(checksum[16..], _audits.Note(catalog.Audits, catalog.Version));
+        BinaryPrimitives.WriteUInt128LittleEndian(checksum, _placements.Record(catalog.Placements, catalog.Version));
+        BinaryPrimitives.WriteUInt128LittleEndian(checksum[16..], _audits.Record(catalog.Audits, catalog.Version));
         return ByteString.CopyFrom(checksum);
     }
 
-    private sealed class Notes<TValue>(Func<TValue, byte[]> encode)
+    private sealed class VersionTable<TValue>(Func<TValue, byte[]> encode)
         where TValue : class
     {
-        private readonly Dictionary<RaftGroupId, (TValue Value, UInt128 Hash, long Since)> _notes = [];
+        private readonly Dictionary<RaftGroupId, (TValue Value, UInt128 Hash, long Since)> _versions = [];
         private ImmutableDictionary<RaftGroupId, TValue> _values = ImmutableDictionary<RaftGroupId, TValue>.Empty;
         private UInt128 _sum;
 
         // Returns the sum of the values' hashes. Only new values are encoded.
-        public UInt128 Note(ImmutableDictionary<RaftGroupId, TValue> values, long version)
+        public UInt128 Record(ImmutableDictionary<RaftGroupId, TValue> values, long version)
         {
             if (ReferenceEquals(values, _values))
             {
@@ -82,14 +82,14 @@ internal sealed class CatalogDeltas
             var sum = UInt128.Zero;
             foreach (var (group, value) in values)
             {
-                ref var note = ref CollectionsMarshal.GetValueRefOrAddDefault(_notes, group, out _);
-                if (!ReferenceEquals(note.Value, value))
+                ref var tracked = ref CollectionsMarshal.GetValueRefOrAddDefault(_versions, group, out _);
+                if (!ReferenceEquals(tracked.Value, value))
                 {
                     var hash = BinaryPrimitives.ReadUInt128LittleEndian(SHA256.HashData(encode(value)));
-                    note = (value, hash, hash == note.Hash ? note.Since : version);
+                    tracked = (value, hash, hash == tracked.Hash ? tracked.Since : version);
                 }
 
-                sum = unchecked(sum + note.Hash);
+                sum = unchecked(sum + tracked.Hash);
             }
 
             _values = values;
@@ -98,8 +98,8 @@ internal sealed class CatalogDeltas
         }
 
         public ImmutableDictionary<RaftGroupId, TValue> After(long version) =>
-            _notes
-                .Where(note => note.Value.Since > version && _values.ContainsKey(note.Key))
-                .ToImmutableDictionary(static note => note.Key, static note => note.Value.Value);
+            _versions
+                .Where(tracked => tracked.Value.Since > version && _values.ContainsKey(tracked.Key))
+                .ToImmutableDictionary(static tracked => tracked.Key, static tracked => tracked.Value.Value);
     }
 }

@@ -22,12 +22,12 @@ internal static class CatalogDrops
         };
 
     /// <summary>The notes with one more, unless they have it or a later one of its name.</summary>
-    public static ImmutableArray<DroppedFamily> With(ImmutableArray<DroppedFamily> notes, DroppedFamily drop) =>
-        Has(notes, drop) ? notes : notes.RemoveAll(earlier => earlier.Name == drop.Name).Add(drop);
+    public static ImmutableArray<DroppedFamily> With(ImmutableArray<DroppedFamily> drops, DroppedFamily drop) =>
+        Has(drops, drop) ? drops : drops.RemoveAll(earlier => earlier.Name == drop.Name).Add(drop);
 
     /// <summary>Whether the notes have a drop, or a later one of its name.</summary>
-    public static bool Has(ImmutableArray<DroppedFamily> notes, DroppedFamily drop) =>
-        notes.Any(note => note.Name == drop.Name && note.Incarnation >= drop.Incarnation);
+    public static bool Has(ImmutableArray<DroppedFamily> drops, DroppedFamily drop) =>
+        drops.Any(knownDrop => knownDrop.Name == drop.Name && knownDrop.Incarnation >= drop.Incarnation);
 
     /// <summary>The catalog without some families; the same object if it has none of them.</summary>
     public static Catalog Without(Catalog catalog, Func<CatalogFamily, bool> isLeftOut)
@@ -72,14 +72,14 @@ internal static class CatalogDrops
     {
         var users = answers.Where(static one => one.Value is { IsRegistered: true }).Select(static one => one.Key);
         var silent = HoldersOf(catalog, family)
-            .Where(silo => answers.GetValueOrDefault(silo) is not { IsNoted: true })
+            .Where(silo => answers.GetValueOrDefault(silo) is not { IsRecorded: true })
             .Union(answers.Where(static one => one.Value is null).Select(static one => one.Key));
         return catalog.FeatureLevel < FeatureLevels.Drops
                 ? "Groups can be dropped only when the upgrade of Orleans.Raft is finished. See 'orleans-raft status'"
             : users.Order(StringComparer.Ordinal).ToArray() is [_, ..] registering
-                ? $"{family.Name} is still registered on {Words.List(registering)}. First deploy a release without it"
+                ? $"{family.Name} is still registered on {MessageText.List(registering)}. First deploy a release without it"
             : silent.Order(StringComparer.Ordinal).ToArray() is [_, ..] unknown
-                ? $"It is unknown whether {family.Name} is registered on {Words.List(unknown)}. Start the silos that "
+                ? $"It is unknown whether {family.Name} is registered on {MessageText.List(unknown)}. Start the silos that "
                     + "are down, or remove them"
             : null;
     }

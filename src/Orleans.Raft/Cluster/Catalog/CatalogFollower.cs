@@ -13,7 +13,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="catalog">What is decided.</param>
 /// <param name="introduction">Introduces the silo's store.</param>
 /// <param name="restored">Replaces the replicas of a restored directory.</param>
-/// <param name="marks">Saves what the silo has seen of other silos' logs.</param>
+/// <param name="highWaterMarks">Saves what the silo has seen of other silos' logs.</param>
 /// <param name="keeper">Makes and erases replicas.</param>
 /// <param name="skipper">Passes over commands.</param>
 /// <param name="upkeep">Keeps the catalog's list of silos current; null where the silos are fixed.</param>
@@ -24,12 +24,12 @@ internal sealed partial class CatalogFollower(
     RaftSiloSettings settings,
     SiloRecord record,
     CatalogView catalog,
-    StoreIntroduction introduction,
+    StoreRegistration introduction,
     RestoredDirectory restored,
-    MarkKeeper marks,
+    HighWaterMarkKeeper highWaterMarks,
     ReplicaKeeper keeper,
     CommandSkipper skipper,
-    CatalogUpkeep? upkeep,
+    CatalogMaintenance? upkeep,
     FamilyCreator creator,
     SiloSplits? splits,
     SiloProgress progress
@@ -54,8 +54,8 @@ internal sealed partial class CatalogFollower(
 
     private async Task RunOnceAsync(CancellationToken stopping)
     {
-        await restored.NoteAsync();
-        await marks.SaveAsync();
+        await restored.RecordAsync();
+        await highWaterMarks.SaveAsync();
 
         // A silo without a replica of the control group fetches the catalog in every round. A silo with a replica
         // fetches it in every fifth round, since the replica may have been removed without learning of it.

@@ -81,7 +81,7 @@ internal sealed partial class CommandSkipper(
         }
 
         // A noted request that the catalog lacks was withdrawn, unless the catalog is older than the request.
-        var notes = group
+        var recordedSkips = group
             .Skipped.Select(note =>
                 note.IsDecided
                     ? note
@@ -91,13 +91,13 @@ internal sealed partial class CommandSkipper(
             .OfType<SkippedCommand>()
             .ToImmutableArray();
         if (
-            notes.Length != group.Skipped.Length
-            || notes.Count(note => note.IsDecided) != group.Skipped.Count(note => note.IsDecided)
+            recordedSkips.Length != group.Skipped.Length
+            || recordedSkips.Count(note => note.IsDecided) != group.Skipped.Count(note => note.IsDecided)
             || replica.HasWithdrawnPromise(known)
         )
         {
-            group.Skipped = notes;
-            await keeper.NoteMembersAsync(group, known.PlacementOf(id)!);
+            group.Skipped = recordedSkips;
+            await keeper.RecordMembersAsync(group, known.PlacementOf(id)!);
             await RestartAsync(group, replica, cancellationToken);
         }
     }
@@ -110,12 +110,12 @@ internal sealed partial class CommandSkipper(
         CancellationToken cancellationToken
     )
     {
-        var isNoted = group.Skipped.Any(request.IsSameRequest);
+        var isRecorded = group.Skipped.Any(request.IsSameRequest);
         bool isPromised;
         try
         {
             isPromised =
-                isNoted
+                isRecorded
                 || await replica.PromiseAsync(request).WaitAsync(PeerClient.Timeout, settings.Time, cancellationToken);
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
@@ -125,10 +125,10 @@ internal sealed partial class CommandSkipper(
             return;
         }
 
-        if (isPromised && !isNoted)
+        if (isPromised && !isRecorded)
         {
             group.Skipped = group.Skipped.Add(request);
-            await keeper.NoteMembersAsync(group, known.PlacementOf(request.Group)!);
+            await keeper.RecordMembersAsync(group, known.PlacementOf(request.Group)!);
         }
 
         MetaCommand command = isPromised

@@ -33,7 +33,7 @@ internal sealed class FamilyDrops(
 )
 {
     // A silo that has just started writes its note when it first follows the catalog.
-    private static readonly TimeSpan NoteLimit = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan RecordLimit = TimeSpan.FromSeconds(10);
 
     /// <summary>Changes nothing. Throws if the family can't be dropped.</summary>
     public async Task<DropPlan> PlanAsync(string name, CancellationToken cancellationToken) =>
@@ -65,15 +65,15 @@ internal sealed class FamilyDrops(
     {
         var family = catalog.FamilyOf(name)
             ?? throw Refused(
-                $"There are no groups {name}. The cluster has {Words.List(catalog.Families.Select(static one => one.Name))}"
+                $"There are no groups {name}. The cluster has {MessageText.List(catalog.Families.Select(static one => one.Name))}"
             );
         var running = (members.Others ?? []).Where(silo => !members.IsGone(silo)).Append(settings.Silo);
         var holders = CatalogDrops.HoldersOf(catalog, family);
-        var deadline = Deadline.After(NoteLimit, settings.Time);
+        var deadline = Deadline.After(RecordLimit, settings.Time);
         var answers = await AskAsync(running.Distinct(), name);
         while (
-            holders.Any(silo => answers.GetValueOrDefault(silo) is { IsRegistered: false, IsNoted: false })
-            && await deadline.TryPauseAsync(NoteLimit / 50, cancellationToken)
+            holders.Any(silo => answers.GetValueOrDefault(silo) is { IsRegistered: false, IsRecorded: false })
+            && await deadline.TryPauseAsync(RecordLimit / 50, cancellationToken)
         )
         {
             answers = await AskAsync(running.Distinct(), name);

@@ -47,8 +47,11 @@ internal sealed partial class MetaMachine
             return $"it is not decided yet whether {other} is passed over";
         }
 
-        var noted = new SkippedCommand(request.Group, request.Index, request.Offset) { RequestIndex = position.Index };
-        Change(_catalog with { Version = position.Index, Skipped = _catalog.Skipped.Add(noted) });
+        var recorded = new SkippedCommand(request.Group, request.Index, request.Offset)
+        {
+            RequestIndex = position.Index,
+        };
+        Change(_catalog with { Version = position.Index, Skipped = _catalog.Skipped.Add(recorded) });
         return null;
     }
 

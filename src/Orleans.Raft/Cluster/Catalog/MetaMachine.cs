@@ -160,7 +160,7 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
         var place = _catalog.PlaceOf(silo.Silo);
         if (place < 0)
         {
-            var added = _catalog.Silos.Add(silo with { Replica = default, Claim = default, IsAdded = false });
+            var added = _catalog.Silos.Add(silo with { Replica = default, HolderSetting = default, IsAdded = false });
             Change(Raised(_catalog with { Version = position.Index, Silos = added }));
             return null;
         }

@@ -24,7 +24,7 @@ internal sealed partial class ReplicaKeeper
             }
 
             var placement = known.PlacementOf(replica.Group)!;
-            var isMarked = audit.Marks(replica.Id, placement);
+            var isMarked = audit.ShowsDamage(replica.Id, placement);
 
             // Just after a start the catalog may be older than the mark.
             if (isMarked != (group.Damaged == replica.Id) && (isMarked || isSettled) && IsFollowed(placement))
@@ -34,7 +34,7 @@ internal sealed partial class ReplicaKeeper
                 DistrustIfDamaged(replica);
 
                 // After a restart the replica runs before the silo has a catalog.
-                await NoteMembersAsync(group, placement);
+                await RecordMembersAsync(group, placement);
                 var (level, state) = isMarked
                     ? (LogLevel.Error, $"{Replica.QuarantineReason}. It serves no request, and is to be rebuilt")
                     : (LogLevel.Information, "no longer counts as damaged");

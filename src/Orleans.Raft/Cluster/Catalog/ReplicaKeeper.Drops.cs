@@ -12,18 +12,20 @@ internal sealed partial class ReplicaKeeper
     public async Task<PeerAnswer> DescribeAsync(string name)
     {
         var logs = _idle.Where(one => one.Key.Name == name).Select(static one => one.Value).ToArray();
-        var noted = record.Genesis is null ? null : record.Value;
+        var recorded = record.Genesis is null ? null : record.Value;
         var answer = new FamilyAnswer
         {
             IsRegistered = settings.Families.ContainsKey(name),
-            IsNoted = noted?.Unregistered.Contains(name) is true,
-            Erased = _dropping == name ? 0 : noted?.Dropped.FirstOrDefault(one => one.Name == name)?.Incarnation ?? 0,
+            IsRecorded = recorded?.Unregistered.Contains(name) is true,
+            Erased =
+                _dropping == name ? 0 : recorded?.Dropped.FirstOrDefault(one => one.Name == name)?.Incarnation ?? 0,
         };
 
         // Measuring may wait for the disk.
         answer.Bytes = await Task.Run(() =>
             logs.Sum(log =>
-                ((log.Reader as ISizedLog)?.Bytes ?? 0) + ((states as ISizedStates)?.MeasureRows(log.Generation) ?? 0)
+                ((log.Reader as ISizedLog)?.Bytes ?? 0)
+                + ((states as ISizedStateStore)?.MeasureRows(log.Generation) ?? 0)
             )
         );
         return new() { Family = answer };
@@ -55,15 +57,15 @@ internal sealed partial class ReplicaKeeper
         // A drop that was planned before this silo's introduction is outdated by it.
         var isCurrent = known.BindingOf(settings.Silo)?.Process == settings.Process && open.Count == 0;
         var dropped = record.Value.Dropped;
-        var noted = record.Value.Unregistered;
+        var recorded = record.Value.Unregistered;
         var live = CatalogDrops.Without(known, family =>
             dropped.Any(drop => drop.Covers(family)) || open.Contains(family.Name) || _outlived.Contains(family.Name)
         );
-        var unregistered = noted
+        var unregistered = recorded
             .Where(name => !isCurrent || !settings.Families.ContainsKey(name))
             .Union(live.Families.Select(static one => one.Name).Where(name => !settings.Families.ContainsKey(name)))
             .ToImmutableArray();
-        if (!unregistered.SequenceEqual(noted))
+        if (!unregistered.SequenceEqual(recorded))
         {
             await record.WriteAsync(record.Value with { Unregistered = unregistered });
         }
@@ -97,7 +99,7 @@ internal sealed partial class ReplicaKeeper
         }
 
         // After a crash, the next start deletes these rows as orphans.
-        _heldBack.RemoveAll(stored => drop.Covers(stored.Note.Family));
+        _heldBack.RemoveAll(stored => drop.Covers(stored.Record.Family));
         await DeleteRowsAsync(generations.Contains);
         _dropping = null;
         if (generations.Count > 0)
@@ -114,7 +116,7 @@ internal sealed partial class ReplicaKeeper
         var batch = new WriteBatch();
         var generations = new HashSet<long>();
         var value = record.Value with { Dropped = CatalogDrops.With(record.Value.Dropped, drop) };
-        var later = finder.Created.Concat(_heldBack.Select(static stored => stored.Note.Family));
+        var later = finder.Created.Concat(_heldBack.Select(static stored => stored.Record.Family));
         if (!later.Any(family => family.Name == drop.Name && !drop.Covers(family)))
         {
             foreach (var id in store.Groups.Where(id => id.Name == drop.Name).ToArray())
@@ -171,5 +173,5 @@ internal sealed partial class ReplicaKeeper
     )]
     private partial void LogDropped(string silo, int count, string family);
 
-    private sealed record StoredGroup(RaftGroupId Id, GroupLog Log, GroupRecord Note);
+    private sealed record StoredGroup(RaftGroupId Id, GroupLog Log, GroupRecord Record);
 }

@@ -84,10 +84,16 @@ internal sealed partial class ReplicaKeeper
 
         await ending;
         var log = await store.OpenAsync(placement.Group, cancellationToken);
-        var note = MetaCodec.ReadGroupRecord(log.Metadata);
-        var survivor = new SurvivingGroup(placement.Group, log, former.Id, states.GetApplied(log.Generation), note);
+        var groupRecord = MetaCodec.ReadGroupRecord(log.Metadata);
+        var survivor = new SurvivingGroup(
+            placement.Group,
+            log,
+            former.Id,
+            states.GetApplied(log.Generation),
+            groupRecord
+        );
         var last = survivor.Last;
-        group.Skipped = note.Skipped.RemoveAll(skipped => skipped.Index > last.Index);
+        group.Skipped = groupRecord.Skipped.RemoveAll(skipped => skipped.Index > last.Index);
 
         // One write, so that a crash leaves the recovery either done or to be done.
         var batch = new WriteBatch();
@@ -96,7 +102,7 @@ internal sealed partial class ReplicaKeeper
         batch.SetMetadata(
             log,
             MetaCodec.Encode(
-                note with
+                groupRecord with
                 {
                     Members = placement.Replicas,
                     Skipped = group.Skipped,

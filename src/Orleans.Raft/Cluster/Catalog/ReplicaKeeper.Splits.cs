@@ -51,7 +51,7 @@ internal sealed partial class ReplicaKeeper
             return;
         }
 
-        await NoteSplitAsync(known, new(id.Name, family.OriginOf(id.Index)!.Source));
+        await RecordSplitAsync(known, new(id.Name, family.OriginOf(id.Index)!.Source));
         var first = new WriteBatch();
         var placement = known.PlacementOf(id)!;
         var log = await store.OpenAsync(id, cancellationToken);
@@ -64,7 +64,7 @@ internal sealed partial class ReplicaKeeper
     }
 
     // The source's record gets the split, too, since the new group's replica may move away.
-    private async Task NoteSplitAsync(Catalog known, RaftGroupId source)
+    private async Task RecordSplitAsync(Catalog known, RaftGroupId source)
     {
         if (known.Placements.ContainsKey(source))
         {
@@ -73,21 +73,21 @@ internal sealed partial class ReplicaKeeper
         }
         else if (groups.TryFind(source, out var group))
         {
-            await NoteMembersAsync(group, known.PlacementOf(source)!);
+            await RecordMembersAsync(group, known.PlacementOf(source)!);
         }
     }
 
     // A split that began after BackingStorageName was removed could never end, and would keep it from being set again.
-    private void NoteIfBacked(FamilySplitting? splitting, GroupLog log)
+    private void RecordIfBacked(FamilySplitting? splitting, GroupLog log)
     {
         try
         {
             if (
                 splitting is { Refusal: null }
-                && states.Get(log.Generation, StateKeys.OfLocal(WholeNote.Key)) is not null
+                && states.Get(log.Generation, StateKeys.OfLocal(CompletenessRow.Key)) is not null
             )
             {
-                splitting.NoteBacked();
+                splitting.RecordBacked();
             }
         }
         catch (IOException exception)

@@ -133,7 +133,7 @@ internal sealed partial class ReplicaKeeper(
             if (!_erasing.ContainsKey(id))
             {
                 await MakePlacedAsync(known, group, placement, cancellationToken);
-                await NoteMembersAsync(group, placement);
+                await RecordMembersAsync(group, placement);
                 _followed[id] = placement;
             }
         }
@@ -146,7 +146,7 @@ internal sealed partial class ReplicaKeeper(
     /// Notes where a group's replicas are, and its skipped commands: after a restart the silo must find the others
     /// before it has a catalog.
     /// </summary>
-    public async Task NoteMembersAsync(GroupRuntime group, GroupPlacement placement)
+    public async Task RecordMembersAsync(GroupRuntime group, GroupPlacement placement)
     {
         if (placement.Group == CatalogGroups.MetaId)
         {
@@ -155,13 +155,13 @@ internal sealed partial class ReplicaKeeper(
         else if (group is { Log: { } log, Replica: { } replica } && finder.TryGet(placement.Group.Name, out var family))
         {
             var batch = new WriteBatch();
-            var note = new GroupRecord(family, replica.Id, placement.Replicas)
+            var groupRecord = new GroupRecord(family, replica.Id, placement.Replicas)
             {
                 Skipped = group.Skipped,
                 RecoveredAt = RecoveredAt(group),
                 Damaged = group.Damaged,
             };
-            batch.SetMetadata(log, MetaCodec.Encode(note));
+            batch.SetMetadata(log, MetaCodec.Encode(groupRecord));
             await store.WriteAsync(batch);
         }
     }
@@ -188,7 +188,7 @@ internal sealed partial class ReplicaKeeper(
             return;
         }
 
-        NoteIfBacked(family.Splitting, log);
+        RecordIfBacked(family.Splitting, log);
         var machine = family.Create(
             new GroupOrigin(id, created.Groups, record.Value.Genesis.Origin, created.Incarnation)
             {
@@ -226,19 +226,19 @@ internal sealed partial class ReplicaKeeper(
     private void Open(List<StoredGroup> stored, bool isLate)
     {
         // First, because any of the records may be the one that knows the latest splits.
-        stored.ForEach(one => finder.Add(one.Note.Family));
-        foreach (var (id, log, note) in stored)
+        stored.ForEach(one => finder.Add(one.Record.Family));
+        foreach (var (id, log, groupRecord) in stored)
         {
             var descriptor = CatalogGroups.Describe(
                 id,
-                Math.Max(note.Family.Incarnation, note.RecoveredAt),
-                note.Members
+                Math.Max(groupRecord.Family.Incarnation, groupRecord.RecoveredAt),
+                groupRecord.Members
             );
             var group = factory.NewGroup(descriptor);
-            group.Skipped = note.Skipped;
-            group.Damaged = note.Damaged;
-            StartReplica(group, log, note.Replica);
-            if (isLate && (progress.Refusal is not null || progress.Void.Contains(id, note.Replica)))
+            group.Skipped = groupRecord.Skipped;
+            group.Damaged = groupRecord.Damaged;
+            StartReplica(group, log, groupRecord.Replica);
+            if (isLate && (progress.Refusal is not null || progress.Void.Contains(id, groupRecord.Replica)))
             {
                 // The silo has already stopped its other replicas for this reason.
                 group.Replica?.PostFault(progress.Refusal ?? $"Replica {id} on {settings.Silo} is a restored copy.");
@@ -435,12 +435,12 @@ internal sealed partial class ReplicaKeeper(
     {
         var first = CatalogGroups.Group(family, placement.Group.Index).Members;
         batch.SetConfState(log, ConfState.Of(first.Select(member => member.Replica)));
-        var note = new GroupRecord(family, replica, placement.Replicas)
+        var groupRecord = new GroupRecord(family, replica, placement.Replicas)
         {
             Skipped = known.SkippedBy(placement.Group),
             RecoveredAt = placement.RecoveredAt,
         };
-        batch.SetMetadata(log, MetaCodec.Encode(note));
+        batch.SetMetadata(log, MetaCodec.Encode(groupRecord));
     }
 
     // A leaving replica counts, too: only a leader can remove it, electing that leader may need its vote, and no

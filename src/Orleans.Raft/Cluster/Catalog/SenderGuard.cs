@@ -73,5 +73,5 @@ internal static class SenderGuard
         incarnation.StoreId == binding.Store
         && incarnation.OpenCounter > binding.OpenCounter
         && introduced < binding.OpenCounter
-        && binding.FeatureLevel >= FeatureLevels.NotedIntroductions;
+        && binding.FeatureLevel >= FeatureLevels.RecordedIntroductions;
 }

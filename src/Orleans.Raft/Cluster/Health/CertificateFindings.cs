@@ -17,7 +17,8 @@ internal static class CertificateFindings
                 .GroupBy(static one => (one.Own.Subject, one.Own.Expires, one.Own.IsExpired))
         )
         {
-            var subject = $"The certificate '{same.Key.Subject}' of {Words.List(same.Select(static one => one.Silo))}";
+            var subject =
+                $"The certificate '{same.Key.Subject}' of {MessageText.List(same.Select(static one => one.Silo))}";
             var time = $"{DateTimeOffset.FromUnixTimeSeconds(same.Key.Expires):u}";
             yield return same.Key.IsExpired
                 ? Finding.Degraded(
@@ -33,7 +34,7 @@ internal static class CertificateFindings
         )
         {
             yield return Finding.Degraded(
-                $"The changed TLS files of {Words.List(same)} are not used, and a restart with them would fail: {same.Key}",
+                $"The changed TLS files of {MessageText.List(same)} are not used, and a restart with them would fail: {same.Key}",
                 Remedies.CertificateFiles()
             );
         }
@@ -41,8 +42,8 @@ internal static class CertificateFindings
         foreach (var same in FindDistrust(all).GroupBy(static one => one.Rejected, static one => one.Silo))
         {
             yield return Finding.Degraded(
-                $"The authority of the certificate of {same.Key} is not trusted by {Words.List(same)}, so new connections between them fail.",
-                Remedies.AuthorityMissing(Words.List(same))
+                $"The authority of the certificate of {same.Key} is not trusted by {MessageText.List(same)}, so new connections between them fail.",
+                Remedies.AuthorityMissing(MessageText.List(same))
             );
         }
     }
@@ -59,7 +60,7 @@ internal static class CertificateFindings
         var expired = all.Where(one => one.Own.IsExpired && one.Silo != silo).Select(static one => one.Silo).ToArray();
         if (expired is not [])
         {
-            yield return $"the certificate of {Words.List(expired)} has expired, so it could not join again. Renew that first";
+            yield return $"the certificate of {MessageText.List(expired)} has expired, so it could not join again. Renew that first";
         }
 
         foreach (var (other, rejected) in FindDistrust(all).Where(one => one.Silo != silo).Take(1))
@@ -88,6 +89,6 @@ internal static class CertificateFindings
             from authority in issued
                 .Where(other => !trusted.Contains(other.Own.Authority) && !trusted.Overlaps(other.Own.Intermediates))
                 .GroupBy(static other => other.Own.Authority, static other => other.Silo)
-            select (one.Silo, Words.List(authority));
+            select (one.Silo, MessageText.List(authority));
     }
 }

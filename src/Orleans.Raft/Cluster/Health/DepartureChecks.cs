@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Asks the cluster for what <see cref="Departures"/> decides by. Nothing is cached: the silo before this one in a
+/// Asks the cluster for what <see cref="DepartureRules"/> decides by. Nothing is cached: the silo before this one in a
 /// rolling restart may have stopped a moment ago.
 /// </summary>
 /// <param name="settings">This silo.</param>
@@ -23,13 +23,13 @@ internal sealed class DepartureChecks(
     public Task<DepartureAnswer> WhyNotStopAsync(string silo, CancellationToken cancellationToken) =>
         JudgeAsync(
             silo,
-            (catalog, seen, plain) => Departures.WhyNotStop(catalog, seen, silo, plain.Contains),
+            (catalog, seen, plain) => DepartureRules.WhyNotStop(catalog, seen, silo, plain.Contains),
             cancellationToken
         );
 
     /// <summary>Why a silo can't be removed for good.</summary>
     public Task<DepartureAnswer> WhyNotRemoveAsync(string silo, CancellationToken cancellationToken) =>
-        JudgeAsync(silo, (catalog, seen, _) => Departures.WhyNotRemove(catalog, seen, silo), cancellationToken);
+        JudgeAsync(silo, (catalog, seen, _) => DepartureRules.WhyNotRemove(catalog, seen, silo), cancellationToken);
 
     private async Task<DepartureAnswer> JudgeAsync(
         string silo,
@@ -65,8 +65,8 @@ internal sealed class DepartureChecks(
         var plain = names.Except(found.Keys).Where(members.IsActive).ToHashSet(StringComparer.OrdinalIgnoreCase);
         var observations = new Observations(seen);
         return new(
-            [.. judge(roster.WithClaims(catalog, found), observations, plain)],
-            Departures.Remark(catalog, observations, silo)
+            [.. judge(roster.WithHolderSettings(catalog, found), observations, plain)],
+            DepartureRules.Remark(catalog, observations, silo)
         );
     }
 

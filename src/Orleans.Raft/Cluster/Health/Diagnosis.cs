@@ -7,8 +7,8 @@ namespace Orleans.Raft.Cluster;
 /// cluster without findings is healthy.
 /// <para>
 /// Each silo reports its replicas, and through <see cref="SiloFindings"/> what only it can see: calls that keep failing,
-/// links that fail, and its own faults. The <see cref="CopySurvey"/> collects the reports, and
-/// <see cref="CopyFindings"/> reduces them to what is wrong. This class turns that into sentences and remedies, for the
+/// links that fail, and its own faults. The <see cref="ReplicaSurvey"/> collects the reports, and
+/// <see cref="ReplicaFindings"/> reduces them to what is wrong. This class turns that into sentences and remedies, for the
 /// status, the console, the health check <c>raft</c> and the gauge behind the alerts. Whether a silo is restarted or gets
 /// traffic does not depend on it, so that one fault can't take all silos out.
 /// </para>
@@ -16,7 +16,7 @@ namespace Orleans.Raft.Cluster;
 internal static class Diagnosis
 {
     /// <summary>All that is wrong, the worst first. Among equals, what callers can't do comes before its causes.</summary>
-    public static Finding[] Of(Situation situation)
+    public static Finding[] Of(HealthInput situation)
     {
         var copies = situation.Copies;
         Finding[] findings =
@@ -63,9 +63,9 @@ internal static class Diagnosis
 
         IEnumerable<Finding> FindWith(SiloReport own)
         {
-            var copies = CopyFindings.Of(catalog, name => new() { Report = name == silo ? own : seen[name].Report });
-            return Of(Situation.Of(copies, voters: null, members: []))
-                .Where(static one => one.Severity is Verdict.Unavailable);
+            var copies = ReplicaFindings.Of(catalog, name => new() { Report = name == silo ? own : seen[name].Report });
+            return Of(HealthInput.Of(copies, voters: null, members: []))
+                .Where(static one => one.Severity is HealthLevel.Unavailable);
         }
     }
 
@@ -74,7 +74,7 @@ internal static class Diagnosis
         Finding.Degraded($"The silo {silo} is starting.", Remedies.SiloStarting(silo));
 
     /// <summary>What gives the vote of a silo that is gone a successor, while no spare runs.</summary>
-    public static Remedy AdviseSpare(string voter, IEnumerable<JudgedSilo> silos) =>
+    public static Remedy AdviseSpare(string voter, IEnumerable<SiloHealthInput> silos) =>
         silos.FirstOrDefault(static silo => silo is { State: SiloState.Live, IsHolder: true, IsVoter: false })
             is { } holder
             ? Remedies.VoterNeedsSpare(voter, holder.Name)
@@ -86,7 +86,7 @@ internal static class Diagnosis
     public static Finding OfRejections(IReadOnlyList<(string Silo, string Reason)> rejections, bool isShutOut)
     {
         var cause =
-            $"{Words.List(rejections.Select(static one => one.Silo))} {(rejections is [_] ? "runs" : "run")}, but the "
+            $"{MessageText.List(rejections.Select(static one => one.Silo))} {(rejections is [_] ? "runs" : "run")}, but the "
             + $"connection is rejected: {rejections[0].Reason}";
         return isShutOut
             ? Finding.Unavailable(
@@ -101,9 +101,9 @@ internal static class Diagnosis
 
     /// <summary>The remedy for such voters.</summary>
     public static Remedy AdviseRejected(IEnumerable<(string Silo, string Reason)> rejections) =>
-        Remedies.Rejected(Words.List(rejections.Select(static one => one.Silo)));
+        Remedies.Rejected(MessageText.List(rejections.Select(static one => one.Silo)));
 
-    private static IEnumerable<Finding> OfMajorities(Situation situation)
+    private static IEnumerable<Finding> OfMajorities(HealthInput situation)
     {
         var copies = situation.Copies;
         var precondition = situation.Precondition;
@@ -154,7 +154,7 @@ internal static class Diagnosis
         }
     }
 
-    private static IEnumerable<Finding> OfGroups(Situation situation)
+    private static IEnumerable<Finding> OfGroups(HealthInput situation)
     {
         if (situation.Copies.Leaderless is [_, ..] leaderless)
         {
@@ -176,7 +176,7 @@ internal static class Diagnosis
     }
 
     // Replicas that have stopped, and what audits and the silos' checks of their files have found.
-    private static IEnumerable<Finding> OfDamage(CopyFindings copies)
+    private static IEnumerable<Finding> OfDamage(ReplicaFindings copies)
     {
         if (copies.Disputed is [var first, ..])
         {
@@ -195,7 +195,7 @@ internal static class Diagnosis
             foreach (var silo in replicas.GroupBy(static one => one.Silo, static one => one.Group))
             {
                 yield return Finding.Degraded(
-                    $"The silo {silo.Key} has a {kind} replica of {Words.List(silo)}.",
+                    $"The silo {silo.Key} has a {kind} replica of {MessageText.List(silo)}.",
                     Remedies.ReplicaDamaged($"{silo.First()}", silo.Key)
                 );
             }
@@ -205,7 +205,7 @@ internal static class Diagnosis
         foreach (var silo in hanging.GroupBy(static one => one.Silo, static one => one.Group))
         {
             yield return Finding.Degraded(
-                $"The silo {silo.Key} has a replica of {Words.List(silo)} that hangs.",
+                $"The silo {silo.Key} has a replica of {MessageText.List(silo)} that hangs.",
                 Remedies.Faulted(silo.Key)
             );
         }
@@ -219,14 +219,14 @@ internal static class Diagnosis
         }
     }
 
-    private static Finding OfNonHolder(string silo, CopyFindings copies) =>
+    private static Finding OfNonHolder(string silo, ReplicaFindings copies) =>
         copies.HasNoHolder
             ? Finding.Degraded($"The silo {silo} has replicas, and no silo is a holder.", Remedies.NoHolder())
         : copies.Draining.Contains(silo)
             ? Finding.Degraded($"The silo {silo} is being drained, and still has replicas.", Remedies.Draining(silo))
         : Finding.Degraded($"The silo {silo} has replicas and is not a holder.", Remedies.NotHolder(silo));
 
-    private static Finding? OfSilo(JudgedSilo silo, Situation situation)
+    private static Finding? OfSilo(SiloHealthInput silo, HealthInput situation)
     {
         // The cluster does not depend on a silo without replicas and without a vote. One
         // that rejects this silo runs, and has a finding of its own.
@@ -268,5 +268,5 @@ internal static class Diagnosis
     }
 
     private static string Describe(string start, IReadOnlyList<RaftGroupId> groups) =>
-        $"{start} {Words.Count(groups.Count, "group")}: {Words.List(groups)}.";
+        $"{start} {MessageText.Count(groups.Count, "group")}: {MessageText.List(groups)}.";
 }

@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>The condition of a cluster, from good to bad.</summary>
-internal enum Verdict
+internal enum HealthLevel
 {
     Healthy,
 
@@ -15,7 +15,7 @@ internal enum Verdict
 }
 
 /// <summary>Something that is wrong, and what to do about it. The HTTP API shows it as it is.</summary>
-internal sealed record Finding(Verdict Severity, string Message, string Remedy)
+internal sealed record Finding(HealthLevel Severity, string Message, string Remedy)
 {
     /// <summary>Which of the <see cref="Remedies"/> it is.</summary>
     public string? Kind { get; init; }
@@ -40,11 +40,11 @@ internal sealed record Finding(Verdict Severity, string Message, string Remedy)
     [JsonIgnore]
     public string? Source { get; init; }
 
-    public static Finding Degraded(string message, Remedy remedy) => Of(Verdict.Degraded, message, remedy);
+    public static Finding Degraded(string message, Remedy remedy) => Of(HealthLevel.Degraded, message, remedy);
 
-    public static Finding Unavailable(string message, Remedy remedy) => Of(Verdict.Unavailable, message, remedy);
+    public static Finding Unavailable(string message, Remedy remedy) => Of(HealthLevel.Unavailable, message, remedy);
 
-    private static Finding Of(Verdict severity, string message, Remedy remedy) =>
+    private static Finding Of(HealthLevel severity, string message, Remedy remedy) =>
         new(severity, message, remedy.Text)
         {
             Kind = remedy.Kind,

@@ -4,14 +4,14 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// The form in which a surveyor passes its <see cref="CopyFindings"/> on (<see cref="SurveyPace"/>). Its size follows what
+/// The form in which a surveyor passes its <see cref="ReplicaFindings"/> on (<see cref="SurveyThrottle"/>). Its size follows what
 /// is wrong, and not the size of the cluster: silos that are well are listed only while the catalog has no majority, since
 /// only the remedy for that names them.
 /// </summary>
 internal static class FindingsCodec
 {
     /// <summary>The findings as a message.</summary>
-    public static FindingsAnswer Encode(CopyFindings findings)
+    public static FindingsAnswer Encode(ReplicaFindings findings)
     {
         bool IsListed(string silo) =>
             findings.IsCatalogStopped
@@ -63,7 +63,7 @@ internal static class FindingsCodec
     }
 
     /// <summary>The findings in a message.</summary>
-    public static CopyFindings Read(FindingsAnswer answer) =>
+    public static ReplicaFindings Read(FindingsAnswer answer) =>
         new(
             Read(answer.UnderReplicated),
             Read(answer.WithoutMajority),
@@ -109,7 +109,7 @@ internal static class FindingsCodec
     public static FindingReport Encode(Finding finding) =>
         new()
         {
-            IsUnavailable = finding.Severity is Verdict.Unavailable,
+            IsUnavailable = finding.Severity is HealthLevel.Unavailable,
             Message = finding.WithoutKeys ?? finding.Message,
             WithKeys = finding.WithoutKeys is null ? "" : finding.Message,
             Source = finding.Source ?? "",

@@ -14,21 +14,21 @@ internal static class Outages
     /// Whether a silo lacks a majority while voters reject it. It then knows nothing of their replicas, and the cluster
     /// may be working without it.
     /// </summary>
-    public static bool IsShutOut(CopyFindings findings, VoterSurvey? voters, int rejections) =>
+    public static bool IsShutOut(ReplicaFindings findings, VoterSurvey? voters, int rejections) =>
         rejections > 0 && (voters is { HasMajority: false } || findings.IsCatalogStopped);
 
     /// <summary>Whether most replicas of the catalog have reported. A silo without a catalog knows of none.</summary>
-    public static bool ReachesCatalog(CopyFindings findings) =>
+    public static bool ReachesCatalog(ReplicaFindings findings) =>
         findings.CatalogCopies.Count(static copy => copy.IsRunning) > findings.CatalogCopies.Length / 2;
 
     /// <summary>The remedy for groups without a majority whose replicas a restart may bring back; otherwise null.</summary>
-    public static Remedy? OfStuck(CopyFindings findings) =>
+    public static Remedy? OfStuck(ReplicaFindings findings) =>
         findings.Stuck.IsEmpty ? null : Remedies.RestartFirst(string.Join(", ", findings.Stuck));
 
     /// <summary>What brings the catalog and the membership table back; null if both have a majority.</summary>
     /// <param name="findings">Empty if this silo knows no catalog.</param>
     /// <param name="voters">Null if nothing is known to be wrong with the voters.</param>
-    public static Remedy? OfControl(CopyFindings findings, VoterSurvey? voters)
+    public static Remedy? OfControl(ReplicaFindings findings, VoterSurvey? voters)
     {
         if (voters is { IsFirstStart: true })
         {
@@ -46,7 +46,7 @@ internal static class Outages
     }
 
     /// <summary>The remedy for a catalog of whose silos no majority runs with its data; otherwise null.</summary>
-    public static Remedy? OfCatalog(CopyFindings findings, VoterSurvey? voters)
+    public static Remedy? OfCatalog(ReplicaFindings findings, VoterSurvey? voters)
     {
         var isKnown = !findings.CatalogCopies.IsEmpty;
         if (
@@ -87,7 +87,7 @@ internal static class Outages
     /// The remedy for a silo that lacks a majority while voters run that it does not reach; otherwise null. They may
     /// have all data, and even serve callers without this silo.
     /// </summary>
-    public static Remedy? OfUnreached(CopyFindings findings, VoterSurvey? voters)
+    public static Remedy? OfUnreached(ReplicaFindings findings, VoterSurvey? voters)
     {
         var isLacking = voters is { HasMajority: false } || findings.IsCatalogStopped;
         return !isLacking ? null
@@ -97,7 +97,7 @@ internal static class Outages
                 ? Remedies.VotersUnreachable(cut)
             : null;
 
-        string? Find(Func<SurveyedCandidate, bool> isMeant) =>
+        string? Find(Func<SurveyedSilo, bool> isMeant) =>
             voters?.Voters.Where(isMeant).Select(static one => one.Name).ToArray() is [_, ..] names
                 ? string.Join(", ", names)
                 : null;

@@ -96,15 +96,15 @@ internal static class ReportedFindings
     {
         var disks = (
             from one in reports
-            let cause = CopyFindings.WhyNotWriting(one.Value.Facts)
+            let cause = ReplicaFindings.WhyNotWriting(one.Value.Facts)
             where cause is not null && unwritable.Any(placement => placement.IsOn(one.Key))
             select (Silo: one.Key, one.Value.Facts, Text: $"the disk of {one.Key} {cause}")
         ).ToArray();
         if (disks is [var first, ..])
         {
             yield return Finding.Unavailable(
-                $"Writes fail in {Words.Count(unwritable.Length, "group")}: {Words.List(unwritable.Select(static one => one.Group))}. "
-                    + $"Too few of their replicas can write: {Words.List(disks.Select(static one => one.Text))}.",
+                $"Writes fail in {MessageText.Count(unwritable.Length, "group")}: {MessageText.List(unwritable.Select(static one => one.Group))}. "
+                    + $"Too few of their replicas can write: {MessageText.List(disks.Select(static one => one.Text))}.",
                 first.Facts.LacksFiles ? Remedies.OpenFiles(first.Silo)
                     : first.Facts.IsShort ? Remedies.DiskFull(first.Silo)
                     : Remedies.DiskHangs(first.Silo)
@@ -131,7 +131,7 @@ internal static class ReportedFindings
             var groups = same.SelectMany(static one => one.Groups).Distinct().Order(RaftGroupId.Order);
             var worst = same.MinBy(static one => one.Calls.HasSuccesses);
             var message =
-                $"{(same.Key ? "Writes to" : "Reads from")} {Words.List(groups)} keep failing on {Words.List(silos)}"
+                $"{(same.Key ? "Writes to" : "Reads from")} {MessageText.List(groups)} keep failing on {MessageText.List(silos)}"
                 + $"{(worst.Calls.HasSuccesses ? ", although some succeed" : "")}. "
                 + $"The last error on {worst.Silo}: {worst.Calls.Error}";
 
@@ -179,7 +179,7 @@ internal static class ReportedFindings
             var others = own.SelectMany(static cut => cut.Ends).Except([silo]).Order(StringComparer.Ordinal).ToArray();
             var (_, from, link) = own[0];
             yield return Finding.Degraded(
-                $"{Words.List(others)} and {silo} can't reach each other, so Orleans' own calls between them fail, such "
+                $"{MessageText.List(others)} and {silo} can't reach each other, so Orleans' own calls between them fail, such "
                     + $"as those to grains and to the grain directory. They all run: {link.Witness} reaches {from} and "
                     + $"{link.Peer}. The last error of {from}: {link.Error.TrimEnd('.')}.",
                 Remedies.LinkCut(silo)

@@ -15,8 +15,8 @@ internal sealed class SiloFindings(
     RaftSiloSettings settings,
     GroupRegistry groups,
     FailingCalls calls,
-    LinkWatch links,
-    StallWatch stalls,
+    LinkMonitor links,
+    StallMonitor stalls,
     OverloadMeter overload
 )
 {

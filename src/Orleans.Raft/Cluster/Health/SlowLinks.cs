@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster;
 /// <summary>
 /// Decides from the silos' reports which silo is the cause of slow links (docs/internals/safety.md#slow-links).
 /// <para>
-/// A link is <em>slow</em> if it had <see cref="SlowTrips"/> in many of the last seconds. That alone blames no silo: both
+/// A link is <em>slow</em> if it had <see cref="SlowRoundTrips"/> in many of the last seconds. That alone blames no silo: both
 /// ends see the same, and in an overload all links are slow. So a silo is <em>sick</em> only if two silos with replicas
 /// have slow links to it, a much better link to each other, and fewer slow links than it has. Its own report, which may
 /// not arrive, is not needed. A single slow link is blamed on both ends, if a third silo has much better links to them.
@@ -88,7 +88,7 @@ internal sealed class SlowLinks
     }
 
     private static string Describe((string From, LinkReport Link) slow) =>
-        $"In {slow.Link.SlowSeconds} of the last {SlowTrips.Window} seconds, a round trip from {slow.From} took about "
+        $"In {slow.Link.SlowSeconds} of the last {SlowRoundTrips.Window} seconds, a round trip from {slow.From} took about "
         + $"{slow.Link.SlowTripTicks / TimeSpan.TicksPerMillisecond} ms.";
 
     private bool IsSick(string silo, bool allHaveReplicas)

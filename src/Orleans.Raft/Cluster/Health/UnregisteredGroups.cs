@@ -56,8 +56,8 @@ internal static class UnregisteredGroups
         let silos = family.Select(static one => one.Silo).Distinct().Order(StringComparer.Ordinal)
         select Finding.Degraded(
             family.All(one => IsAbandoned(one.placement, reportOf))
-                ? $"The data of {family.Key} can't be used or backed up, because {family.Key} is not registered on {Words.List(silos)}. It is kept, and nothing is lost."
-                : $"The replicas of {family.Key} on {Words.List(silos)} don't run, because {family.Key} is not registered there. Calls to groups that lack a majority without them fail.",
+                ? $"The data of {family.Key} can't be used or backed up, because {family.Key} is not registered on {MessageText.List(silos)}. It is kept, and nothing is lost."
+                : $"The replicas of {family.Key} on {MessageText.List(silos)} don't run, because {family.Key} is not registered there. Calls to groups that lack a majority without them fail.",
             Remedies.Unregistered(family.Key, FamilySettings.RegistrationOf(family.Key))
         );
 }

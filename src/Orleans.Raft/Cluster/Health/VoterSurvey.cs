@@ -8,16 +8,16 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 /// <param name="IsFirstStart">The membership table does not exist yet, and needs all candidates.</param>
 /// <param name="Candidates">The voters, and the spares.</param>
-internal sealed record VoterSurvey(bool IsFirstStart, ImmutableArray<SurveyedCandidate> Candidates)
+internal sealed record VoterSurvey(bool IsFirstStart, ImmutableArray<SurveyedSilo> Candidates)
 {
     /// <summary>The candidates that have a vote.</summary>
-    public IEnumerable<SurveyedCandidate> Voters => Candidates.Where(static one => one.IsVoter);
+    public IEnumerable<SurveyedSilo> Voters => Candidates.Where(static one => one.IsVoter);
 
     /// <summary>Whether a majority of the voters runs with its copy of the table.</summary>
     public bool HasMajority => Voters.Count(static one => one.HasTable) > Voters.Count() / 2;
 
     /// <summary>The candidate of a name; null if there is none.</summary>
-    public SurveyedCandidate? Find(string silo) =>
+    public SurveyedSilo? Find(string silo) =>
         Candidates.FirstOrDefault(one => one.Name.Equals(silo, StringComparison.OrdinalIgnoreCase));
 }
 
@@ -25,7 +25,7 @@ internal sealed record VoterSurvey(bool IsFirstStart, ImmutableArray<SurveyedCan
 /// <param name="Name">Its name.</param>
 /// <param name="IsVoter">It has a vote, or the first start needs it.</param>
 /// <param name="IsRunning">It has answered.</param>
-internal sealed record SurveyedCandidate(string Name, bool IsVoter, bool IsRunning)
+internal sealed record SurveyedSilo(string Name, bool IsVoter, bool IsRunning)
 {
     /// <summary>It runs a replica of the membership table.</summary>
     public bool HasTable { get; init; }

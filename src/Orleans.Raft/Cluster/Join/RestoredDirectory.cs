@@ -14,7 +14,7 @@ namespace Orleans.Raft.Cluster;
 /// <para>
 /// A copy that was taken after the silo's last start looks like the original, but its replicas have forgotten entries
 /// that they acknowledged and votes that they gave. Such a replica is <em>void</em>: it must never run again. The silo
-/// can't see that by itself. Another silo tells it (<see cref="SequenceWitness"/>), or a leader's heartbeat shows it.
+/// can't see that by itself. Another silo tells it (<see cref="RestoredCopyDetector"/>), or a leader's heartbeat shows it.
 /// </para>
 /// <list type="number">
 /// <item>The silo stops all its replicas and notes that in its record, so a restart changes nothing.</item>
@@ -58,16 +58,16 @@ internal sealed partial class RestoredDirectory(
     /// <summary>Reads which replicas are void. Called before the groups are opened.</summary>
     public async Task OpenAsync()
     {
-        var notes = record.Value.Copies;
-        var resumed = notes.Void.RemoveAll(static replica => replica.Stage is not VoidStage.Indispensable);
-        if (settings.ResumesIrreplaceableReplicas && !notes.IsAllVoid && !resumed.IsEmpty)
+        var copyState = record.Value.Copies;
+        var resumed = copyState.Void.RemoveAll(static replica => replica.Stage is not VoidReplicaStage.Indispensable);
+        if (settings.ResumesIrreplaceableReplicas && !copyState.IsAllVoid && !resumed.IsEmpty)
         {
-            notes = notes with { Void = notes.Void.RemoveRange(resumed) };
-            await record.WriteAsync(record.Value with { Copies = notes });
+            copyState = copyState with { Void = copyState.Void.RemoveRange(resumed) };
+            await record.WriteAsync(record.Value with { Copies = copyState });
             LogResumed(settings.Silo, Name(resumed));
         }
 
-        Publish(notes);
+        Publish(copyState);
         if (progress.Restoring is { } state)
         {
             LogReplacing(settings.Silo, state);
@@ -140,7 +140,7 @@ internal sealed partial class RestoredDirectory(
     }
 
     /// <summary>Writes down that all replicas are void, if that has become known.</summary>
-    public async Task NoteAsync()
+    public async Task RecordAsync()
     {
         if (progress.Void.IsAll && !record.Value.Copies.IsAllVoid)
         {
@@ -166,7 +166,7 @@ internal sealed partial class RestoredDirectory(
         // The silo's own replica of the control group may be void, and then shows no change.
         var isUnderWay =
             progress.Void.IsAll
-            || record.Value.Copies.Void.Any(static replica => replica.Stage is not VoidStage.Indispensable);
+            || record.Value.Copies.Void.Any(static replica => replica.Stage is not VoidReplicaStage.Indispensable);
         if (isUnderWay && await control.TryReadAsync(stopping) is { } current)
         {
             catalog.Take(current);
@@ -194,22 +194,22 @@ internal sealed partial class RestoredDirectory(
                 VoidReplicas.Next(known, settings.Silo, entry, groups.ReplicaOf(entry.Group)?.Id ?? ReplicaId.None)
             )
             .ToArray();
-        var notes = before with
+        var copyState = before with
         {
             IsAllVoid = false,
             ListedIn = isListing ? store.Identity.OpenCounter : before.ListedIn,
             Void = [.. steps.Select(static step => step.Entry).OfType<VoidReplica>()],
         };
-        if (isListing || !notes.Void.SequenceEqual(before.Void))
+        if (isListing || !copyState.Void.SequenceEqual(before.Void))
         {
             // Before the proposal: after a restart only the record knows that a removed replica is to come back.
-            if (!await record.TryWriteAsync(notes))
+            if (!await record.TryWriteAsync(copyState))
             {
                 return;
             }
 
-            Publish(notes, isListing);
-            Report(before, notes);
+            Publish(copyState, isListing);
+            Report(before, copyState);
         }
 
         ImmutableArray<PlacementChange> changes =
@@ -232,7 +232,7 @@ internal sealed partial class RestoredDirectory(
                 return;
             }
 
-            Publish(new CopyNotes { IsAllVoid = true });
+            Publish(new RestoredCopyState { IsAllVoid = true });
         }
 
         StopVoidReplicas();
@@ -240,41 +240,41 @@ internal sealed partial class RestoredDirectory(
     }
 
     // Evidence that has arrived since the notes were planned is kept, unless these notes are the list that answers it.
-    private void Publish(CopyNotes notes, bool isListing = false)
+    private void Publish(RestoredCopyState copyState, bool isListing = false)
     {
         lock (_gate)
         {
             if (isListing || !progress.Void.IsAll)
             {
-                progress.Restoring = Describe(notes);
-                progress.Void = new VoidReplicas(notes);
+                progress.Restoring = Describe(copyState);
+                progress.Void = new VoidReplicas(copyState);
             }
         }
     }
 
-    private void Report(CopyNotes before, CopyNotes after)
+    private void Report(RestoredCopyState before, RestoredCopyState after)
     {
         if (after.Void.IsEmpty)
         {
             LogReplaced(settings.Silo);
         }
-        else if (after.Void.Except(before.Void).Any(static replica => replica.Stage is VoidStage.Indispensable))
+        else if (after.Void.Except(before.Void).Any(static replica => replica.Stage is VoidReplicaStage.Indispensable))
         {
             LogReplacing(settings.Silo, progress.Restoring!);
         }
     }
 
-    private string? Describe(CopyNotes notes)
+    private string? Describe(RestoredCopyState copyState)
     {
-        if (notes.IsAllVoid)
+        if (copyState.IsAllVoid)
         {
             return $"{Cause}. Its replicas are stopped, and are replaced once the other silos have a majority. If "
                 + $"they are lost for good, or are too few for a majority, {settings.LastResort}";
         }
 
-        var stuck = notes.Void.RemoveAll(static replica => replica.Stage is not VoidStage.Indispensable);
-        var moving = notes.Void.RemoveAll(static replica => replica.Stage is VoidStage.Indispensable);
-        return notes.Void.IsEmpty
+        var stuck = copyState.Void.RemoveAll(static replica => replica.Stage is not VoidReplicaStage.Indispensable);
+        var moving = copyState.Void.RemoveAll(static replica => replica.Stage is VoidReplicaStage.Indispensable);
+        return copyState.Void.IsEmpty
             ? null
             : Cause
                 + (

@@ -105,11 +105,11 @@ internal sealed class SiloRecord(string silo, ILogStore store)
     }
 
     /// <summary>Changes the notes about copies. False if the store has failed, which the silo reports anyway.</summary>
-    public async Task<bool> TryWriteAsync(CopyNotes notes)
+    public async Task<bool> TryWriteAsync(RestoredCopyState copyState)
     {
         try
         {
-            await WriteAsync(Value with { Copies = notes });
+            await WriteAsync(Value with { Copies = copyState });
             return true;
         }
         catch (LogStoreException)

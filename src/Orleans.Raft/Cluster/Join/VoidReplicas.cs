@@ -12,14 +12,14 @@ internal sealed class VoidReplicas
 
     private readonly HashSet<(RaftGroupId, ReplicaId)> _listed;
 
-    public VoidReplicas(CopyNotes notes)
+    public VoidReplicas(RestoredCopyState copyState)
     {
-        IsAll = notes.IsAllVoid;
-        _listed = [.. notes.Void.Select(static replica => (replica.Group, replica.Replica))];
+        IsAll = copyState.IsAllVoid;
+        _listed = [.. copyState.Void.Select(static replica => (replica.Group, replica.Replica))];
     }
 
     /// <summary>The directory is no copy, or all its replicas have been replaced.</summary>
-    public static VoidReplicas None { get; } = new(CopyNotes.None);
+    public static VoidReplicas None { get; } = new(RestoredCopyState.None);
 
     /// <summary>Every replica is void, since they are not listed yet.</summary>
     public bool IsAll { get; }
@@ -52,7 +52,7 @@ internal sealed class VoidReplicas
             select (placement.Group, replica.Replica);
         var found = placed
             .Concat(local)
-            .Select(static replica => new VoidReplica(replica.Group, replica.Replica, VoidStage.Stopped));
+            .Select(static replica => new VoidReplica(replica.Group, replica.Replica, VoidReplicaStage.Stopped));
         return [.. before.Concat(found).DistinctBy(static replica => (replica.Group, replica.Replica))];
     }
 
@@ -80,18 +80,24 @@ internal sealed class VoidReplicas
         if (staying?.Replica == entry.Replica)
         {
             return placement.Staying().Count() - 1 >= OthersNeeded
-                ? (entry with { Stage = VoidStage.Leaving }, new PlacementChange(entry.Group, [], [silo]))
-                : (entry with { Stage = VoidStage.Indispensable }, null);
+                ? (entry with { Stage = VoidReplicaStage.Leaving }, new PlacementChange(entry.Group, [], [silo]))
+                : (entry with { Stage = VoidReplicaStage.Indispensable }, null);
         }
 
         if (local == entry.Replica || placement.Replicas.Any(replica => replica.Replica == entry.Replica))
         {
             // The group's leader has not removed it yet, or this silo has not erased it.
-            return (entry.Stage is VoidStage.Indispensable ? entry with { Stage = VoidStage.Stopped } : entry, null);
+            return (
+                entry.Stage is VoidReplicaStage.Indispensable ? entry with { Stage = VoidReplicaStage.Stopped } : entry,
+                null
+            );
         }
 
         // A replica that an operator has moved or removed does not come back.
-        return staying is null && entry.Stage is VoidStage.Leaving && catalog.BindingOf(silo) is { IsRetired: false }
+        return
+            staying is null
+            && entry.Stage is VoidReplicaStage.Leaving
+            && catalog.BindingOf(silo) is { IsRetired: false }
             ? (entry, new PlacementChange(entry.Group, [silo], []))
             : (null, null);
     }

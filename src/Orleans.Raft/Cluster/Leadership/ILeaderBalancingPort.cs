@@ -19,13 +19,13 @@ internal interface ILeaderBalancingPort
     IReadOnlyCollection<LeaderView> Look();
 
     /// <summary>Requests the leadership from a group's leader.</summary>
-    Task<ClaimOutcome> ClaimAsync(RaftGroupId group, CancellationToken cancellationToken);
+    Task<LeadershipRequestOutcome> RequestLeadershipAsync(RaftGroupId group, CancellationToken cancellationToken);
 
     /// <summary>Reports the outcome of a claim.</summary>
-    void Claimed(RaftGroupId group, string? failure);
+    void OnRequested(RaftGroupId group, string? failure);
 }
 
 /// <summary>How a request for leadership has ended. By default, this silo leads.</summary>
 /// <param name="Failure">Why the request failed.</param>
 /// <param name="IsPostponed">True if it was not made, because another replica is catching up.</param>
-internal readonly record struct ClaimOutcome(string? Failure = null, bool IsPostponed = false);
+internal readonly record struct LeadershipRequestOutcome(string? Failure = null, bool IsPostponed = false);

@@ -24,7 +24,7 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
     private const int WarmUpParts = 6;
     private const int WarmUpIntervals = 24;
 
-    private readonly Dictionary<RaftGroupId, Claim> _claims = [];
+    private readonly Dictionary<RaftGroupId, LeadershipRequest> _requests = [];
     private readonly TimeSpan _warmAt = clock.Now + (interval * WarmUpIntervals);
     private bool _hasSkipped;
     private object? _plan;
@@ -56,10 +56,11 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
             FindNext() is { } group && most-- > 0 && clock.Now - _since >= interval && ReferenceEquals(plan, port.Plan)
         )
         {
-            var (failure, isPostponed) = await port.ClaimAsync(group, cancellationToken).ConfigureAwait(false);
+            var (failure, isPostponed) = await port.RequestLeadershipAsync(group, cancellationToken)
+                .ConfigureAwait(false);
             if (isPostponed)
             {
-                _claims[group] = _claims[group] with { NotBefore = clock.Now + interval };
+                _requests[group] = _requests[group] with { NotBefore = clock.Now + interval };
                 continue;
             }
 
@@ -68,7 +69,7 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
                 Hold(group, clock.Now);
             }
 
-            port.Claimed(group, failure);
+            port.OnRequested(group, failure);
         }
     }
 
@@ -91,16 +92,16 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
         var now = clock.Now;
         foreach (var view in views)
         {
-            var claim = _claims.GetValueOrDefault(view.Group);
-            _claims[view.Group] = claim with { GivenAwayTerm = view.GivenAwayTerm };
-            if (claim.GivenAwayTerm != view.GivenAwayTerm)
+            var leadershipRequest = _requests.GetValueOrDefault(view.Group);
+            _requests[view.Group] = leadershipRequest with { GivenAwayTerm = view.GivenAwayTerm };
+            if (leadershipRequest.GivenAwayTerm != view.GivenAwayTerm)
             {
                 Hold(view.Group, now);
             }
         }
 
         return views
-            .Where(view => !view.Leads && view.CanAsk && view.WhyNot is null && now >= _claims[view.Group].NotBefore)
+            .Where(view => !view.Leads && view.CanAsk && view.WhyNot is null && now >= _requests[view.Group].NotBefore)
             .OrderBy(view => view.Group, RaftGroupId.Order)
             .Select(view => (RaftGroupId?)view.Group)
             .FirstOrDefault();
@@ -108,10 +109,10 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
 
     private void Hold(RaftGroupId group, TimeSpan now)
     {
-        var claim = _claims[group];
-        var pause = Backoff.Doubling(interval * HoldIntervals, MaxDoublings).After(claim.Holds);
-        _claims[group] = claim with { Holds = claim.Holds + 1, NotBefore = now + pause };
+        var leadershipRequest = _requests[group];
+        var pause = Backoff.Doubling(interval * HoldIntervals, MaxDoublings).After(leadershipRequest.Holds);
+        _requests[group] = leadershipRequest with { Holds = leadershipRequest.Holds + 1, NotBefore = now + pause };
     }
 
-    private readonly record struct Claim(long GivenAwayTerm, int Holds, TimeSpan NotBefore);
+    private readonly record struct LeadershipRequest(long GivenAwayTerm, int Holds, TimeSpan NotBefore);
 }

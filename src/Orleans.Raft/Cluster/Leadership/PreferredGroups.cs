@@ -22,7 +22,7 @@ internal sealed partial class PreferredGroups(
     GroupRegistry groups,
     ChannelHub channels,
     PeerClient peers,
-    StallWatch stalls,
+    StallMonitor stalls,
     Func<bool> mayLead
 ) : ILeaderBalancingPort
 {
@@ -79,7 +79,10 @@ internal sealed partial class PreferredGroups(
     }
 
     /// <inheritdoc/>
-    public async Task<ClaimOutcome> ClaimAsync(RaftGroupId group, CancellationToken cancellationToken)
+    public async Task<LeadershipRequestOutcome> RequestLeadershipAsync(
+        RaftGroupId group,
+        CancellationToken cancellationToken
+    )
     {
         if (
             !groups.TryFind(group, out var own)
@@ -115,13 +118,13 @@ internal sealed partial class PreferredGroups(
         var deadline = Deadline.After(2 * settings.ElectionTimeout, settings.Time);
         return await deadline.UntilAsync(() => replica.IsLeader, settings.TickInterval, cancellationToken)
             ? default
-            : new ClaimOutcome($"{leader} answers: {answer.Reason}");
+            : new LeadershipRequestOutcome($"{leader} answers: {answer.Reason}");
     }
 
     /// <inheritdoc/>
-    public void Claimed(RaftGroupId group, string? failure)
+    public void OnRequested(RaftGroupId group, string? failure)
     {
-        settings.Metrics.LeaderClaimed(group.Name, failure is null);
+        settings.Metrics.LeadershipRequested(group.Name, failure is null);
         LogLeaderClaimed(settings.Logger, group, settings.Silo, failure ?? "leads now");
     }
 

@@ -28,7 +28,7 @@ internal sealed class PeerClient(
     /// <summary>Whether this silo has lately passed on a probe between two silos that don't reach each other.</summary>
     public bool IsBridge => settings.Clock.Now.Ticks < Volatile.Read(ref _bridgesUntil);
 
-    /// <inheritdoc cref="LinkWatch.WitnessesOf"/>
+    /// <inheritdoc cref="LinkMonitor.WitnessesOf"/>
     public Func<string, string[]> WitnessesOf { get; set; } = static _ => [];
 
     /// <summary>

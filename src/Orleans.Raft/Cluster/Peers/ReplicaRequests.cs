@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// Answers requests about this silo's replicas: for reports and checksums, and for a leader to hand leadership over or
-/// to append a checksum mark. Passes the other requests on to <see cref="FeatureAnswers"/>.
+/// to append a checksum mark. Passes the other requests on to <see cref="FeatureRequestHandlers"/>.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="groups">Its groups.</param>
@@ -20,7 +20,7 @@ internal sealed class ReplicaRequests(
     GroupRegistry groups,
     ChannelHub channels,
     SiloProgress progress,
-    SiloGauge gauge,
+    SiloReporter gauge,
     SiloAudit audit,
     SiloFindings findings
 )
@@ -37,7 +37,10 @@ internal sealed class ReplicaRequests(
                 {
                     Outcome = await TransferAsync(request.Transfer),
                 },
-                PeerRequest.QuestionOneofCase.Mark => new PeerAnswer { Outcome = await MarkAsync(request.Mark) },
+                PeerRequest.QuestionOneofCase.ProposeChecksum => new PeerAnswer
+                {
+                    Outcome = await ProposeChecksumAsync(request.ProposeChecksum),
+                },
                 PeerRequest.QuestionOneofCase.Checksum => await ChecksumAsync(request.Checksum),
                 PeerRequest.QuestionOneofCase.Clock => new PeerAnswer
                 {
@@ -127,30 +130,30 @@ internal sealed class ReplicaRequests(
         var result = await replica.TransferAsync(to);
         return result.IsAccepted ? new GroupOutcome { Reason = result.ToString() }
             : result.Reason is RefusalReason.Learner or RefusalReason.UnknownPeer
-                ? new GroupOutcome { Verdict = GroupOutcome.Types.Verdict.NoVoter, Reason = result.ToString() }
+                ? new GroupOutcome { Result = GroupOutcome.Types.Result.NoVoter, Reason = result.ToString() }
             : Refused(result.ToString());
     }
 
-    private async Task<GroupOutcome> MarkAsync(GroupMark mark)
+    private async Task<GroupOutcome> ProposeChecksumAsync(ChecksumEntryRequest entry)
     {
-        if (Find(mark.Group) is not { } replica)
+        if (Find(entry.Group) is not { } replica)
         {
-            return Refused(HasNone(mark.Group));
+            return Refused(HasNone(entry.Group));
         }
 
-        var result = await replica.MarkAsync(mark.Mark.ToIdentity());
+        var result = await replica.ProposeChecksumAsync(entry.ChecksumId.ToIdentity());
         return result.IsAccepted ? new GroupOutcome() : Refused(result.ToString());
     }
 
-    private async Task<PeerAnswer> ChecksumAsync(GroupMark mark)
+    private async Task<PeerAnswer> ChecksumAsync(ChecksumEntryRequest entry)
     {
-        if (Find(mark.Group) is not { } replica)
+        if (Find(entry.Group) is not { } replica)
         {
-            return new PeerAnswer { Failure = HasNone(mark.Group) };
+            return new PeerAnswer { Failure = HasNone(entry.Group) };
         }
 
         var checksum = await replica
-            .ChecksumAsync(mark.Mark.ToIdentity())
+            .ChecksumAsync(entry.ChecksumId.ToIdentity())
             .WaitAsync(settings.RequestTimeout, settings.Time);
         return new PeerAnswer
         {
@@ -165,5 +168,5 @@ internal sealed class ReplicaRequests(
 
     /// <summary>The outcome of a request that was not carried out.</summary>
     public static GroupOutcome Refused(string reason) =>
-        new() { Verdict = GroupOutcome.Types.Verdict.Refused, Reason = reason };
+        new() { Result = GroupOutcome.Types.Result.Refused, Reason = reason };
 }

@@ -34,7 +34,7 @@ internal sealed partial class ClusterRequests(
             catalog => new() { Changes = ClusterPlanner.Admit(catalog, silo, FactorOf, settings.Errors), Admit = silo },
             cancellationToken
         );
-        if (catalog.FeatureLevel < FeatureLevels.Holders && Holders.Candidates(catalog).Contains(silo))
+        if (catalog.FeatureLevel < FeatureLevels.Holders && Holders.Eligible(catalog).Contains(silo))
         {
             LogAddedUnnoted(settings.Logger, silo);
         }
@@ -70,7 +70,7 @@ internal sealed partial class ClusterRequests(
     /// <summary>Throws what <see cref="RetireAsync"/> would throw now, and changes nothing.</summary>
     public async Task CheckRetireAsync(string silo, CancellationToken cancellationToken)
     {
-        var catalog = await roster.WithClaimsAsync(await control.ReadAsync(cancellationToken));
+        var catalog = await roster.WithHolderSettingsAsync(await control.ReadAsync(cancellationToken));
         if (catalog.BindingOf(silo) is not null)
         {
             Retire(catalog, silo);
@@ -100,7 +100,7 @@ internal sealed partial class ClusterRequests(
             var steps = (CatalogStep[])
                 [
                     new CatalogStep.Pin(group, IsPinned: false),
-                    Note(new(StepKind.Request, $"an operator has unpinned {group}")),
+                    Record(new(StepKind.Request, $"an operator has unpinned {group}")),
                 ];
             await control.ProposeAsync(new CatalogChange(null, [.. steps]), cancellationToken);
         }
@@ -166,7 +166,7 @@ internal sealed partial class ClusterRequests(
 
         async ValueTask<CatalogPlan<(Catalog, MetaCommand.Move)>> PlanAsync(Catalog decided)
         {
-            var catalog = await roster.WithClaimsAsync(decided);
+            var catalog = await roster.WithHolderSettingsAsync(decided);
             var request = plan(catalog);
             if (catalog.FeatureLevel < FeatureLevels.Holders)
             {
@@ -206,16 +206,16 @@ internal sealed partial class ClusterRequests(
         {
             { Admit: { Length: > 0 } silo } =>
             [
-                Note(new(StepKind.Request, $"an operator has added {silo}") { Silo = silo }),
+                Record(new(StepKind.Request, $"an operator has added {silo}") { Silo = silo }),
             ],
             { Retire: { Length: > 0 } silo } =>
             [
-                Note(new(StepKind.Request, $"an operator has removed {silo}") { Silo = silo }),
+                Record(new(StepKind.Request, $"an operator has removed {silo}") { Silo = silo }),
             ],
             { Changes: [var change] } =>
             [
                 new CatalogStep.Pin(change.Group, IsPinned: true),
-                Note(
+                Record(
                     new(StepKind.Request, "an operator has requested it")
                     {
                         Change = change,
@@ -226,7 +226,8 @@ internal sealed partial class ClusterRequests(
             _ => [],
         };
 
-    private CatalogStep.Note Note(PlanEvent described) => new(described with { Time = settings.Time.GetUtcNow() });
+    private CatalogStep.RecordEvent Record(PlanEvent described) =>
+        new(described with { Time = settings.Time.GetUtcNow() });
 
     private void WarnOfOthers(Catalog catalog, ImmutableArray<PlacementChange> changes)
     {
@@ -303,7 +304,7 @@ internal sealed partial class ClusterRequests(
     {
         try
         {
-            var changes = Retire(await roster.WithClaimsAsync(catalog), silo);
+            var changes = Retire(await roster.WithHolderSettingsAsync(catalog), silo);
             successors.UnionWith(changes.SelectMany(change => change.Add));
             await control.ProposeAsync(new MetaCommand.Move { Changes = changes }, cancellationToken);
             return null;

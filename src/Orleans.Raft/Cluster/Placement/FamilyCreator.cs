@@ -56,7 +56,7 @@ internal sealed partial class FamilyCreator(
 
         var answers = await roster.AskAsync(catalog.Silos.Where(static silo => !silo.IsRetired));
         var (planned, reason) = ClusterPlanner.PlanFamily(
-            roster.WithClaims(catalog, answers),
+            roster.WithHolderSettings(catalog, answers),
             family,
             roster.FindAbsent(catalog),
             silo => answers.GetValueOrDefault(silo)?.Bootstrap.Families.Contains(family.Name) is true

@@ -17,28 +17,30 @@ internal static class Holders
     /// <summary>Whether a silo is a holder.</summary>
     public static bool Includes(SiloBinding silo) =>
         !silo.IsRetired
-        && silo.Claim != HolderClaim.Declines
-        && (silo.Claim == HolderClaim.Holds || silo.IsFounder || silo.IsAdded);
+        && silo.HolderSetting != HolderSetting.Declines
+        && (silo.HolderSetting == HolderSetting.Holds || silo.IsFounder || silo.IsAdded);
 
     /// <summary>Whether a silo is to give all its replicas away.</summary>
-    public static bool IsDrained(SiloBinding silo) => silo.IsRetired || silo.Claim == HolderClaim.Declines;
+    public static bool IsDrained(SiloBinding silo) => silo.IsRetired || silo.HolderSetting == HolderSetting.Declines;
 
     /// <summary>The holders, in the order in which they joined.</summary>
     public static IEnumerable<string> Of(Catalog catalog) =>
         catalog.Silos.Where(Includes).Select(static silo => silo.Silo);
 
     /// <summary>Silos in service that are no holders, and that an operator could add.</summary>
-    public static IEnumerable<string> Candidates(Catalog catalog) =>
+    public static IEnumerable<string> Eligible(Catalog catalog) =>
         catalog
-            .Silos.Where(static silo => !silo.IsRetired && silo.Claim != HolderClaim.Declines && !Includes(silo))
+            .Silos.Where(static silo =>
+                !silo.IsRetired && silo.HolderSetting != HolderSetting.Declines && !Includes(silo)
+            )
             .Select(static silo => silo.Silo);
 
     /// <summary>What a silo's configuration claims.</summary>
-    public static HolderClaim ClaimOf(RaftSiloSettings settings, Genesis genesis) =>
-        settings.Placement().HoldsReplicas is { } holds ? (holds ? HolderClaim.Holds : HolderClaim.Declines)
-        : IsNamedVoter(settings, settings.Silo) ? HolderClaim.Holds
-        : settings.HasConfiguredDirectory && IsNamedLikeFounder(genesis.Silos, settings.Silo) ? HolderClaim.Holds
-        : HolderClaim.None;
+    public static HolderSetting SettingOf(RaftSiloSettings settings, Genesis genesis) =>
+        settings.Placement().HoldsReplicas is { } holds ? (holds ? HolderSetting.Holds : HolderSetting.Declines)
+        : IsNamedVoter(settings, settings.Silo) ? HolderSetting.Holds
+        : settings.HasConfiguredDirectory && IsNamedLikeFounder(genesis.Silos, settings.Silo) ? HolderSetting.Holds
+        : HolderSetting.None;
 
     /// <summary>Whether the voters of the membership table are the initial silos, and a silo is one of them.</summary>
     public static bool IsNamedVoter(RaftSiloSettings settings, string silo) =>

@@ -24,7 +24,7 @@ internal sealed class SiloRoster(
     private volatile Occupancy? _occupancy;
 
     /// <summary>What this silo's configuration claims; unknown until the silo belongs to a cluster.</summary>
-    public HolderClaim OwnClaim => record.Genesis is { } genesis ? Holders.ClaimOf(settings, genesis) : default;
+    public HolderSetting OwnSetting => record.Genesis is { } genesis ? Holders.SettingOf(settings, genesis) : default;
 
     /// <summary>The silos that have a replica.</summary>
     public IReadOnlySet<string> Occupied(Catalog known)
@@ -98,12 +98,12 @@ internal sealed class SiloRoster(
     /// The catalog with the claims of running silos that it does not record yet: a silo declares its claim a moment after
     /// its introduction, and during an upgrade only at the end. For planning; never stored.
     /// </summary>
-    public async Task<Catalog> WithClaimsAsync(Catalog known)
+    public async Task<Catalog> WithHolderSettingsAsync(Catalog known)
     {
         var asked = known.Silos.Where(silo =>
-            silo.Claim == HolderClaim.Unknown && (silo.Silo == settings.Silo || !members.IsGone(silo.Silo))
+            silo.HolderSetting == HolderSetting.Unknown && (silo.Silo == settings.Silo || !members.IsGone(silo.Silo))
         );
-        var claimed = WithClaims(known, await AskAsync(asked));
+        var claimed = WithHolderSettings(known, await AskAsync(asked));
 
         // Older binaries can't tell their claim. Operators must be able to manage their silos all the same.
         return claimed with
@@ -111,12 +111,12 @@ internal sealed class SiloRoster(
             Silos =
             [
                 .. claimed.Silos.Select(silo =>
-                    silo.Claim == HolderClaim.Unknown
+                    silo.HolderSetting == HolderSetting.Unknown
                     && Holders.IsNamedLikeFounder(known.Silos, silo.Silo)
                     && Occupied(known).Contains(silo.Silo)
                         ? silo with
                         {
-                            Claim = HolderClaim.Holds,
+                            HolderSetting = HolderSetting.Holds,
                         }
                         : silo
                 ),
@@ -125,19 +125,21 @@ internal sealed class SiloRoster(
     }
 
     /// <summary>The catalog with the claims and zones in answers that are at hand, and the claims of the voters.</summary>
-    public Catalog WithClaims(Catalog known, IReadOnlyDictionary<string, PeerAnswer> answers) =>
+    public Catalog WithHolderSettings(Catalog known, IReadOnlyDictionary<string, PeerAnswer> answers) =>
         known with
         {
-            Silos = [.. known.Silos.Select(silo => WithClaim(silo, answers.GetValueOrDefault(silo.Silo)))],
+            Silos = [.. known.Silos.Select(silo => WithHolderSetting(silo, answers.GetValueOrDefault(silo.Silo)))],
         };
 
-    private SiloBinding WithClaim(SiloBinding silo, PeerAnswer? answer) =>
+    private SiloBinding WithHolderSetting(SiloBinding silo, PeerAnswer? answer) =>
         silo with
         {
-            Claim =
-                MetaCodec.ToClaim(answer?.Claim ?? 0) is not HolderClaim.Unknown and var claim ? claim
-                : silo.Claim == HolderClaim.Unknown && Holders.IsNamedVoter(settings, silo.Silo) ? HolderClaim.Holds
-                : silo.Claim,
+            HolderSetting =
+                MetaCodec.ToHolderSetting(answer?.HolderSetting ?? 0) is not HolderSetting.Unknown and var holderSetting
+                    ? holderSetting
+                : silo.HolderSetting == HolderSetting.Unknown && Holders.IsNamedVoter(settings, silo.Silo)
+                    ? HolderSetting.Holds
+                : silo.HolderSetting,
             Zone = answer is { HasZone: true } ? answer.Zone : silo.Zone,
         };
 

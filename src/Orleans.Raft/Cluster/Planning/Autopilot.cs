@@ -15,7 +15,7 @@ namespace Orleans.Raft.Cluster;
 internal sealed partial class Autopilot(
     RaftSiloSettings settings,
     ControlGroup control,
-    CopySurvey survey,
+    ReplicaSurvey survey,
     SiloProgress progress
 )
 {

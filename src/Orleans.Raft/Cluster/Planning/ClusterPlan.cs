@@ -18,7 +18,7 @@ internal sealed record PlannedStep(PlanEvent Event, ImmutableArray<CatalogStep> 
 internal sealed record PlanObstacle(string Reason, ImmutableArray<RaftGroupId> Groups)
 {
     /// <inheritdoc/>
-    public override string ToString() => Groups.IsEmpty ? Reason : $"{Words.List(Groups)}: {Reason}";
+    public override string ToString() => Groups.IsEmpty ? Reason : $"{MessageText.List(Groups)}: {Reason}";
 }
 
 /// <summary>What the planner makes of a cluster at one moment.</summary>
@@ -49,7 +49,7 @@ internal sealed record ClusterPlan(
         Due.Any()
             ? new(
                 Version,
-                [.. Due.SelectMany(step => step.Steps.Add(new CatalogStep.Note(step.Event with { Time = now })))]
+                [.. Due.SelectMany(step => step.Steps.Add(new CatalogStep.RecordEvent(step.Event with { Time = now })))]
             )
             : null;
 }

@@ -79,7 +79,7 @@ internal static partial class ClusterPlanner
         // The newest first: it is the likeliest to have been started as the replacement. Using one silo for all groups
         // leaves the operator one silo to add or remove. The replicas of a worker don't go to the next worker.
         var isHolder = Holders.Of(catalog).Contains(silo);
-        var others = Holders.Candidates(catalog).Where(other => isHolder && isAlive(other)).Reverse().ToArray();
+        var others = Holders.Eligible(catalog).Where(other => isHolder && isAlive(other)).Reverse().ToArray();
         var changes = ImmutableArray.CreateBuilder<PlacementChange>();
         foreach (var placement in placements.Where(placement => placement.StayingOn(silo) is not null))
         {
@@ -207,7 +207,7 @@ internal static partial class ClusterPlanner
 
     private static void RequireWilling(SiloBinding? silo, IGroupErrors errors)
     {
-        if (silo is { Claim: HolderClaim.Declines })
+        if (silo is { HolderSetting: HolderSetting.Declines })
         {
             throw errors.Refused(
                 $"{silo.Silo} takes no replicas: its RaftOptions.HoldsReplicas is false. Nothing was changed."

@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
 
-/// <content>The decisions of <see cref="CatalogUpkeep"/>.</content>
+/// <content>The decisions of <see cref="CatalogMaintenance"/>.</content>
 internal static partial class ClusterPlanner
 {
     /// <summary>
@@ -12,7 +12,7 @@ internal static partial class ClusterPlanner
     /// </summary>
     public static bool IsForgotten(Catalog catalog, SiloBinding silo) =>
         catalog.FeatureLevel >= FeatureLevels.Holders
-        && silo is { IsFounder: false, IsAdded: false, Claim: not HolderClaim.Holds }
+        && silo is { IsFounder: false, IsAdded: false, HolderSetting: not HolderSetting.Holds }
         && !IsUndeclaredRemoval(catalog, silo);
 
     /// <summary>
@@ -42,20 +42,20 @@ internal static partial class ClusterPlanner
 
         var placement = catalog.PlacementOf(CatalogGroups.MetaId)!;
         var missing = factor - placement.Staying().Count();
-        var note = new CatalogStep.SetControlFactor(factor);
+        var catalogStep = new CatalogStep.SetControlFactor(factor);
         if (missing <= 0)
         {
-            return [note];
+            return [catalogStep];
         }
 
         var targets = holders.Where(silo => !placement.IsOn(silo) && isActive(silo)).Take(missing).ToImmutableArray();
         return targets.Length < missing
             ? []
-            : [new CatalogStep.Move(new PlacementChange(CatalogGroups.MetaId, targets, [])), note];
+            : [new CatalogStep.Move(new PlacementChange(CatalogGroups.MetaId, targets, [])), catalogStep];
     }
 
     // An operator has removed the silo before it could declare a claim, and its name may make it a holder.
     private static bool IsUndeclaredRemoval(Catalog catalog, SiloBinding silo) =>
-        silo is { IsRetired: true, IsGone: false, Claim: HolderClaim.Unknown }
+        silo is { IsRetired: true, IsGone: false, HolderSetting: HolderSetting.Unknown }
         && Holders.IsNamedLikeFounder(catalog.Silos, silo.Silo);
 }

@@ -18,15 +18,15 @@ internal static partial class ClusterPlanner
 {
     private static readonly Action<PlanDraft>[] Rules =
     [
-        FactorRules.FollowConfiguration,
+        ReplicationFactorRules.FollowConfiguration,
         RedirectRule.Apply,
         ReplacementRules.Repair,
         RebuildRule.Apply,
-        FactorRules.Grow,
+        ReplicationFactorRules.Grow,
         ReplacementRules.Drain,
         ReplacementRules.RelieveDisks,
         ZoneRule.Apply,
-        FactorRules.Shrink,
+        ReplicationFactorRules.Shrink,
         BalanceRule.Apply,
         SplitRule.Apply,
     ];
@@ -34,7 +34,7 @@ internal static partial class ClusterPlanner
     /// <summary>The next steps for a cluster, and what stands in the way of others.</summary>
     public static ClusterPlan Plan(Catalog catalog, Observations seen)
     {
-        var picture = new ClusterPicture(catalog, seen);
+        var picture = new ObservedCluster(catalog, seen);
         var draft = new PlanDraft(picture);
         if (WhyNoSteps(picture) is { } reason)
         {
@@ -42,15 +42,15 @@ internal static partial class ClusterPlanner
         }
         else
         {
-            DeathRule.Apply(draft);
-            NoteModes(draft);
+            DeadSiloRule.Apply(draft);
+            RecordModes(draft);
             if (draft.Settings.Mode is not AutopilotMode.Off)
             {
                 Array.ForEach(Rules, rule => rule(draft));
             }
 
-            NoteStuck(draft);
-            NoteVotes(draft);
+            RecordStuck(draft);
+            RecordVotes(draft);
         }
 
         return draft.Finish([
@@ -61,7 +61,7 @@ internal static partial class ClusterPlanner
         ]);
     }
 
-    private static string? WhyNoSteps(ClusterPicture picture)
+    private static string? WhyNoSteps(ObservedCluster picture)
     {
         if (picture.Catalog.FeatureLevel < FeatureLevels.Autopilot)
         {
@@ -78,7 +78,7 @@ internal static partial class ClusterPlanner
                 + "the network";
     }
 
-    private static void NoteModes(PlanDraft draft)
+    private static void RecordModes(PlanDraft draft)
     {
         var cautious = draft.Silos.Where(silo => silo.Facts?.Mode == (int)draft.Settings.Mode!).ToArray();
         if (draft.Silos.Any(silo => silo.Facts?.Mode > (int)draft.Settings.Mode!))
@@ -91,7 +91,7 @@ internal static partial class ClusterPlanner
     }
 
     // Votes are planned by the leader of the voters' own group, which reports what is in its way.
-    private static void NoteVotes(PlanDraft draft)
+    private static void RecordVotes(PlanDraft draft)
     {
         foreach (var silo in draft.Silos.Where(static silo => silo.Facts?.Vote is { Obstacle.Length: > 0 }))
         {
@@ -99,7 +99,7 @@ internal static partial class ClusterPlanner
         }
     }
 
-    private static void NoteStuck(PlanDraft draft)
+    private static void RecordStuck(PlanDraft draft)
     {
         foreach (var group in draft.Groups.Where(static group => !group.HasStep))
         {
@@ -124,7 +124,7 @@ internal static partial class ClusterPlanner
                 );
             }
             else if (
-                group.Replicas.FirstOrDefault(one => one.IsComing && ClusterPicture.IsStuck(group, one)) is { } stuck
+                group.Replicas.FirstOrDefault(one => one.IsComing && ObservedCluster.IsStuck(group, one)) is { } stuck
             )
             {
                 draft.Hinder(
@@ -142,12 +142,12 @@ internal static partial class ClusterPlanner
             SilosOf(static one => one.IsComing),
             SilosOf(static one => one.Placed.IsLeaving)
         );
-        var cause = catalog.Events.LastOrDefault(noted =>
-            noted.Change?.Group == group.Id
+        var cause = catalog.Events.LastOrDefault(recorded =>
+            recorded.Change?.Group == group.Id
             && (
                 change.Add.IsEmpty
-                    ? noted.Change.Leave.Intersect(change.Leave).Any()
-                    : group.Replicas.Any(one => one.IsComing && noted.HasAdded(group.Id, one.Placed.Replica.Value))
+                    ? recorded.Change.Leave.Intersect(change.Leave).Any()
+                    : group.Replicas.Any(one => one.IsComing && recorded.HasAdded(group.Id, one.Placed.Replica.Value))
             )
         );
         cause ??= new(StepKind.Other, "an operator has added or removed a silo, or a data directory was replaced");

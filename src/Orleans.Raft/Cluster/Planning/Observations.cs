@@ -55,7 +55,7 @@ internal sealed record Observations(IReadOnlyDictionary<string, SiloObservation>
 
     /// <summary>The most cautious of the settings that the silos have reported.</summary>
     public PlacementSettings Settings =>
-        ClusterPicture.MostCautious([.. Silos.Values.Select(static silo => silo.Report?.Facts).OfType<SiloFacts>()]);
+        ObservedCluster.MostCautious([.. Silos.Values.Select(static silo => silo.Report?.Facts).OfType<SiloFacts>()]);
 
     /// <summary>What was found of a silo.</summary>
     public SiloObservation this[string silo] => Silos.GetValueOrDefault(silo) ?? SiloObservation.None;

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Cluster;
 /// earlier ones.
 /// </summary>
 /// <param name="picture">The cluster.</param>
-internal sealed class PlanDraft(ClusterPicture picture)
+internal sealed class PlanDraft(ObservedCluster picture)
 {
     /// <summary>Most steps in one plan.</summary>
     public const int MaxSteps = 16;
@@ -23,16 +23,16 @@ internal sealed class PlanDraft(ClusterPicture picture)
         StringComparer.Ordinal
     );
 
-    /// <inheritdoc cref="ClusterPicture.Catalog"/>
+    /// <inheritdoc cref="ObservedCluster.Catalog"/>
     public Catalog Catalog => picture.Catalog;
 
-    /// <inheritdoc cref="ClusterPicture.Settings"/>
+    /// <inheritdoc cref="ObservedCluster.Settings"/>
     public PlacementSettings Settings => picture.Settings;
 
-    /// <inheritdoc cref="ClusterPicture.Silos"/>
+    /// <inheritdoc cref="ObservedCluster.Silos"/>
     public PlannedSilo[] Silos => picture.Silos;
 
-    /// <inheritdoc cref="ClusterPicture.Groups"/>
+    /// <inheritdoc cref="ObservedCluster.Groups"/>
     public PlannedGroup[] Groups => picture.Groups;
 
     /// <summary>The families' replication factors.</summary>

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Cluster;
 internal sealed record PlannedReplica(PlacedReplica Placed, PlannedSilo Silo, ReplicaReport? Report, bool IsVoter)
 {
     /// <summary>It votes, has caught up, and knows a leader.</summary>
-    public bool Works => IsVoter && CopyFindings.Works(Report);
+    public bool Works => IsVoter && ReplicaFindings.Works(Report);
 
     /// <summary>It is being copied.</summary>
     public bool IsComing => !Placed.IsLeaving && !IsVoter;
@@ -43,7 +43,7 @@ internal sealed class PlannedGroup
         Staying = [.. Replicas.Where(static one => !one.Placed.IsLeaving).Select(static one => one.Silo)];
         Voters = voters?.Count ?? Replicas.Length;
         Leader = leader is null ? null : Replicas.First(one => ReferenceEquals(one.Report, leader)).Silo;
-        CanDecide = leader is not null && CopyFindings.HasMajority(reports);
+        CanDecide = leader is not null && ReplicaFindings.HasMajority(reports);
         Bytes = reports.Select(static one => one.Bytes).DefaultIfEmpty().Max();
         Working = Replicas.Count(static one => one.Works);
         IsMoving = Replicas.Any(static one => one.IsComing || one.Placed.IsLeaving);
@@ -107,7 +107,7 @@ internal sealed class PlannedGroup
     public bool IsAtEase => IsOpen && !IsMoving && !Placement.IsPinned && !IsDisputed && Working == Replicas.Length;
 
     /// <summary>Whether the catalog marks a replica as damaged. The replica may not know that yet.</summary>
-    public bool IsMarked(PlannedReplica replica) => Audit?.Marks(replica.Placed.Replica, Placement) is true;
+    public bool IsMarked(PlannedReplica replica) => Audit?.ShowsDamage(replica.Placed.Replica, Placement) is true;
 
     /// <summary>
     /// Whether a silo's replica may be destroyed without a successor: intact replicas on other silos are a

@@ -23,7 +23,7 @@ internal sealed class SiloTimers
     /// <param name="occupied">The silos that have replicas.</param>
     /// <param name="round">What was found.</param>
     /// <param name="now">When the round began.</param>
-    /// <param name="rest">How long the observer meant to rest since the last round (<see cref="SurveyPace"/>).</param>
+    /// <param name="rest">How long the observer meant to rest since the last round (<see cref="SurveyThrottle"/>).</param>
     public Observations Add(
         Catalog catalog,
         IReadOnlySet<string> occupied,

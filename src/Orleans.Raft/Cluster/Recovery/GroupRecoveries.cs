@@ -68,7 +68,7 @@ internal sealed partial class GroupRecoveries(
 
     private async Task<(Catalog, Dictionary<string, SiloReport>)> ObserveAsync(Catalog decided, RaftGroupId? group)
     {
-        var catalog = await roster.WithClaimsAsync(decided);
+        var catalog = await roster.WithHolderSettingsAsync(decided);
         if (catalog.FeatureLevel < FeatureLevels.Holders)
         {
             throw Refused(

@@ -90,7 +90,7 @@ internal static class RecoveryPlanner
         )
         {
             var text =
-                $"{group} needs no recovery, and nothing is lost: {group.Name} is not registered on {Words.List(unaware)}. "
+                $"{group} needs no recovery, and nothing is lost: {group.Name} is not registered on {MessageText.List(unaware)}. "
                 + $"Its replicas run again once those silos call {FamilySettings.RegistrationOf(group.Name)}.";
             return new RecoveryPlan(group, null, text, []) { IsUnregistered = true };
         }
@@ -181,7 +181,7 @@ internal static class RecoveryPlanner
     private static bool Serves(ReplicaReport[] running)
     {
         var intact = Array.FindAll(running, static report => report.Damage.Length == 0);
-        return intact.Any(Leads) || CopyFindings.HasMajority(running.Any(Leads) ? intact : running);
+        return intact.Any(Leads) || ReplicaFindings.HasMajority(running.Any(Leads) ? intact : running);
 
         static bool Leads(ReplicaReport report) => report.Role == (int)RaftRole.Leader;
     }

@@ -53,7 +53,7 @@ internal sealed record SurvivingGroup(
     public bool HasGap => Applied.Position.Index < Log.Reader.FirstIndex - 1;
 
     /// <summary>Takes over the catalog's mark of damage, which the silo may not have noted before it stopped.</summary>
-    public SurvivingGroup WithMarkOf(Catalog catalog) =>
+    public SurvivingGroup WithDamageFrom(Catalog catalog) =>
         catalog.Audits.GetValueOrDefault(Id)?.Damaged.Contains(Replica) is true ? this with { IsDamaged = true } : this;
 
     private ConfState Saved => Applied.Position.Index > 0 ? Applied.ConfState : Log.Reader.InitialState.ConfState;

@@ -107,7 +107,7 @@ internal sealed class GroupSizes(
             var (bytes, index, took) = await MeasureAsync(replica, limit, pacer, stopping);
             var valid = ValidFactor * took + (bytes == 0 ? EmptyRest : TimeSpan.Zero);
             _sizes[replica.Group] = new(bytes, slots, limit, index, began + valid);
-            await Task.Delay(Spacing.After(took), settings.Time, stopping)
+            await Task.Delay(WorkPause.After(took), settings.Time, stopping)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

@@ -83,16 +83,16 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
         RaftGroupId group
     )
     {
-        var catalog = await silo.Roster.WithClaimsAsync(decided);
-        var (step, obstacle, isLasting) = SplitRule.Request(new ClusterPicture(catalog, seen), group);
+        var catalog = await silo.Roster.WithHolderSettingsAsync(decided);
+        var (step, obstacle, isLasting) = SplitRule.Request(new ObservedCluster(catalog, seen), group);
         if (step is null)
         {
             return new((null, obstacle, isLasting));
         }
 
         var target = new RaftGroupId(group.Name, catalog.FamilyOf(group.Name)!.Count);
-        var note = new CatalogStep.Note(step.Event with { Time = settings.Time.GetUtcNow() });
-        return new((target, obstacle, isLasting), step.Steps.Add(note));
+        var eventStep = new CatalogStep.RecordEvent(step.Event with { Time = settings.Time.GetUtcNow() });
+        return new((target, obstacle, isLasting), step.Steps.Add(eventStep));
     }
 
     // The caller may ask this silo about the new group next. The request has succeeded in any case.
@@ -108,7 +108,7 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
         var port = new Port(settings, silo, new(target.Name, split.Source), stopping);
         var pageBytes = (int)
             Math.Min(settings.MaxSplitPageBytes, Math.Min(settings.WindowBytes, settings.MaxRequestBytes) / 4);
-        var pace = new SplitPace(FirstPageBytes, pageBytes, settings.TimeoutOf(target.Name) / 3);
+        var pace = new SplitPageSizer(FirstPageBytes, pageBytes, settings.TimeoutOf(target.Name) / 3);
         var driver = new SplitDriver(split, target.Index, port, pace);
         var begun = settings.Clock.Now;
         var failing = (TimeSpan?)null;
@@ -126,7 +126,7 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
         {
             if (port.IsDriving && settings.Clock.Now - begun >= NewsTime && await driver.RunAsync())
             {
-                await NoteDoneAsync(port.Source, target, token);
+                await RecordDoneAsync(port.Source, target, token);
             }
 
             failing = null;
@@ -144,7 +144,7 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
     }
 
     // The version keeps a second driver from noting the event again.
-    private async Task NoteDoneAsync(RaftGroupId source, RaftGroupId target, CancellationToken stopping)
+    private async Task RecordDoneAsync(RaftGroupId source, RaftGroupId target, CancellationToken stopping)
     {
         if (
             await silo.Control.TryChangeAsync<bool>(catalog => new(Plan(catalog)), stopping) is
@@ -161,7 +161,7 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
                 Time = settings.Time.GetUtcNow(),
             };
             return catalog.FamilyOf(target.Name)?.OriginOf(target.Index) is { IsDone: false }
-                ? new(true, [new CatalogStep.EndSplit(target), new CatalogStep.Note(done)])
+                ? new(true, [new CatalogStep.EndSplit(target), new CatalogStep.RecordEvent(done)])
                 : new(false);
         }
     }

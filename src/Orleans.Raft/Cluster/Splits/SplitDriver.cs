@@ -48,7 +48,7 @@ internal interface ISplitPort
 /// <param name="target">The index of its new group.</param>
 /// <param name="port">Reaches the groups.</param>
 /// <param name="pace">Decides the size of pages, how much they yield, and when to seal.</param>
-internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port, SplitPace pace)
+internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port, SplitPageSizer pace)
 {
     /// <summary>The history of a target that is to serve an incomplete copy. No source ever has it.</summary>
     public const ulong CutShort = ulong.MaxValue;

@@ -66,7 +66,7 @@ internal sealed record RaftHealth
     public IReadOnlyList<(string Silo, string Reason)> RejectingVoters { get; init; } = [];
 
     /// <summary>What the groups of the whole cluster lack. It does not concern this silo's readiness.</summary>
-    public CopyFindings Cluster { get; init; } = CopyFindings.None;
+    public ReplicaFindings Cluster { get; init; } = ReplicaFindings.None;
 
     /// <summary>The <see cref="Diagnosis"/> of the whole cluster; empty if only this silo was looked at.</summary>
     public IReadOnlyList<Finding> Findings { get; init; } = [];

@@ -107,7 +107,7 @@ internal sealed class RaftHealthReporter(string silo, RaftSilo raft, SiloDirecto
         return Describe(lacking, holders, "although there are enough holders")
             ?? Describe(
                 lacking,
-                [.. Holders.Candidates(catalog).Where(silos.IsActive)],
+                [.. Holders.Eligible(catalog).Where(silos.IsActive)],
                 "although other silos run, which are not holders"
             );
     }

@@ -62,8 +62,8 @@ internal sealed class ServingSilos(LocalRaft raft)
         return Task.WhenAll(
             holders
                 .Except([raft.Silo])
-                .Select(name => NoteAsync(name, AskAsync(name)))
-                .Concat(voters.Except([raft.Silo]).Select(name => NoteAsync(name, raft.Vote!.AskServesAsync(name))))
+                .Select(name => RecordAsync(name, AskAsync(name)))
+                .Concat(voters.Except([raft.Silo]).Select(name => RecordAsync(name, raft.Vote!.AskServesAsync(name))))
         );
     }
 
@@ -72,7 +72,7 @@ internal sealed class ServingSilos(LocalRaft raft)
             ?.Report
             ?.Serves;
 
-    private async Task NoteAsync(string silo, Task<bool?> asking)
+    private async Task RecordAsync(string silo, Task<bool?> asking)
     {
         var serves = await asking;
         if (serves is true)

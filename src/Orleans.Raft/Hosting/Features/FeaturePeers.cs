@@ -28,7 +28,7 @@ internal sealed class FeaturePeers(LocalRaft raft, SiloDirectory silos)
     /// <inheritdoc cref="SiloDirectory.FindActive"/>
     public SiloAddress? FindActive(string silo) => silos.FindActive(silo);
 
-    /// <inheritdoc cref="FeatureAnswers.Set"/>
+    /// <inheritdoc cref="FeatureRequestHandlers.Set"/>
     public void Answer(PeerRequest.QuestionOneofCase kind, Func<PeerRequest, Task<PeerAnswer>> handler) =>
         raft.Answers.Set(kind, handler);
 

@@ -28,7 +28,7 @@ internal interface IBackupHost
     /// <summary>Makes the barrier for one backup.</summary>
     BackupBarrier NewBarrier();
 
-    /// <inheritdoc cref="CopySurvey.ObserveAsync"/>
+    /// <inheritdoc cref="ReplicaSurvey.ObserveAsync"/>
     Task<(Catalog Catalog, Observations Seen)?> ObserveAsync(CancellationToken cancellationToken);
 
     /// <summary>Requests the split of a group, and returns the new group.</summary>

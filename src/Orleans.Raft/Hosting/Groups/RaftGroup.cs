@@ -76,7 +76,7 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
     public Exception? Reject(RequestKind kind) =>
         _runtime is { IsReplaced: false } runtime ? runtime.Client.Reject(kind) : null;
 
-    /// <summary>Proposes a command that may <see cref="LinedRequest.SkipsLine">skip the line</see>.</summary>
+    /// <summary>Proposes a command that may <see cref="QueuedRequest.SkipsLine">skip the line</see>.</summary>
     public async ValueTask<ReadOnlyMemory<byte>> ProposeAtOnceAsync(
         ReadOnlyMemory<byte> command,
         CancellationToken cancellationToken

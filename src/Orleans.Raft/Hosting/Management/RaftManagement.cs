@@ -68,7 +68,7 @@ internal sealed class RaftManagement(
     public async Task<IReadOnlyList<RaftSiloStatus>> GetSilosAsync()
     {
         var members = silos.Members;
-        var catalog = raft.Catalog.Current is { } known ? await raft.Roster.WithClaimsAsync(known) : null;
+        var catalog = raft.Catalog.Current is { } known ? await raft.Roster.WithHolderSettingsAsync(known) : null;
         var names = members
             .Where(member => member.Value.Status != SiloStatus.Dead || catalog is null)
             .Select(static member => member.Key)
@@ -141,7 +141,7 @@ internal sealed class RaftManagement(
             {
                 var outcome = await raft.Peers.ActAsync(leader, new PeerRequest { Transfer = transfer });
                 last = outcome.Reason;
-                if (outcome.Verdict == GroupOutcome.Types.Verdict.NoVoter)
+                if (outcome.Result == GroupOutcome.Types.Result.NoVoter)
                 {
                     throw new RaftException($"{group.Id}: the replica on {silo} does not vote (yet): {last}.");
                 }
@@ -204,10 +204,14 @@ internal sealed class RaftManagement(
     )
     {
         var runtime = await finder.FindAsync(group, cancellationToken);
-        var mark = new GroupMark { Group = group.ToString(), Mark = Platform.Current.NewGuid().ToBytes() };
-        await MarkAsync(runtime, mark, cancellationToken);
+        var entry = new ChecksumEntryRequest
+        {
+            Group = group.ToString(),
+            ChecksumId = Platform.Current.NewGuid().ToBytes(),
+        };
+        await ProposeChecksumAsync(runtime, entry, cancellationToken);
         return await Task.WhenAll(
-            runtime.Descriptor.Members.OrderBy(member => member.Replica).Select(member => ChecksumAsync(member, mark))
+            runtime.Descriptor.Members.OrderBy(member => member.Replica).Select(member => ChecksumAsync(member, entry))
         );
     }
 
@@ -227,7 +231,9 @@ internal sealed class RaftManagement(
                 Detail = audit.Detail,
                 Damaged =
                 [
-                    .. placement.Replicas.Where(one => audit.Marks(one.Replica, placement)).Select(one => one.Silo),
+                    .. placement
+                        .Replicas.Where(one => audit.ShowsDamage(one.Replica, placement))
+                        .Select(one => one.Silo),
                 ],
             }
             : null;
@@ -248,7 +254,11 @@ internal sealed class RaftManagement(
             && change.Leave.All(silo => placement.StayingOn(silo) is null);
     }
 
-    private async Task MarkAsync(GroupRuntime runtime, GroupMark mark, CancellationToken cancellationToken)
+    private async Task ProposeChecksumAsync(
+        GroupRuntime runtime,
+        ChecksumEntryRequest entry,
+        CancellationToken cancellationToken
+    )
     {
         var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
         var last = "no leader is known";
@@ -257,8 +267,8 @@ internal sealed class RaftManagement(
             if ((await GetStatusAsync(runtime, cancellationToken)).Leader is { } leader)
             {
                 // Safe to repeat: if a mark was appended but its answer was lost, a second mark does no harm.
-                var outcome = await raft.Peers.ActAsync(leader, new PeerRequest { Mark = mark });
-                if (outcome.Verdict == GroupOutcome.Types.Verdict.Accepted)
+                var outcome = await raft.Peers.ActAsync(leader, new PeerRequest { ProposeChecksum = entry });
+                if (outcome.Result == GroupOutcome.Types.Result.Accepted)
                 {
                     return;
                 }
@@ -268,13 +278,13 @@ internal sealed class RaftManagement(
         } while (await deadline.TryPauseAsync(settings.TickInterval * 2, cancellationToken));
 
         throw new RaftUnavailableException(
-            $"{mark.Group}: no leader took the mark for checksums within {settings.RequestTimeout}: {last}."
+            $"{entry.Group}: no leader took the mark for checksums within {settings.RequestTimeout}: {last}."
         );
     }
 
-    private async Task<RaftChecksum> ChecksumAsync(GroupMember member, GroupMark mark)
+    private async Task<RaftChecksum> ChecksumAsync(GroupMember member, ChecksumEntryRequest entry)
     {
-        var request = new PeerRequest { Checksum = mark };
+        var request = new PeerRequest { Checksum = entry };
         var answer = await raft.Peers.AskAsync(member.Silo, request, settings.RequestTimeout);
         var (sha256, error) = answer?.Checksum?.Sha256 switch
         {

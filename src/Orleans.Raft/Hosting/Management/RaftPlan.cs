@@ -59,5 +59,5 @@ public sealed class RaftPlanObstacle
     public ImmutableArray<string> Groups { get; init; } = [];
 
     /// <summary>One line with the first groups and the reason.</summary>
-    public override string ToString() => Groups.IsEmpty ? Reason : $"{Cluster.Words.List(Groups)}: {Reason}";
+    public override string ToString() => Groups.IsEmpty ? Reason : $"{Cluster.MessageText.List(Groups)}: {Reason}";
 }

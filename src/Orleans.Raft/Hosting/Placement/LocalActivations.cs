@@ -23,7 +23,7 @@ internal sealed class LocalActivations(IServiceProvider services) : ILocalActiva
 
     private Func<GrainId, IGrainContext?> Find => field ??= LookupOf(services)!;
 
-    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
         LookupOf(services) is null ? [$"the silo has no service {TypeName} with the method {MethodName}"] : [];
 

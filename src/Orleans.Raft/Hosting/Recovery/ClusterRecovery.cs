@@ -111,7 +111,7 @@ internal sealed class ClusterRecovery
                 Replica = silo == _control ? silo.Record.Replica : ReplicaId.None,
                 Members = _catalog.PlacementOf(CatalogGroups.MetaId)!.Replicas,
                 IsRecovering = false,
-                Copies = CopyNotes.None,
+                Copies = RestoredCopyState.None,
             };
             await WriteAsync(silo, record, cancellationToken);
         }
@@ -156,7 +156,7 @@ internal sealed class ClusterRecovery
         silo.Record.Copies is not { IsAllVoid: false, Void.IsEmpty: true }
         || silo.Record.Introduced < catalog.BindingOf(silo.Silo)?.OpenCounter
         || _silos
-            .SelectMany(static other => other.Record.Copies.Marks)
+            .SelectMany(static other => other.Record.Copies.HighWaterMarks)
             .Any(mark =>
                 mark.Store.StoreId == silo.Store.Identity.StoreId && mark.Sequence > silo.Store.DurableSequence
             );
@@ -226,7 +226,7 @@ internal sealed class ClusterRecovery
         var placement = _catalog.PlacementOf(group)!;
         var copies = CopiesOf(group)
             .Where(copy => !placement.Removed.Contains(copy.Group.Replica) || copy.Summary == chosen)
-            .Select(copy => chosen is null ? copy with { Group = copy.Group.WithMarkOf(_catalog) } : copy)
+            .Select(copy => chosen is null ? copy with { Group = copy.Group.WithDamageFrom(_catalog) } : copy)
             .ToArray();
         var best = chosen ?? RecoveryPlanner.Best(copies.Select(static copy => copy.Summary));
         if (best is null)
@@ -285,7 +285,7 @@ internal sealed class ClusterRecovery
         && (
             Holders.Includes(binding)
             || (
-                binding is { IsRetired: false, Claim: HolderClaim.Unknown }
+                binding is { IsRetired: false, HolderSetting: HolderSetting.Unknown }
                 && CatalogGroups.Occupied(_catalog).Contains(silo)
             )
         );

@@ -48,14 +48,14 @@ internal sealed record SurvivorDirectory(
             var record = id == CatalogGroups.MetaId ? null : MetaCodec.ReadGroupRecord(log.Metadata);
             meta ??= record is null ? MetaCodec.ReadRecord(log.Metadata) : null;
             var replica = record?.Replica ?? meta!.Replica;
-            var home = new ReplicaHome(store.Identity.StoreId, replica.Value);
+            var home = new ReplicaStoreId(store.Identity.StoreId, replica.Value);
             groups.Add(
                 new SurvivingGroup(id, log, replica, states.GetApplied(log.Generation), record)
                 {
                     IsDamaged = !replica.IsNone && replica == (record?.Damaged ?? meta!.Damaged),
                     LacksPayloads =
-                        states.Get(log.Generation, StateKeys.OfLocal(WholeNote.Key)) is { } note
-                        && !WholeNote.IsWhole(note, home, log.Generation),
+                        states.Get(log.Generation, StateKeys.OfLocal(CompletenessRow.Key)) is { } completenessRow
+                        && !CompletenessRow.IsWhole(completenessRow, home, log.Generation),
                 }
             );
         }

@@ -48,7 +48,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
             );
         }
 
-        foreach (var group in _groups.Where(group => group.WithMarkOf(_catalog!).IsDamaged))
+        foreach (var group in _groups.Where(group => group.WithDamageFrom(_catalog!).IsDamaged))
         {
             text.AppendLine(
                 CultureInfo.InvariantCulture,
@@ -94,7 +94,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         {
             Genesis = _meta!.Genesis with { Incarnation = incarnation },
             IsRecovering = false,
-            Copies = CopyNotes.None,
+            Copies = RestoredCopyState.None,
         };
         var all = new WriteBatch();
         foreach (var group in _groups)

@@ -10,7 +10,7 @@ internal sealed class ClusteringPortTls : SslServerAuthenticationOptions
         Rights = rights;
         ClientCertificateRequired = true;
         RemoteCertificateValidationCallback = (_, peer, chain, errors) =>
-            Authorities.Accept(peer, chain, errors, rights.WhyNoClient);
+            CertificateAuthorities.Accept(peer, chain, errors, rights.WhyNoClient);
     }
 
     /// <summary>Tells them apart after the handshake.</summary>

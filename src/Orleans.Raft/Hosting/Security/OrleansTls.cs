@@ -20,10 +20,14 @@ internal sealed class OrleansTls(TlsFiles files)
         }
 
         // Only a silo's certificate opens the silo port, behind which all states can be read and changed.
-        var ofSilos = Accepting(files.Rights.WhyNoSilo, Authorities.ClientUsage, Authorities.ServerUsage);
+        var ofSilos = Accepting(
+            files.Rights.WhyNoSilo,
+            CertificateAuthorities.ClientUsage,
+            CertificateAuthorities.ServerUsage
+        );
         options.ConfigureSiloInboundConnection(builder => builder.UseServerTls(ofSilos));
         options.ConfigureGatewayInboundConnection(builder =>
-            builder.UseServerTls(Accepting(files.Rights.WhyNoClient, Authorities.ClientUsage))
+            builder.UseServerTls(Accepting(files.Rights.WhyNoClient, CertificateAuthorities.ClientUsage))
         );
         options.ConfigureSiloOutboundConnection(builder => builder.UseClientTls(Dialing()));
     }
@@ -43,7 +47,8 @@ internal sealed class OrleansTls(TlsFiles files)
         {
             LocalServerCertificateSelector = (_, _) => files.Current!.Context.TargetCertificate,
             RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
-            RemoteCertificateValidation = (peer, chain, errors) => Authorities.Accept(peer, chain, errors, check),
+            RemoteCertificateValidation = (peer, chain, errors) =>
+                CertificateAuthorities.Accept(peer, chain, errors, check),
             OnAuthenticateAsServer = (_, server) =>
                 files.Apply((SslServerAuthenticationOptions)server.SslServerAuthenticationOptions, usages),
         };
@@ -55,7 +60,7 @@ internal sealed class OrleansTls(TlsFiles files)
             ClientCertificateMode = RemoteCertificateMode.NoCertificate,
             RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
             RemoteCertificateValidation = (peer, chain, errors) =>
-                Authorities.Accept(peer, chain, errors, files.Rights.WhyNoSilo),
+                CertificateAuthorities.Accept(peer, chain, errors, files.Rights.WhyNoSilo),
             OnAuthenticateAsClient = (_, client) =>
                 files.Apply((SslClientAuthenticationOptions)client.SslClientAuthenticationOptions),
         };

@@ -42,7 +42,7 @@ internal sealed class PeerRights(RaftTlsOptions options)
 
     /// <summary>Why it does not open the silo port, and is not accepted from a server.</summary>
     public string? WhyNoSilo(X509Certificate2 certificate) =>
-        Lacks(certificate, Authorities.ServerUsage) ? "lacks the usage serverAuth, which a silo needs"
+        Lacks(certificate, CertificateAuthorities.ServerUsage) ? "lacks the usage serverAuth, which a silo needs"
         : !string.IsNullOrEmpty(options.SiloDnsName) && !certificate.MatchesHostname(options.SiloDnsName)
             ? $"is not valid for the name '{options.SiloDnsName}'"
         : WhyNotListed(certificate, options.SiloNames, nameof(options.SiloNames));

@@ -117,7 +117,7 @@ internal sealed partial class TlsFiles : IDisposable
         var identity = _current!;
         client.TargetHost = _options.SiloDnsName ?? "";
         client.ClientCertificateContext = identity.Context;
-        client.CertificateChainPolicy = identity.Trusted.Trust(Authorities.ServerUsage);
+        client.CertificateChainPolicy = identity.Trusted.Trust(CertificateAuthorities.ServerUsage);
         client.AllowTlsResume = false;
     }
 
@@ -136,19 +136,19 @@ internal sealed partial class TlsFiles : IDisposable
     private void Use(CertificateFile[] files)
     {
         var identity = _current = TlsIdentity.Of(files, _options, _isSilo, _time.GetUtcNow());
-        Apply(Server, Authorities.ClientUsage);
+        Apply(Server, CertificateAuthorities.ClientUsage);
         Apply(Client);
         Client.RemoteCertificateValidationCallback ??= (_, peer, chain, errors) =>
-            Authorities.Accept(peer, chain, errors, Rights.WhyNoSilo);
+            CertificateAuthorities.Accept(peer, chain, errors, Rights.WhyNoSilo);
         _used = HashOf(files);
         LogUsed(
             identity.Chain[0].Subject,
-            Authorities.Show(identity.Chain.Min(static one => one.NotAfter)),
-            string.Join(", ", identity.Trusted.Certificates.Select(Authorities.Show))
+            CertificateAuthorities.Show(identity.Chain.Min(static one => one.NotAfter)),
+            string.Join(", ", identity.Trusted.Certificates.Select(CertificateAuthorities.Show))
         );
         if (identity.FindWiderTrust() is var (upper, lower))
         {
-            LogWiderTrust(identity.Trusted.Path, lower.Subject, Authorities.Show(upper));
+            LogWiderTrust(identity.Trusted.Path, lower.Subject, CertificateAuthorities.Show(upper));
         }
     }
 

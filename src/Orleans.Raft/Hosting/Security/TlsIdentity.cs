@@ -8,7 +8,11 @@ namespace Orleans.Raft;
 /// <param name="Context">What a TLS handshake sends.</param>
 /// <param name="Chain">The certificate first. That of a silo ends with its highest trusted authority.</param>
 /// <param name="Trusted">The authorities.</param>
-internal sealed record TlsIdentity(SslStreamCertificateContext Context, X509Certificate2[] Chain, Authorities Trusted)
+internal sealed record TlsIdentity(
+    SslStreamCertificateContext Context,
+    X509Certificate2[] Chain,
+    CertificateAuthorities Trusted
+)
 {
     /// <summary>Refuses files with which connections would fail.</summary>
     /// <param name="files">The certificate's file, the authorities', and the key's if it has its own.</param>
@@ -19,12 +23,12 @@ internal sealed record TlsIdentity(SslStreamCertificateContext Context, X509Cert
     public static TlsIdentity Of(CertificateFile[] files, RaftTlsOptions options, bool isSilo, DateTimeOffset now)
     {
         var (own, others) = files[0].ReadWithKey(files.ElementAtOrDefault(2), options.Password);
-        var trusted = new Authorities(files[1].Path, files[1].ReadCertificates(options.Password));
+        var trusted = new CertificateAuthorities(files[1].Path, files[1].ReadCertificates(options.Password));
         var subject = $"The certificate '{own.Subject}' in {files[0].Path}";
         var fault =
-            now > own.NotAfter ? $"expired at {Authorities.Show(own.NotAfter)}"
-            : now < own.NotBefore ? $"is not valid before {Authorities.Show(own.NotBefore)}"
-            : PeerRights.Lacks(own, Authorities.ClientUsage)
+            now > own.NotAfter ? $"expired at {CertificateAuthorities.Show(own.NotAfter)}"
+            : now < own.NotBefore ? $"is not valid before {CertificateAuthorities.Show(own.NotBefore)}"
+            : PeerRights.Lacks(own, CertificateAuthorities.ClientUsage)
                 ? "lacks the usage clientAuth, which it needs to open connections"
             : isSilo ? new PeerRights(options).WhyNoSilo(own)
             : null;
@@ -33,7 +37,11 @@ internal sealed record TlsIdentity(SslStreamCertificateContext Context, X509Cert
             throw new InvalidDataException($"{subject} {fault}.");
         }
 
-        if (!trusted.Certificates.Any(static one => one.Subject == one.Issuer || Authorities.IsIntermediate(one)))
+        if (
+            !trusted.Certificates.Any(static one =>
+                one.Subject == one.Issuer || CertificateAuthorities.IsIntermediate(one)
+            )
+        )
         {
             throw new InvalidDataException(
                 $"{trusted.Path} has no certificate of an authority. It needs that of '{trusted.Certificates[^1].Issuer}'."
@@ -43,11 +51,11 @@ internal sealed record TlsIdentity(SslStreamCertificateContext Context, X509Cert
         others.AddRange(trusted.Certificates);
         using var chain = new X509Chain
         {
-            ChainPolicy = trusted.Trust(Authorities.ServerUsage, Authorities.ClientUsage),
+            ChainPolicy = trusted.Trust(CertificateAuthorities.ServerUsage, CertificateAuthorities.ClientUsage),
         };
         chain.ChainPolicy.ExtraStore.AddRange(others);
         chain.ChainPolicy.VerificationTime = now.UtcDateTime;
-        if (isSilo && !chain.Build(own) && Authorities.FindFault(chain) is { } untrusted)
+        if (isSilo && !chain.Build(own) && CertificateAuthorities.FindFault(chain) is { } untrusted)
         {
             throw new InvalidDataException(
                 $"{subject} {untrusted}. {trusted.Path} needs the authority that issues this cluster's certificates, "
@@ -65,7 +73,7 @@ internal sealed record TlsIdentity(SslStreamCertificateContext Context, X509Cert
     /// <summary>Two trusted authorities of which one stands above the other, and so makes that one pointless.</summary>
     public (X509Certificate2 Upper, X509Certificate2 Lower)? FindWiderTrust()
     {
-        foreach (var lower in Trusted.Certificates.Where(Authorities.IsIntermediate))
+        foreach (var lower in Trusted.Certificates.Where(CertificateAuthorities.IsIntermediate))
         {
             // An authority between the two may be missing from the file.
             string[] above =
@@ -83,11 +91,11 @@ internal sealed record TlsIdentity(SslStreamCertificateContext Context, X509Cert
     }
 
     // The dates that count are those of the anchor in the authorities' file.
-    private static X509Certificate2[] UpToAnchor(X509Chain chain, Authorities trusted)
+    private static X509Certificate2[] UpToAnchor(X509Chain chain, CertificateAuthorities trusted)
     {
         var links = chain.ChainElements.Select(static one => one.Certificate).ToArray();
-        var anchors = trusted.Certificates.ToLookup(Authorities.IdOf);
-        var last = Array.FindLastIndex(links, one => anchors.Contains(Authorities.IdOf(one)));
-        return [.. links[..last], anchors[Authorities.IdOf(links[last])].MaxBy(static one => one.NotAfter)!];
+        var anchors = trusted.Certificates.ToLookup(CertificateAuthorities.IdOf);
+        var last = Array.FindLastIndex(links, one => anchors.Contains(CertificateAuthorities.IdOf(one)));
+        return [.. links[..last], anchors[CertificateAuthorities.IdOf(links[last])].MaxBy(static one => one.NotAfter)!];
     }
 }

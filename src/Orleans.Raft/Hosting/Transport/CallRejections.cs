@@ -50,14 +50,14 @@ internal sealed partial class CallRejections(IServiceProvider services) : IGroup
     public string OnFailed(Exception failure) =>
         !IsRejection(failure) ? Shorten(failure.Message)
         // The called silo has described the rejection already.
-        : failure is RaftException ? Note(failure.Message, null).Text
-        : Note($"a grain call filter rejects Raft's calls ({Describe(failure)}). {Remedy}", failure).Text;
+        : failure is RaftException ? Record(failure.Message, null).Text
+        : Record($"a grain call filter rejects Raft's calls ({Describe(failure)}). {Remedy}", failure).Text;
 
     /// <summary>Takes what this silo's filters threw for an arriving call, and returns the description.</summary>
     public string OnRejectedHere(Exception failure, bool isBatch)
     {
         var silo = services.GetRequiredService<ILocalSiloDetails>().Name;
-        var rejection = Note(
+        var rejection = Record(
             $"a grain call filter on {silo} rejects Raft's calls ({Describe(failure)}). {Remedy}",
             failure
         );
@@ -101,7 +101,7 @@ internal sealed partial class CallRejections(IServiceProvider services) : IGroup
     private string? TextOf(Rejection? rejection) =>
         rejection is not null && _time.GetElapsedTime(rejection.At) < Lifetime ? rejection.Text : null;
 
-    private Rejection Note(string text, Exception? failure)
+    private Rejection Record(string text, Exception? failure)
     {
         LogRejected(_logger, text, failure);
         return _latest = new Rejection(text, _time.GetTimestamp());

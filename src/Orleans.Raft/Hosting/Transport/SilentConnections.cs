@@ -34,7 +34,7 @@ internal sealed class SilentConnections(IOptions<RaftOptions> raft, TimeProvider
         async connection =>
         {
             var transport = connection.Transport;
-            var input = new HearingReader(transport.Input);
+            var input = new ActivityTrackingReader(transport.Input);
             connection.Transport = new Duplex(input, transport.Output);
             using var closed = new CancellationTokenSource();
             var watching = WatchAsync(connection, input, timeout, closed.Token);
@@ -52,7 +52,7 @@ internal sealed class SilentConnections(IOptions<RaftOptions> raft, TimeProvider
 
     private async Task WatchAsync(
         ConnectionContext connection,
-        HearingReader input,
+        ActivityTrackingReader input,
         TimeSpan timeout,
         CancellationToken closed
     )
@@ -80,7 +80,7 @@ internal sealed class SilentConnections(IOptions<RaftOptions> raft, TimeProvider
     private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 
     /// <summary>Passes all data on, and remembers that some has arrived.</summary>
-    private sealed class HearingReader(PipeReader inner) : PipeReader
+    private sealed class ActivityTrackingReader(PipeReader inner) : PipeReader
     {
         private int _hasHeard;
 

@@ -31,7 +31,7 @@ internal sealed class ChannelFlow(ChannelSettings settings, ChannelDeadline dead
         _nearest == TimeSpan.MaxValue ? 1 : 1 + (int)Math.Min(_nearest / BatchGap, _settings.MaxInFlight - 1);
 
     /// <summary>How far away the peer is.</summary>
-    public Distance Distance => new(_nearest == TimeSpan.MaxValue ? TimeSpan.Zero : _nearest);
+    public NetworkDelay NetworkDelay => new(_nearest == TimeSpan.MaxValue ? TimeSpan.Zero : _nearest);
 
     /// <summary>Bytes of load for one batch: two on their way keep the link busy.</summary>
     public long BatchBytes => Limit / 2;

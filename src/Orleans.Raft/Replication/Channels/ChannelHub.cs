@@ -7,7 +7,7 @@ namespace Orleans.Raft.Replication;
 /// All channels of a silo: one per peer, made when first needed. They open when the silo knows its cluster; before
 /// that nothing is sent, and no batch can mean this silo.
 /// </summary>
-internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, IChannelSink sink) : IFrameOutlet
+internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, IChannelSink sink) : IFrameSender
 {
     private readonly ConcurrentDictionary<string, ChannelSender> _senders = new(StringComparer.Ordinal);
     private readonly Dictionary<string, ChannelReceiver> _receivers = new(StringComparer.Ordinal);
@@ -31,15 +31,15 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     public event Action<string>? Dropped;
 
     /// <summary>Remembers how far the other silos' logs were durable.</summary>
-    public SequenceWitness Witness { get; } = new();
+    public RestoredCopyDetector Witness { get; } = new();
 
     /// <summary>The sending halves, for ticks and figures.</summary>
     public IEnumerable<KeyValuePair<string, ChannelSender>> Senders => _senders;
 
     /// <inheritdoc/>
-    public Distance Distance => new(new TimeSpan(Volatile.Read(ref _roundTripTicks)));
+    public NetworkDelay NetworkDelay => new(new TimeSpan(Volatile.Read(ref _roundTripTicks)));
 
-    private HeartbeatPace Pace => field ??= new HeartbeatPace(() => _open!.Settings.Neighbors());
+    private HeartbeatThrottle Pace => field ??= new HeartbeatThrottle(() => _open!.Settings.Neighbors());
 
     /// <summary>How far this silo's shutdown has come; each batch carries it, and one leaves now.</summary>
     public SiloPhase Phase
@@ -218,7 +218,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
         foreach (var (peer, sender) in _senders)
         {
             sender.OnTick(_phase == SiloPhase.Running ? Pace.StretchOf(peer) : 1);
-            if (sender.Distance is { } distance)
+            if (sender.NetworkDelay is { } distance)
             {
                 _roundTrips.Add(distance.RoundTrip.Ticks);
                 _answering.Add(peer);
@@ -271,10 +271,10 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
 }
 
 /// <summary>What replicas and clients send through.</summary>
-internal interface IFrameOutlet
+internal interface IFrameSender
 {
     /// <summary>How far away the other silos are: the median of those that answer.</summary>
-    Distance Distance => default;
+    NetworkDelay NetworkDelay => default;
 
     /// <summary>Queues a frame for a silo. False when it was refused; Raft repeats what matters.</summary>
     bool TrySend(string silo, in ChannelFrame frame);

@@ -20,7 +20,7 @@ namespace Orleans.Raft.Replication;
 /// batch is <em>open</em> until its receipt comes (<see cref="OpenBatches"/>). The first few open batches let the peer
 /// wait for a batch of its own, or for its next tick. A further or a large one asks for its receipt at once, and frames
 /// that come meanwhile share the next batch. So a quiet channel adds no delay, and a busy one makes few calls. More
-/// batches may be open to a peer at a <see cref="Replication.Distance"/>.
+/// batches may be open to a peer at a <see cref="Replication.NetworkDelay"/>.
 /// </para>
 /// <para>
 /// <b>Two states.</b> A channel starts <em>broken</em>: it refuses entries, and sends only empty batches
@@ -29,7 +29,7 @@ namespace Orleans.Raft.Replication;
 /// another incarnation of the peer speaks. A break drops all that is queued and begins a new <em>session</em>, whose
 /// higher number lets the peer discard late batches. When a receipt is late but not yet overdue, a two-way call probes
 /// the peer, since that fails at once for a process that has ended. An idle channel sends empty batches as heartbeats
-/// (<see cref="HeartbeatPace"/>).
+/// (<see cref="HeartbeatThrottle"/>).
 /// </para>
 /// <para>
 /// <b>Three queues.</b> <em>Control</em> frames, such as heartbeats and votes, go first and have the last open batch to
@@ -38,7 +38,7 @@ namespace Orleans.Raft.Replication;
 /// <em>Parts</em> of snapshots travel one at a time, outside the numbered batches (<see cref="ChannelParts"/>).
 /// </para>
 /// <para>
-/// <b>Threads.</b> Any thread may queue a frame. One lock guards all state, and methods that end in <c>_NeedsGate</c>
+/// <b>Threads.</b> Any thread may queue a frame. One lock guards all state, and methods that end in <c>_Locked</c>
 /// expect it to be held. Only <see cref="Flush"/>, on the channels' scheduler, sends. The transport and the events are
 /// called outside the lock.
 /// </para>
@@ -74,7 +74,7 @@ internal sealed class ChannelSender
     private readonly ChannelParts _parts;
     private readonly OpenBatches _open;
     private readonly ReceivedBatches _received = new();
-    private readonly SlowTrips _slow = new();
+    private readonly SlowRoundTrips _slow = new();
 
     // The peer's incarnation once it has a batch of this session; default while the channel is broken.
     private StoreIdentity _peerIncarnation;
@@ -174,18 +174,18 @@ internal sealed class ChannelSender
     }
 
     /// <summary>How far away the peer is; null while the channel is broken.</summary>
-    public Distance? Distance
+    public NetworkDelay? NetworkDelay
     {
         get
         {
             lock (_gate)
             {
-                return _peerIncarnation.IsDefault ? null : _flow.Distance;
+                return _peerIncarnation.IsDefault ? null : _flow.NetworkDelay;
             }
         }
     }
 
-    /// <inheritdoc cref="SlowTrips.Read"/>
+    /// <inheritdoc cref="SlowRoundTrips.Read"/>
     public (int Seconds, TimeSpan Trip) Slowness
     {
         get
@@ -251,17 +251,17 @@ internal sealed class ChannelSender
             if (frame.Size > _settings.MaxFrameBytes)
             {
                 // Sending it would fail, and break the channel for all groups each time that its group retries.
-                Drop_NeedsGate(DropReason.TooLarge);
+                Drop_Locked(DropReason.TooLarge);
                 return false;
             }
 
-            if (!TryQueue_NeedsGate(frame))
+            if (!TryQueue_Locked(frame))
             {
-                Drop_NeedsGate(_peerIncarnation.IsDefault ? DropReason.Silent : DropReason.WindowFull);
+                Drop_Locked(_peerIncarnation.IsDefault ? DropReason.Silent : DropReason.WindowFull);
                 return false;
             }
 
-            PostFlush_NeedsGate();
+            PostFlush_Locked();
             return true;
         }
     }
@@ -282,13 +282,13 @@ internal sealed class ChannelSender
             isOverdue = _open.IsAny(batch => now - batch.SentAt > DeadlineFor(batch));
             if (isOverdue)
             {
-                Break_NeedsGate();
+                Break_Locked();
             }
 
             isLate = !_isProbing && _open.IsAny(batch => now - batch.SentAt > _deadline.Deadline / ProbesPerDeadline);
             _isProbing |= isLate;
-            ForgetOverduePart_NeedsGate(now);
-            SeeAddress_NeedsGate(hasAddress);
+            ForgetOverduePart_Locked(now);
+            SeeAddress_Locked(hasAddress);
 
             // A peer that is declared dead is to be given up soon, and each change of a silo's load is to be known soon.
             _stretch = stretch > 1 && hasAddress && _peerLoad.KeepsUp && _settings.Load().KeepsUp ? stretch : 1;
@@ -298,7 +298,7 @@ internal sealed class ChannelSender
                 || (_open.Count == 0 && (_peerIncarnation.IsDefault || now - _lastSent >= IdleInterval))
             )
             {
-                PostFlush_NeedsGate();
+                PostFlush_Locked();
             }
         }
 
@@ -317,7 +317,7 @@ internal sealed class ChannelSender
     /// <summary>Takes the head of a batch of the peer. Runs on the endpoint's scheduler.</summary>
     /// <param name="header">The head.</param>
     /// <param name="isRefused">The batch was meant for another incarnation of this silo.</param>
-    /// <param name="shortOf">The verdict of <see cref="SequenceWitness"/> on the peer, which batches to it carry.</param>
+    /// <param name="shortOf">The verdict of <see cref="RestoredCopyDetector"/> on the peer, which batches to it carry.</param>
     public void OnBatch(in ChannelHeader header, bool isRefused, long shortOf = 0)
     {
         var incarnation = new StoreIdentity(header.FromStore, header.FromOpenCounter);
@@ -327,15 +327,15 @@ internal sealed class ChannelSender
         {
             if (!_peerIncarnation.IsDefault && _peerIncarnation != incarnation)
             {
-                Break_NeedsGate();
+                Break_Locked();
                 isLost = true;
             }
 
-            SeePhase_NeedsGate(incarnation, (SiloPhase)header.FromPhase);
+            SeePhase_Locked(incarnation, (SiloPhase)header.FromPhase);
             _received.Add(incarnation, header, isRefused);
             _received.ShortOf = shortOf;
             _peerLoad = header.FromLoad;
-            var isFreed = !isRefused && TakeReceipt_NeedsGate(header.Receipt);
+            var isFreed = !isRefused && TakeReceipt_Locked(header.Receipt);
             if (isFreed && _peerIncarnation.IsDefault)
             {
                 _peerIncarnation = incarnation;
@@ -344,7 +344,7 @@ internal sealed class ChannelSender
 
             if (_received.IsUrgent || (isFreed && _control.Count + _load.Count + _parts.Count > 0))
             {
-                PostFlush_NeedsGate();
+                PostFlush_Locked();
             }
         }
 
@@ -370,7 +370,7 @@ internal sealed class ChannelSender
             if (!_peerIncarnation.IsDefault)
             {
                 _received.IsUrgent = true;
-                PostFlush_NeedsGate();
+                PostFlush_Locked();
             }
         }
     }
@@ -396,7 +396,7 @@ internal sealed class ChannelSender
                 return;
             }
 
-            Break_NeedsGate();
+            Break_Locked();
         }
 
         _events.SendFailed(_peer, failure);
@@ -411,18 +411,18 @@ internal sealed class ChannelSender
 
     private double SizeOf(long bytes) => Math.Max(1, (double)bytes / _settings.MaxBatchBytes);
 
-    private bool TryQueue_NeedsGate(in ChannelFrame frame) =>
+    private bool TryQueue_Locked(in ChannelFrame frame) =>
         frame.Class switch
         {
             // An empty append queues behind its group's waiting entries; other control frames go first.
             ChannelClass.Control => frame.FollowsEntries && _load.Waits(frame)
                 ? _load.TryAdd(frame)
-                : QueueControl_NeedsGate(frame),
+                : QueueControl_Locked(frame),
             ChannelClass.Load => !_peerIncarnation.IsDefault && _load.TryAdd(frame),
             ChannelClass.Part => !_peerIncarnation.IsDefault && _parts.TryAdd(frame),
         };
 
-    private bool QueueControl_NeedsGate(in ChannelFrame frame)
+    private bool QueueControl_Locked(in ChannelFrame frame)
     {
         while (
             _control.Count > 0
@@ -430,7 +430,7 @@ internal sealed class ChannelSender
         )
         {
             _controlBytes -= _control.Dequeue().Size;
-            Drop_NeedsGate(DropReason.ControlFull);
+            Drop_Locked(DropReason.ControlFull);
         }
 
         _control.Enqueue(frame);
@@ -438,7 +438,7 @@ internal sealed class ChannelSender
         return true;
     }
 
-    private void PostFlush_NeedsGate()
+    private void PostFlush_Locked()
     {
         if (!_isFlushPosted)
         {
@@ -478,12 +478,12 @@ internal sealed class ChannelSender
         {
             var now = _clock.Now;
             var isHandshake = _peerIncarnation.IsDefault;
-            if (!(isHandshake ? MaySendHandshake_NeedsGate(now) : MayTakeBatch_NeedsGate(now)))
+            if (!(isHandshake ? MaySendHandshake_Locked(now) : MayTakeBatch_Locked(now)))
             {
                 return false;
             }
 
-            var loadBytes = isHandshake ? 0 : TakeFrames_NeedsGate(now);
+            var loadBytes = isHandshake ? 0 : TakeFrames_Locked(now);
             if (_frames.Count == 0)
             {
                 // A heartbeat: no group has anything to send. The capacity of the last burst is given back.
@@ -500,7 +500,7 @@ internal sealed class ChannelSender
 
             // Every heartbeat requests its receipt at once, since an idle peer does not tick soon. Not every one is
             // measured: the deadline would forget a peer's pauses within a second.
-            batch = Header_NeedsGate() with
+            batch = Header_Locked() with
             {
                 Sequence = sent.Sequence,
                 WantsReceipt = wantsReceipt || _frames.Count == 0,
@@ -522,12 +522,12 @@ internal sealed class ChannelSender
             {
                 if (!part.Frame.IsForAnotherIncarnationThan(_peerIncarnation))
                 {
-                    header = Header_NeedsGate() with { Part = part.Number, WantsReceipt = true };
+                    header = Header_Locked() with { Part = part.Number, WantsReceipt = true };
                     return true;
                 }
 
                 _parts.Forget();
-                Drop_NeedsGate(DropReason.OtherLife);
+                Drop_Locked(DropReason.OtherLife);
             }
 
             return false;
@@ -539,14 +539,14 @@ internal sealed class ChannelSender
         lock (_gate)
         {
             var isDue = _received.IsUrgent;
-            receipt = isDue ? Header_NeedsGate() : default;
+            receipt = isDue ? Header_Locked() : default;
             return isDue;
         }
     }
 
     // Every batch carries the receipt, and so names the incarnation whose batches it is for. A handshake to a silo that
     // has not sent lately names none: it may have another one by now.
-    private ChannelHeader Header_NeedsGate()
+    private ChannelHeader Header_Locked()
     {
         var isNamed = !_peerIncarnation.IsDefault || _received.IsUrgent;
         var to = _received.From;
@@ -567,41 +567,40 @@ internal sealed class ChannelSender
     }
 
     // A peer that waits for a receipt gets the handshake at once: the receipt rides on it.
-    private bool MaySendHandshake_NeedsGate(TimeSpan now) =>
+    private bool MaySendHandshake_Locked(TimeSpan now) =>
         _received.IsUrgent
             ? _open.Count < _settings.MaxInFlight
             : _hasAddress && _open.Count == 0 && now >= _nextHandshake;
 
     // The last batch in flight is reserved for control frames, so that they need not wait for the receipt of load.
-    private bool MayTakeBatch_NeedsGate(TimeSpan now) =>
-        _control.Count > 0 ? HasPlace_NeedsGate(now, reserved: 0)
-        : _load.Count > 0 ? MayTakeLoad_NeedsGate(now)
+    private bool MayTakeBatch_Locked(TimeSpan now) =>
+        _control.Count > 0 ? HasPlace_Locked(now, reserved: 0)
+        : _load.Count > 0 ? MayTakeLoad_Locked(now)
         : _open.Count == 0 && now - _lastSent >= IdleInterval;
 
-    private bool MayTakeLoad_NeedsGate(TimeSpan now) =>
-        _open.AwaitedBytes == 0 || (HasPlace_NeedsGate(now, reserved: 1) && _load.SentBytes < _flow.Limit);
+    private bool MayTakeLoad_Locked(TimeSpan now) =>
+        _open.AwaitedBytes == 0 || (HasPlace_Locked(now, reserved: 1) && _load.SentBytes < _flow.Limit);
 
-    private bool HasPlace_NeedsGate(TimeSpan now, int reserved) =>
-        _open.AwaitedCount + reserved - Batches_NeedsGate(now) is var beyond
-        && (beyond < 0 || _flow.Distance.Admits(beyond, now - _lastSent));
+    private bool HasPlace_Locked(TimeSpan now, int reserved) =>
+        _open.AwaitedCount + reserved - Batches_Locked(now) is var beyond
+        && (beyond < 0 || _flow.NetworkDelay.Admits(beyond, now - _lastSent));
 
     // A late receipt may mean a lost batch or a slower link. The other groups' heartbeats must not wait until that is
     // certain.
-    private int Batches_NeedsGate(TimeSpan now) =>
-        now - _lastSent >= LateAnswer ? _settings.MaxInFlight : _flow.Batches;
+    private int Batches_Locked(TimeSpan now) => now - _lastSent >= LateAnswer ? _settings.MaxInFlight : _flow.Batches;
 
-    private long TakeFrames_NeedsGate(TimeSpan now)
+    private long TakeFrames_Locked(TimeSpan now)
     {
         var size = 0L;
-        var isLoadsTurn = _load.WasPassedOver && MayTakeLoad_NeedsGate(now);
+        var isLoadsTurn = _load.WasPassedOver && MayTakeLoad_Locked(now);
         while (!isLoadsTurn && size < _settings.MaxBatchBytes && _control.TryDequeue(out var frame))
         {
             _controlBytes -= frame.Size;
-            size += Take_NeedsGate(frame);
+            size += Take_Locked(frame);
         }
 
         var loadBytes = 0L;
-        if (!MayTakeLoad_NeedsGate(now))
+        if (!MayTakeLoad_Locked(now))
         {
             return loadBytes;
         }
@@ -611,7 +610,7 @@ internal sealed class ChannelSender
         for (var room = size == 0 ? long.MaxValue : Room(); _load.TryTake(room, out var frame); room = Room())
         {
             loadBytes += frame.Size;
-            size += Take_NeedsGate(frame);
+            size += Take_Locked(frame);
         }
 
         _load.WasPassedOver = loadBytes == 0 && _load.Count > 0;
@@ -620,13 +619,13 @@ internal sealed class ChannelSender
         long Room() => Math.Min(_settings.MaxBatchBytes - size, _flow.BatchBytes - loadBytes);
     }
 
-    private int Take_NeedsGate(in ChannelFrame frame)
+    private int Take_Locked(in ChannelFrame frame)
     {
         if (frame.IsForAnotherIncarnationThan(_peerIncarnation))
         {
             // An answer to a request of the peer's former incarnation: its present incarnation must not take it for its
             // own (docs/internals/safety.md#incarnations).
-            Drop_NeedsGate(DropReason.OtherLife);
+            Drop_Locked(DropReason.OtherLife);
             return 0;
         }
 
@@ -647,7 +646,7 @@ internal sealed class ChannelSender
             // Whatever it was, the batch is lost; the next tick sends a handshake.
             lock (_gate)
             {
-                Break_NeedsGate();
+                Break_Locked();
             }
 
             _events.SendFailed(_peer, exception);
@@ -655,13 +654,13 @@ internal sealed class ChannelSender
         }
     }
 
-    private void Drop_NeedsGate(DropReason reason, int count = 1)
+    private void Drop_Locked(DropReason reason, int count = 1)
     {
         _dropped += count;
         _settings.Metrics.Dropped(reason, count);
     }
 
-    private bool TakeReceipt_NeedsGate(in ChannelReceipt receipt)
+    private bool TakeReceipt_Locked(in ChannelReceipt receipt)
     {
         var now = _clock.Now;
         var isFreed = false;
@@ -675,13 +674,13 @@ internal sealed class ChannelSender
                 _deadline.OnAnswer((now - batch.SentAt) / SizeOf(batch.LoadBytes));
             }
 
-            NoteTrip_NeedsGate(batch, now);
+            RecordTrip_Locked(batch, now);
         }
 
         if (_open.TryTakeLate(receipt, out var late))
         {
             _deadline.OnLateAnswer((now - late.SentAt) / SizeOf(late.LoadBytes));
-            NoteTrip_NeedsGate(late, now);
+            RecordTrip_Locked(late, now);
         }
 
         if (_parts.Sent is { } part && part.Number == receipt.Part)
@@ -694,13 +693,13 @@ internal sealed class ChannelSender
     }
 
     // A receipt that was not requested may wait for the peer's next tick.
-    private void NoteTrip_NeedsGate(in OpenBatch batch, TimeSpan now)
+    private void RecordTrip_Locked(in OpenBatch batch, TimeSpan now)
     {
         var allowed = batch.WantsReceipt || batch.IsHeartbeat ? TimeSpan.Zero : _settings.BeatInterval;
-        _slow.OnAnswer(now, (now - batch.SentAt - allowed) / SizeOf(batch.LoadBytes), _flow.Distance);
+        _slow.OnAnswer(now, (now - batch.SentAt - allowed) / SizeOf(batch.LoadBytes), _flow.NetworkDelay);
     }
 
-    private void SeePhase_NeedsGate(StoreIdentity incarnation, SiloPhase phase)
+    private void SeePhase_Locked(StoreIdentity incarnation, SiloPhase phase)
     {
         if (_lastIncarnation != incarnation)
         {
@@ -718,25 +717,25 @@ internal sealed class ChannelSender
 
     // A peer without an address gets no handshakes: where each start brings a new silo name, the old names add up, and
     // each would cost a handshake per tick. The address is checked with every tick, so no handshake is delayed.
-    private void SeeAddress_NeedsGate(bool hasAddress)
+    private void SeeAddress_Locked(bool hasAddress)
     {
         _hasAddress = hasAddress;
         if (!hasAddress && _peerIncarnation.IsDefault && _control.Count > 0)
         {
-            Drop_NeedsGate(DropReason.Silent, _control.Count);
+            Drop_Locked(DropReason.Silent, _control.Count);
             _control.Clear();
             _controlBytes = 0;
         }
     }
 
-    private void Break_NeedsGate()
+    private void Break_Locked()
     {
         if (!_peerIncarnation.IsDefault)
         {
             _silentSince = _clock.Now;
         }
 
-        Drop_NeedsGate(DropReason.LaneBroken, _control.Count + _load.Count + _parts.Count);
+        Drop_Locked(DropReason.LaneBroken, _control.Count + _load.Count + _parts.Count);
         _control.Clear();
         _controlBytes = 0;
         _load.Clear();
@@ -747,13 +746,13 @@ internal sealed class ChannelSender
         _nextHandshake = _clock.Now + _settings.BeatInterval;
     }
 
-    private void ForgetOverduePart_NeedsGate(TimeSpan now)
+    private void ForgetOverduePart_Locked(TimeSpan now)
     {
         if (_parts.Sent is { } part && now - part.SentAt > DeadlineFor(part.Frame.Size) * 2)
         {
-            Drop_NeedsGate(DropReason.LaneBroken);
+            Drop_Locked(DropReason.LaneBroken);
             _parts.Forget();
-            PostFlush_NeedsGate();
+            PostFlush_Locked();
         }
     }
 }

@@ -55,7 +55,7 @@ internal sealed record ChannelSettings
     /// <summary>Whether anything can be sent to a silo of the name; evaluated with every tick.</summary>
     public Func<string, bool> HasAddress { get; init; } = static _ => true;
 
-    /// <summary>The silos with which this one shares a group (<see cref="HeartbeatPace"/>); names may repeat.</summary>
+    /// <summary>The silos with which this one shares a group (<see cref="HeartbeatThrottle"/>); names may repeat.</summary>
     public Func<IEnumerable<string>> Neighbors { get; init; } = static () => [];
 
     /// <summary>

@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Replication;
 
-/// <content>Which requests are accepted, and how they leave their <see cref="RequestLine"/>.</content>
+/// <content>Which requests are accepted, and how they leave their <see cref="RequestQueue"/>.</content>
 internal sealed partial class GroupClient
 {
     private const string OverloadAdvice =
@@ -22,38 +22,38 @@ internal sealed partial class GroupClient
                 _tasks?.ReadLine.YieldsTo = kind is RequestKind.ReadBeforeWrite ? Tasks.CommandLine : null;
             }
 
-            return Reject_NeedsGate(isWrite: kind is RequestKind.Write, caller, skipsLine: false);
+            return Reject_Locked(isWrite: kind is RequestKind.Write, caller, skipsLine: false);
         }
     }
 
     // Never under the gate: the host takes a lock of Orleans for it, under which Orleans also cancels requests.
     private Caller FindCaller() => _settings.Admission is { IsFilling: true } silo ? silo.FindCaller() : default;
 
-    private RequestLine LineOf_NeedsGate(bool isWrite) => isWrite ? Tasks.CommandLine : Tasks.ReadLine;
+    private RequestQueue LineOf_Locked(bool isWrite) => isWrite ? Tasks.CommandLine : Tasks.ReadLine;
 
     // Returns true if the request is under way, and false if it waits in line.
-    private bool Admit_NeedsGate(LinedRequest request, Caller caller)
+    private bool Admit_Locked(QueuedRequest request, Caller caller)
     {
-        RefuseIfGivenUp_NeedsGate();
+        RefuseIfGivenUp_Locked();
         var isWrite = request is PendingCommand;
-        if (Reject_NeedsGate(isWrite, caller, request.SkipsLine) is { } busy)
+        if (Reject_Locked(isWrite, caller, request.SkipsLine) is { } busy)
         {
             throw busy;
         }
 
-        var isUnderWay = LineOf_NeedsGate(isWrite).Enter(request, caller);
+        var isUnderWay = LineOf_Locked(isWrite).Enter(request, caller);
         _routes.NeedTicks();
         return isUnderWay;
     }
 
-    private Exception? Reject_NeedsGate(bool isWrite, Caller caller, bool skipsLine)
+    private Exception? Reject_Locked(bool isWrite, Caller caller, bool skipsLine)
     {
         if (_tasks is null)
         {
             return null;
         }
 
-        var line = LineOf_NeedsGate(isWrite);
+        var line = LineOf_Locked(isWrite);
         var what = isWrite ? "commands" : "reads";
 
         // A group without a line is not to suffer for one that has filled the memory.
@@ -72,39 +72,39 @@ internal sealed partial class GroupClient
         }
 
         Measure(isWrite, "busy", TimeSpan.Zero);
-        return Busy_NeedsGate(line, isWrite, reason);
+        return Busy_Locked(line, isWrite, reason);
     }
 
     // Requests also pile up behind a group that answers nothing, which is no overload.
-    private Exception Busy_NeedsGate(RequestLine full, bool isWrite, string reason)
+    private Exception Busy_Locked(RequestQueue full, bool isWrite, string reason)
     {
         var now = _clock.Now;
         var error = _settings.Errors.Busy($"{_group}: {reason} {OverloadAdvice}");
         if (!IsCrowded || !full.IsMoving(now))
         {
-            return Failed_NeedsGate(isWrite, TimeSpan.Zero, error);
+            return Failed_Locked(isWrite, TimeSpan.Zero, error);
         }
 
         full.Backlog.OnRejected(now);
-        _settings.Admission?.Overload.Note(now, reads: isWrite ? 0 : 1, writes: isWrite ? 1 : 0);
+        _settings.Admission?.Overload.Record(now, reads: isWrite ? 0 : 1, writes: isWrite ? 1 : 0);
         return error;
     }
 
-    private void AdvanceLines_NeedsGate(TimeSpan now)
+    private void AdvanceLines_Locked(TimeSpan now)
     {
         while (Tasks.CommandLine.TakeNext(now) is PendingCommand command)
         {
-            Start_NeedsGate(command, now);
+            Start_Locked(command, now);
         }
 
         while (Tasks.ReadLine.TakeNext(now) is OpenRead read)
         {
-            Start_NeedsGate(read);
+            Start_Locked(read);
         }
     }
 
     // A channel notices silence a little late, and a full disk is no matter of load.
-    private void DecideGrace_NeedsGate(TimeSpan now)
+    private void DecideGrace_Locked(TimeSpan now)
     {
         Tasks.CrowdedAt = IsCrowded ? now : Tasks.CrowdedAt;
         Tasks.OverworkedAt = IsCrowded && _settings.Admission!.LacksProcessors() ? now : Tasks.OverworkedAt;
@@ -118,15 +118,13 @@ internal sealed partial class GroupClient
         );
     }
 
-    private void WatchLine_NeedsGate(bool isWrite, TimeSpan now)
+    private void WatchLine_Locked(bool isWrite, TimeSpan now)
     {
-        var line = LineOf_NeedsGate(isWrite);
+        var line = LineOf_Locked(isWrite);
         while (line.First is { } first && line.HasExpired(first, now))
         {
-            var error = first is OpenRead read
-                ? Expired_NeedsGate(read)
-                : Expired_NeedsGate((PendingCommand)first, now);
-            FailInLine_NeedsGate(first, "unavailable", Failed_NeedsGate(isWrite, _settings.Budget, error));
+            var error = first is OpenRead read ? Expired_Locked(read) : Expired_Locked((PendingCommand)first, now);
+            FailInLine_Locked(first, "unavailable", Failed_Locked(isWrite, _settings.Budget, error));
         }
 
         foreach (var request in line.FindOverdue(now))
@@ -134,31 +132,31 @@ internal sealed partial class GroupClient
             var reason =
                 "requests arrive faster than the group can do them. This one has waited in line for "
                 + $"{(now - request.CameAt).TotalSeconds:0.0} s, and its caller's time is nearly up.";
-            FailInLine_NeedsGate(request, "busy", Busy_NeedsGate(line, isWrite, reason));
+            FailInLine_Locked(request, "busy", Busy_Locked(line, isWrite, reason));
         }
 
         line.Backlog.OnTick(now, line.Length);
         if (now - line.First?.CameAt is { } wait && wait >= _settings.CallerTimeout / 6 && line.IsMoving(now))
         {
-            _settings.Admission?.Overload.Note(now, wait: wait);
+            _settings.Admission?.Overload.Record(now, wait: wait);
         }
     }
 
-    private void FailInLine_NeedsGate(LinedRequest request, string outcome, Exception error)
+    private void FailInLine_Locked(QueuedRequest request, string outcome, Exception error)
     {
         if (request is OpenRead read)
         {
-            End_NeedsGate(read, outcome);
+            End_Locked(read, outcome);
         }
         else
         {
-            Finish_NeedsGate((PendingCommand)request, outcome);
+            Finish_Locked((PendingCommand)request, outcome);
         }
 
         request.Answer.TrySetException(error);
     }
 
-    private void Measure(LinedRequest request, string outcome)
+    private void Measure(QueuedRequest request, string outcome)
     {
         var took = _clock.Now - request.CameAt;
         Measure(isWrite: request is PendingCommand, outcome, took);

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Replication;
 /// <content>Sending commands, repeating them, and failing those that get no answer.</content>
 internal sealed partial class GroupClient
 {
-    private void Start_NeedsGate(PendingCommand command, TimeSpan now)
+    private void Start_Locked(PendingCommand command, TimeSpan now)
     {
         var left = command.Deadline - now;
         command.NotBefore = _settings.Admission?.Pace(_routes.Members, command.Data.Length, now, left) ?? default;
@@ -21,16 +21,16 @@ internal sealed partial class GroupClient
             _isFlushPosted = false;
             if (_tasks is not null)
             {
-                Flush_NeedsGate();
+                Flush_Locked();
             }
         }
     }
 
-    private void Flush_NeedsGate()
+    private void Flush_Locked()
     {
         var now = _clock.Now;
-        AdvanceLines_NeedsGate(now);
-        FlushReads_NeedsGate();
+        AdvanceLines_Locked(now);
+        FlushReads_Locked();
         if (Tasks.Queue.Count == 0 || now < _notBefore)
         {
             return;
@@ -38,24 +38,24 @@ internal sealed partial class GroupClient
 
         if (_session == 0)
         {
-            Register_NeedsGate(now);
+            Register_Locked(now);
             return;
         }
 
-        while (Tasks.Queue.First?.Value.NotBefore <= now && HasPlace_NeedsGate(now))
+        while (Tasks.Queue.First?.Value.NotBefore <= now && HasPlace_Locked(now))
         {
-            if (!TrySendBatch_NeedsGate(now))
+            if (!TrySendBatch_Locked(now))
             {
                 return;
             }
         }
     }
 
-    private bool HasPlace_NeedsGate(TimeSpan now) =>
+    private bool HasPlace_Locked(TimeSpan now) =>
         Tasks.Batches.Count - _settings.MaxBatches is var beyond
-        && (beyond < 0 || _routes.Distance.Admits(beyond, now - Tasks.Batches[^1].SentAt, roundTrips: 2));
+        && (beyond < 0 || _routes.NetworkDelay.Admits(beyond, now - Tasks.Batches[^1].SentAt, roundTrips: 2));
 
-    private void Register_NeedsGate(TimeSpan now)
+    private void Register_Locked(TimeSpan now)
     {
         if (now < _registerAgainAt)
         {
@@ -73,20 +73,20 @@ internal sealed partial class GroupClient
             _nonce = Platform.Current.NewGuid();
         }
 
-        var target = Target_NeedsGate();
+        var target = Target_Locked();
         var body = CommandCodec.Encode(new SessionRegistration(_nonce, _settings.Silo));
         if (!_routes.TrySend(target, ChannelItemKind.Propose, 0, body))
         {
-            ForgetLeader_NeedsGate();
+            ForgetLeader_Locked();
             return;
         }
 
         _registerAgainAt = now + _settings.ResendAfter;
     }
 
-    private bool TrySendBatch_NeedsGate(TimeSpan now)
+    private bool TrySendBatch_Locked(TimeSpan now)
     {
-        var target = Target_NeedsGate();
+        var target = Target_Locked();
         var batch = new SentBatch(target, _leaderTerm);
         var bytes = 0;
         var attempts = 0;
@@ -99,17 +99,17 @@ internal sealed partial class GroupClient
             }
 
             Tasks.Queue.RemoveFirst();
-            Number_NeedsGate(node.Value);
+            Number_Locked(node.Value);
             batch.Commands.Add(node.Value);
             bytes += node.Value.Data.Length;
             attempts = Math.Max(attempts, node.Value.OpenAttempts);
         }
 
-        AdvanceLowWater_NeedsGate();
-        if (target.IsNone || !_routes.TrySend(target, ChannelItemKind.Propose, 0, Encode_NeedsGate(batch.Commands)))
+        AdvanceLowWater_Locked();
+        if (target.IsNone || !_routes.TrySend(target, ChannelItemKind.Propose, 0, Encode_Locked(batch.Commands)))
         {
-            PutBack_NeedsGate(batch.Commands);
-            OnUnreachable_NeedsGate(target, now);
+            PutBack_Locked(batch.Commands);
+            OnUnreachable_Locked(target, now);
             return false;
         }
 
@@ -126,7 +126,7 @@ internal sealed partial class GroupClient
         return true;
     }
 
-    private byte[] Encode_NeedsGate(List<PendingCommand> batch)
+    private byte[] Encode_Locked(List<PendingCommand> batch)
     {
         if (batch is [{ Encoded: { } kept }])
         {
@@ -151,7 +151,7 @@ internal sealed partial class GroupClient
         return bytes;
     }
 
-    private void Number_NeedsGate(PendingCommand command)
+    private void Number_Locked(PendingCommand command)
     {
         if (command.Sequence == 0)
         {
@@ -161,7 +161,7 @@ internal sealed partial class GroupClient
         }
     }
 
-    private void AdvanceLowWater_NeedsGate()
+    private void AdvanceLowWater_Locked()
     {
         while (_lowWater < _nextSequence && !Tasks.Numbered.ContainsKey(_lowWater))
         {
@@ -170,7 +170,7 @@ internal sealed partial class GroupClient
     }
 
     // An attempt that a replica reports as never proposed leaves nothing open (docs/internals/safety.md#refusals).
-    private void CountRefusals_NeedsGate(RefusedCommands refused)
+    private void CountRefusals_Locked(RefusedCommands refused)
     {
         if (refused.Session != _session)
         {
@@ -186,18 +186,18 @@ internal sealed partial class GroupClient
         }
     }
 
-    private void Requeue_NeedsGate(SentBatch batch)
+    private void Requeue_Locked(SentBatch batch)
     {
         Tasks.Batches.Remove(batch);
         var open = batch.Commands.FindAll(command => command.Batch == batch);
-        PutBack_NeedsGate(open);
+        PutBack_Locked(open);
         if (open.Count > 0)
         {
-            PostFlush_NeedsGate();
+            PostFlush_Locked();
         }
     }
 
-    private void PutBack_NeedsGate(List<PendingCommand> commands)
+    private void PutBack_Locked(List<PendingCommand> commands)
     {
         for (var i = commands.Count - 1; i >= 0; i--)
         {
@@ -210,7 +210,7 @@ internal sealed partial class GroupClient
     }
 
     // The command's batch has one command less to wait for.
-    private void Settle_NeedsGate(PendingCommand command)
+    private void Settle_Locked(PendingCommand command)
     {
         if (command.Batch is { } batch)
         {
@@ -227,7 +227,7 @@ internal sealed partial class GroupClient
         }
     }
 
-    private void Finish_NeedsGate(PendingCommand command, string outcome)
+    private void Finish_Locked(PendingCommand command, string outcome)
     {
         command.IsFinished = true;
         _waiting--;
@@ -235,7 +235,7 @@ internal sealed partial class GroupClient
         Measure(command, outcome);
     }
 
-    private void OnExpired_NeedsGate(PendingCommand command)
+    private void OnExpired_Locked(PendingCommand command)
     {
         if (command.OpenAttempts <= 1)
         {
@@ -243,21 +243,21 @@ internal sealed partial class GroupClient
             command.Sequence = 0;
             command.Attempts = command.Refusals = 0;
             Tasks.Queue.AddFirst(command);
-            RenewSession_NeedsGate();
+            RenewSession_Locked();
             return;
         }
 
-        Finish_NeedsGate(command, "unknown");
+        Finish_Locked(command, "unknown");
         command.Answer.TrySetException(Unknown(command, "the group no longer has its answer"));
     }
 
     // The group has dropped the session. Commands that may have been proposed fail as unknown; the rest get new numbers
     // in a new session.
-    private void RenewSession_NeedsGate()
+    private void RenewSession_Locked()
     {
         foreach (var other in Tasks.Numbered.Values)
         {
-            Settle_NeedsGate(other);
+            Settle_Locked(other);
             if (other.OpenAttempts == 0)
             {
                 other.Sequence = 0;
@@ -266,7 +266,7 @@ internal sealed partial class GroupClient
                 continue;
             }
 
-            Finish_NeedsGate(other, "unknown");
+            Finish_Locked(other, "unknown");
             other.Answer.TrySetException(Unknown(other, "the group has dropped this silo's session"));
         }
 
@@ -277,7 +277,7 @@ internal sealed partial class GroupClient
         _lowWater = 1;
     }
 
-    private void ExpireCommands_NeedsGate(TimeSpan now)
+    private void ExpireCommands_Locked(TimeSpan now)
     {
         while (
             Tasks.ByDeadline.TryPeek(out var command)
@@ -290,14 +290,14 @@ internal sealed partial class GroupClient
                 continue;
             }
 
-            Abandon_NeedsGate(command, command.OpenAttempts == 0 ? "unavailable" : "unknown");
+            Abandon_Locked(command, command.OpenAttempts == 0 ? "unavailable" : "unknown");
             command.Answer.TrySetException(
-                Failed_NeedsGate(isWrite: true, _settings.Budget, Expired_NeedsGate(command, now))
+                Failed_Locked(isWrite: true, _settings.Budget, Expired_Locked(command, now))
             );
         }
     }
 
-    private Exception Expired_NeedsGate(PendingCommand command, TimeSpan now)
+    private Exception Expired_Locked(PendingCommand command, TimeSpan now)
     {
         var shortage = now - _shortageAt < _settings.Budget ? _shortage : null;
         if (command.OpenAttempts > 0)
@@ -309,20 +309,20 @@ internal sealed partial class GroupClient
         return _settings.Errors.Unavailable(
             shortage is null
                 ? $"{_group}: no leader took the command within {_settings.Budget}; it was not done. Is a "
-                    + $"majority of the group's silos running? See Troubleshooting in the manual. {DescribeTarget_NeedsGate()}"
+                    + $"majority of the group's silos running? See Troubleshooting in the manual. {DescribeTarget_Locked()}"
                 : $"{_group}: the command was not done, because {shortage}. {Shortages.RemedyForRefusal(shortage)}; "
                     + "writes then resume without a restart."
         );
     }
 
-    private void Abandon_NeedsGate(PendingCommand command, string outcome)
+    private void Abandon_Locked(PendingCommand command, string outcome)
     {
-        Settle_NeedsGate(command);
+        Settle_Locked(command);
         Tasks.Numbered.Remove(command.Sequence);
-        Finish_NeedsGate(command, outcome);
+        Finish_Locked(command, outcome);
     }
 
-    private string DescribeTarget_NeedsGate() =>
+    private string DescribeTarget_Locked() =>
         _leader.IsNone
             ? $"No leader is known (term {_leaderTerm})."
             : $"Replica {_leader} is the last known leader, of term {_leaderTerm}.";
@@ -359,15 +359,15 @@ internal sealed partial class GroupClient
                 return;
             }
 
-            OnCancelled_NeedsGate(isWrite: true, command);
-            Abandon_NeedsGate(command, "cancelled");
+            OnCancelled_Locked(isWrite: true, command);
+            Abandon_Locked(command, "cancelled");
         }
 
         // Like any cancelled write: if it was sent already it may be done all the same.
         command.Answer.TrySetCanceled(token);
     }
 
-    private sealed class PendingCommand(ReadOnlyMemory<byte> data, TimeSpan cameAt) : LinedRequest(data.Length, cameAt)
+    private sealed class PendingCommand(ReadOnlyMemory<byte> data, TimeSpan cameAt) : QueuedRequest(data.Length, cameAt)
     {
         public ReadOnlyMemory<byte> Data { get; } = data;
 

@@ -31,7 +31,7 @@ internal sealed partial class GroupClient
         return AnswerAsync(read, cancellationToken);
     }
 
-    /// <summary>Answers a query that may <see cref="LinedRequest.SkipsLine">skip the line</see>.</summary>
+    /// <summary>Answers a query that may <see cref="QueuedRequest.SkipsLine">skip the line</see>.</summary>
     public Task<ReadOnlyMemory<byte>> ReadAtOnceAsync(
         ReadOnlyMemory<byte> query,
         CancellationToken cancellationToken
@@ -74,15 +74,15 @@ internal sealed partial class GroupClient
         var caller = FindCaller();
         lock (_gate)
         {
-            if (Admit_NeedsGate(read, caller))
+            if (Admit_Locked(read, caller))
             {
-                Start_NeedsGate(read);
-                FlushOrGather_NeedsGate(isAlone: Tasks.Reads.Count == 1);
+                Start_Locked(read);
+                FlushOrGather_Locked(isAlone: Tasks.Reads.Count == 1);
             }
         }
     }
 
-    private void Start_NeedsGate(OpenRead read)
+    private void Start_Locked(OpenRead read)
     {
         read.Request = _nextRead++;
         Tasks.ReadLine.Expect(read, Tasks.AnswerBytes);
@@ -104,8 +104,8 @@ internal sealed partial class GroupClient
             {
                 if (!read.Answer.Task.IsCompleted)
                 {
-                    OnCancelled_NeedsGate(isWrite: false, read);
-                    Remove_NeedsGate(read);
+                    OnCancelled_Locked(isWrite: false, read);
+                    Remove_Locked(read);
                 }
             }
         }
@@ -139,12 +139,12 @@ internal sealed partial class GroupClient
         {
             if (!leader.IsNone && (kind == RefusalKind.None || leader != by))
             {
-                SetLeader_NeedsGate(leader, term);
+                SetLeader_Locked(leader, term);
             }
             else if (_leader == by && (kind == RefusalKind.NotLeader || (kind == RefusalKind.Gone && leader.IsNone)))
             {
                 // A leader that only lacks the requested rows names itself, and still leads.
-                ForgetLeader_NeedsGate();
+                ForgetLeader_Locked();
             }
 
             if (_tasks is null || !_tasks.Reads.TryGetValue(request, out var read))
@@ -155,7 +155,7 @@ internal sealed partial class GroupClient
             switch (kind)
             {
                 case RefusalKind.None:
-                    End_NeedsGate(read, "done");
+                    End_Locked(read, "done");
                     _settings.Calls?.OnDone(_group, isWrite: false);
                     Tasks.ReadLine.OnAnswer(_clock.Now);
                     Tasks.AnswerBytes += (answer.Length - Tasks.AnswerBytes) / 8;
@@ -164,18 +164,18 @@ internal sealed partial class GroupClient
                     read.Answer.TrySetResult(answer);
                     break;
                 case RefusalKind.Failed when !read.IsDiverted && read.To == by:
-                    Refuse_NeedsGate(
+                    Refuse_Locked(
                         read,
                         $"the state machine failed on the query: {Encoding.UTF8.GetString(answer.Span)}"
                     );
                     break;
                 case RefusalKind.Gone when read.Only == by && !by.IsNone:
-                    Refuse_NeedsGate(read, $"replica {by} can't answer this query any more, and no other can.");
+                    Refuse_Locked(read, $"replica {by} can't answer this query any more, and no other can.");
                     break;
                 default:
                     if (read.To == by)
                     {
-                        OnUnanswered_NeedsGate(read);
+                        OnUnanswered_Locked(read);
                         read.AvoidsLocal |= by == _routes.Local;
                         if (kind == RefusalKind.Gone)
                         {
@@ -196,60 +196,60 @@ internal sealed partial class GroupClient
         $"Replica {replica} can't read its data: {Encoding.UTF8.GetString(reason).TrimEnd('.')}. Check the disks or "
         + "the backing storage of the group's silos.";
 
-    private void End_NeedsGate(OpenRead read, string outcome)
+    private void End_Locked(OpenRead read, string outcome)
     {
-        Remove_NeedsGate(read);
+        Remove_Locked(read);
         _done.Reads += outcome is "done" ? 1 : 0;
         Measure(read, outcome);
     }
 
-    private void Remove_NeedsGate(OpenRead read)
+    private void Remove_Locked(OpenRead read)
     {
         if (read.Place is null && Tasks.Reads.Remove(read.Request) && Tasks.ReadLine.Length > 0)
         {
-            PostFlush_NeedsGate();
+            PostFlush_Locked();
         }
 
         Tasks.ReadLine.Leave(read);
     }
 
-    private Exception Expired_NeedsGate(OpenRead read) =>
+    private Exception Expired_Locked(OpenRead read) =>
         _settings.Errors.Unavailable(
             $"{_group}: no replica could answer the read within {_settings.Budget}. "
                 + $"{read.Cause ?? "Is a majority of the group's silos running? See Troubleshooting in the manual."} "
-                + DescribeTarget_NeedsGate()
+                + DescribeTarget_Locked()
         );
 
-    private void Refuse_NeedsGate(OpenRead read, string reason)
+    private void Refuse_Locked(OpenRead read, string reason)
     {
-        End_NeedsGate(read, "failed");
+        End_Locked(read, "failed");
         read.Answer.TrySetException(_settings.Errors.Refused($"{_group}: {reason}"));
     }
 
-    private void FlushReads_NeedsGate()
+    private void FlushReads_Locked()
     {
         for (var count = Tasks.ReadsToSend.Count; count > 0; count--)
         {
             var read = Tasks.ReadsToSend.Dequeue();
             if (Tasks.Reads.ContainsKey(read.Request))
             {
-                SendRead_NeedsGate(read);
+                SendRead_Locked(read);
             }
         }
     }
 
-    private void SendRead_NeedsGate(OpenRead read)
+    private void SendRead_Locked(OpenRead read)
     {
         var mayUseLocal = read.Only.IsNone && _routes.ReadsLocally && !read.AvoidsLocal && !read.HasLost(_routes.Local);
-        read.IsDiverted = mayUseLocal && !read.SkipsLine && _routes.PrefersLeader && MayDivert_NeedsGate(read);
+        read.IsDiverted = mayUseLocal && !read.SkipsLine && _routes.PrefersLeader && MayDivert_Locked(read);
         var useLocal = mayUseLocal && !read.IsDiverted;
         read.To =
             useLocal ? _routes.Local
-            : read.Only.IsNone ? Target_NeedsGate()
+            : read.Only.IsNone ? Target_Locked()
             : read.Only;
         if (read.Only.IsNone && read.HasLost(read.To))
         {
-            read.To = NextOther_NeedsGate(read);
+            read.To = NextOther_Locked(read);
         }
 
         read.AvoidsLocal = false;
@@ -264,11 +264,11 @@ internal sealed partial class GroupClient
         }
     }
 
-    private bool MayDivert_NeedsGate(OpenRead read) =>
+    private bool MayDivert_Locked(OpenRead read) =>
         !_leader.IsNone && _leader != _routes.Local && !read.HasLost(_leader) && _clock.Now >= _own.DivertsFrom;
 
     // The leader is busy, its disk hangs, or the answer fits no message. The own replica may have none of these troubles.
-    private void OnUnanswered_NeedsGate(OpenRead read) =>
+    private void OnUnanswered_Locked(OpenRead read) =>
         _own.DivertsFrom = read.IsDiverted ? _clock.Now + (10 * _settings.ResendAfter) : _own.DivertsFrom;
 
     // One silent replica may be down. Several are more likely slow, and repeats would make them slower, so the delay
@@ -286,20 +286,20 @@ internal sealed partial class GroupClient
     }
 
     // A replica that does not lead answers linearizable reads as well: it gets the index from the leader.
-    private ReplicaId NextOther_NeedsGate(OpenRead read)
+    private ReplicaId NextOther_Locked(OpenRead read)
     {
         var others = _routes.Replicas.Where(replica => !read.HasLost(replica)).ToArray();
         if (others.Length > 0)
         {
-            return others[Guess_NeedsGate(others.Length)];
+            return others[Guess_Locked(others.Length)];
         }
 
         // All replicas were tried in vain; the first ones may be able to answer by now.
         read.Lost.Clear();
-        return _routes.Replicas[Guess_NeedsGate(_routes.Replicas.Count)];
+        return _routes.Replicas[Guess_Locked(_routes.Replicas.Count)];
     }
 
-    private void OnReadTick_NeedsGate(TimeSpan now)
+    private void OnReadTick_Locked(TimeSpan now)
     {
         var grace = ResendGrace;
 
@@ -309,15 +309,15 @@ internal sealed partial class GroupClient
         {
             if (Tasks.ReadLine.HasExpired(read, now))
             {
-                End_NeedsGate(read, "unavailable");
-                var error = Expired_NeedsGate(read);
-                read.Answer.TrySetException(Failed_NeedsGate(isWrite: false, _settings.Budget, error));
+                End_Locked(read, "unavailable");
+                var error = Expired_Locked(read);
+                read.Answer.TrySetException(Failed_Locked(isWrite: false, _settings.Budget, error));
             }
             else if ((read.To.IsNone || read.To == stalled ? now : now - grace) >= read.SendAgainAt)
             {
                 // A leader that is slow to answer a read still leads: commands must not look for another one because of
                 // it. If there is another one, the next replica's answer names it.
-                OnUnanswered_NeedsGate(read);
+                OnUnanswered_Locked(read);
                 read.SilentCount += read.To.IsNone ? 0 : 1;
                 PassOver(read);
                 read.SendAgainAt = TimeSpan.MaxValue;
@@ -326,7 +326,7 @@ internal sealed partial class GroupClient
         }
     }
 
-    private void RetryReads_NeedsGate(ReplicaId refusedBy)
+    private void RetryReads_Locked(ReplicaId refusedBy)
     {
         foreach (var read in Tasks.Reads.Values)
         {
@@ -340,7 +340,7 @@ internal sealed partial class GroupClient
     }
 
     // A new leader is known: what waited for one goes on at once.
-    private void MoveReads_NeedsGate()
+    private void MoveReads_Locked()
     {
         foreach (var read in Tasks.Reads.Values)
         {
@@ -359,7 +359,7 @@ internal sealed partial class GroupClient
         }
     }
 
-    private sealed class OpenRead(ReadOnlyMemory<byte> query, TimeSpan cameAt) : LinedRequest(query.Length, cameAt)
+    private sealed class OpenRead(ReadOnlyMemory<byte> query, TimeSpan cameAt) : QueuedRequest(query.Length, cameAt)
     {
         private HashSet<ReplicaId>? _lost;
 

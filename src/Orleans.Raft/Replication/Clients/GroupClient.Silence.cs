@@ -26,38 +26,38 @@ internal sealed partial class GroupClient
             .After(openAttempts);
 
     // The first command in the queue is the one that probes a busy leader.
-    private TimeSpan BusyPause_NeedsGate() =>
+    private TimeSpan BusyPause_Locked() =>
         _settings.RetryAfter * Math.Min(1 + ((_tasks?.Queue.First?.Value.Data.Length ?? 0) / BytesPerBusyPause), 20);
 
-    private void WatchBatches_NeedsGate(TimeSpan now)
+    private void WatchBatches_Locked(TimeSpan now)
     {
         for (var i = Tasks.Batches.Count - 1; i >= 0; i--)
         {
             var batch = Tasks.Batches[i];
             if (now - ResendGrace >= batch.ResendAt)
             {
-                Requeue_NeedsGate(batch);
-                Pause_NeedsGate(now);
+                Requeue_Locked(batch);
+                Pause_Locked(now);
             }
             else if (now - ResendGrace - batch.SentAt >= AskAfter && now - _askedAt >= AskAfter)
             {
-                AskOthers_NeedsGate(batch.To, now);
+                AskOthers_Locked(batch.To, now);
             }
         }
     }
 
     // The channel is full, or the silo is down.
-    private void OnUnreachable_NeedsGate(ReplicaId target, TimeSpan now)
+    private void OnUnreachable_Locked(ReplicaId target, TimeSpan now)
     {
         if (!_leader.IsNone)
         {
-            AskOthers_NeedsGate(target, now);
+            AskOthers_Locked(target, now);
         }
 
-        Pause_NeedsGate(now);
+        Pause_Locked(now);
     }
 
-    private void AskOthers_NeedsGate(ReplicaId silent, TimeSpan now)
+    private void AskOthers_Locked(ReplicaId silent, TimeSpan now)
     {
         _askedAt = now;
         _unconfirmedSince ??= now;
@@ -69,11 +69,11 @@ internal sealed partial class GroupClient
         }
     }
 
-    private void Pause_NeedsGate(TimeSpan now)
+    private void Pause_Locked(TimeSpan now)
     {
         if (_leader.IsNone || now - _unconfirmedSince >= AskAfter / 2)
         {
-            ForgetLeader_NeedsGate();
+            ForgetLeader_Locked();
             return;
         }
 

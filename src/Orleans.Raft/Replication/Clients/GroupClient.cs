@@ -102,7 +102,7 @@ internal sealed partial class GroupClient : IGroupClientPort
     public Task<ReadOnlyMemory<byte>> ProposeAsync(ReadOnlyMemory<byte> command, CancellationToken cancellationToken) =>
         ProposeAsync(command, skipsLine: false, cancellationToken);
 
-    /// <summary>The same, for a command that may <see cref="LinedRequest.SkipsLine">skip the line</see>.</summary>
+    /// <summary>The same, for a command that may <see cref="QueuedRequest.SkipsLine">skip the line</see>.</summary>
     public Task<ReadOnlyMemory<byte>> ProposeAsync(
         ReadOnlyMemory<byte> command,
         bool skipsLine,
@@ -115,12 +115,12 @@ internal sealed partial class GroupClient : IGroupClientPort
         var caller = FindCaller();
         lock (_gate)
         {
-            var isUnderWay = Admit_NeedsGate(pending, caller);
+            var isUnderWay = Admit_Locked(pending, caller);
             _waiting++;
             if (isUnderWay)
             {
-                Start_NeedsGate(pending, pending.CameAt);
-                FlushOrGather_NeedsGate(isAlone: Tasks.Batches.Count == 0 && Tasks.Queue.Count == 1);
+                Start_Locked(pending, pending.CameAt);
+                FlushOrGather_Locked(isAlone: Tasks.Batches.Count == 0 && Tasks.Queue.Count == 1);
             }
         }
 
@@ -153,13 +153,13 @@ internal sealed partial class GroupClient : IGroupClientPort
         lock (_gate)
         {
             var now = _clock.Now;
-            DecideGrace_NeedsGate(now);
-            ExpireCommands_NeedsGate(now);
-            WatchBatches_NeedsGate(now);
-            OnReadTick_NeedsGate(now);
-            WatchLine_NeedsGate(isWrite: true, now);
-            WatchLine_NeedsGate(isWrite: false, now);
-            AdvanceLines_NeedsGate(now);
+            DecideGrace_Locked(now);
+            ExpireCommands_Locked(now);
+            WatchBatches_Locked(now);
+            OnReadTick_Locked(now);
+            WatchLine_Locked(isWrite: true, now);
+            WatchLine_Locked(isWrite: false, now);
+            AdvanceLines_Locked(now);
             if (Tasks.IsEmpty)
             {
                 // Only a tick clears it, so the ticks that were requested for these tasks keep coming until then.
@@ -167,7 +167,7 @@ internal sealed partial class GroupClient : IGroupClientPort
             }
             else if ((Tasks.Queue.Count > 0 || Tasks.ReadsToSend.Count > 0) && now >= _notBefore)
             {
-                PostFlush_NeedsGate();
+                PostFlush_Locked();
             }
         }
     }
@@ -177,7 +177,7 @@ internal sealed partial class GroupClient : IGroupClientPort
     {
         lock (_gate)
         {
-            SetLeader_NeedsGate(leader, term);
+            SetLeader_Locked(leader, term);
         }
     }
 
@@ -190,7 +190,7 @@ internal sealed partial class GroupClient : IGroupClientPort
             {
                 _session = session;
                 _registerAgainAt = default;
-                PostFlush_NeedsGate();
+                PostFlush_Locked();
             }
         }
     }
@@ -208,10 +208,10 @@ internal sealed partial class GroupClient : IGroupClientPort
             // The answer shows that a replica takes commands, although it does not say which.
             _isProbing = false;
             _shortage = null;
-            Settle_NeedsGate(command);
+            Settle_Locked(command);
             if (!isExpired)
             {
-                Finish_NeedsGate(command, "done");
+                Finish_Locked(command, "done");
                 _done.Writes++;
                 _settings.Calls?.OnDone(_group, isWrite: true);
                 Tasks.CommandLine.OnAnswer(_clock.Now);
@@ -224,12 +224,12 @@ internal sealed partial class GroupClient : IGroupClientPort
             }
             else
             {
-                OnExpired_NeedsGate(command);
+                OnExpired_Locked(command);
             }
 
             if (Tasks.Queue.Count > 0 || Tasks.CommandLine.Length > 0)
             {
-                PostFlush_NeedsGate();
+                PostFlush_Locked();
             }
         }
     }
@@ -241,7 +241,7 @@ internal sealed partial class GroupClient : IGroupClientPort
         {
             if (_tasks is not null)
             {
-                TakeBack_NeedsGate(by, refused);
+                TakeBack_Locked(by, refused);
             }
 
             if (refused.Shortage is not null)
@@ -254,9 +254,9 @@ internal sealed partial class GroupClient : IGroupClientPort
             if (kind == RefusalKind.Busy)
             {
                 // A busy replica still leads. A client that only guessed its target learns that here.
-                SetLeader_NeedsGate(leader, term);
+                SetLeader_Locked(leader, term);
                 _isProbing = true;
-                _notBefore = _clock.Now + BusyPause_NeedsGate();
+                _notBefore = _clock.Now + BusyPause_Locked();
                 return;
             }
 
@@ -265,12 +265,12 @@ internal sealed partial class GroupClient : IGroupClientPort
                 leader = ReplicaId.None;
             }
 
-            SetLeader_NeedsGate(leader, term);
+            SetLeader_Locked(leader, term);
             if (_leader == by || _leader.IsNone)
             {
                 // Waits before the next try: without a leader, tries would circle the replicas as fast as the network
                 // allows.
-                ForgetLeader_NeedsGate();
+                ForgetLeader_Locked();
             }
         }
     }
@@ -319,7 +319,7 @@ internal sealed partial class GroupClient : IGroupClientPort
 
             while ((Tasks.CommandLine.First ?? Tasks.ReadLine.First) is { } request)
             {
-                FailInLine_NeedsGate(request, "unavailable", GivenUp(reason));
+                FailInLine_Locked(request, "unavailable", GivenUp(reason));
             }
 
             while (Tasks.ByDeadline.TryDequeue(out var command))
@@ -327,7 +327,7 @@ internal sealed partial class GroupClient : IGroupClientPort
                 if (!command.IsFinished)
                 {
                     // As when its budget ends: what every replica refused was not done (docs/internals/safety.md#refusals).
-                    Abandon_NeedsGate(command, command.OpenAttempts == 0 ? "unavailable" : "unknown");
+                    Abandon_Locked(command, command.OpenAttempts == 0 ? "unavailable" : "unknown");
                     command.Answer.TrySetException(
                         command.OpenAttempts == 0 ? GivenUp(reason) : Unknown(command, $"no answer will come: {reason}")
                     );
@@ -336,7 +336,7 @@ internal sealed partial class GroupClient : IGroupClientPort
 
             foreach (var read in Tasks.Reads.Values)
             {
-                End_NeedsGate(read, "unavailable");
+                End_Locked(read, "unavailable");
                 read.Answer.TrySetException(GivenUp(reason));
             }
         }
@@ -353,7 +353,7 @@ internal sealed partial class GroupClient : IGroupClientPort
         lock (_gate)
         {
             reroute();
-            RenewSession_NeedsGate();
+            RenewSession_Locked();
             _leader = ReplicaId.None;
             _leaderTerm = 0;
             _givenUp = ReplicaId.None;
@@ -363,7 +363,7 @@ internal sealed partial class GroupClient : IGroupClientPort
         }
     }
 
-    private void OnAnswers(AnswersBody body)
+    private void OnAnswers(CommandAnswersMessage body)
     {
         if (body.Nonce != default)
         {
@@ -387,21 +387,21 @@ internal sealed partial class GroupClient : IGroupClientPort
         }
     }
 
-    private void TakeBack_NeedsGate(ReplicaId by, RefusedCommands refused)
+    private void TakeBack_Locked(ReplicaId by, RefusedCommands refused)
     {
-        CountRefusals_NeedsGate(refused);
+        CountRefusals_Locked(refused);
         for (var i = Tasks.Batches.Count - 1; i >= 0; i--)
         {
             if (Tasks.Batches[i].To == by)
             {
-                Requeue_NeedsGate(Tasks.Batches[i]);
+                Requeue_Locked(Tasks.Batches[i]);
             }
         }
 
-        RetryReads_NeedsGate(by);
+        RetryReads_Locked(by);
     }
 
-    private void SetLeader_NeedsGate(ReplicaId leader, long term)
+    private void SetLeader_Locked(ReplicaId leader, long term)
     {
         if (term >= _leaderTerm && !leader.IsNone)
         {
@@ -448,15 +448,15 @@ internal sealed partial class GroupClient : IGroupClientPort
         {
             if (Tasks.Batches[i].To != leader || Tasks.Batches[i].Term < term)
             {
-                Requeue_NeedsGate(Tasks.Batches[i]);
+                Requeue_Locked(Tasks.Batches[i]);
             }
         }
 
-        MoveReads_NeedsGate();
-        PostFlush_NeedsGate();
+        MoveReads_Locked();
+        PostFlush_Locked();
     }
 
-    private void ForgetLeader_NeedsGate()
+    private void ForgetLeader_Locked()
     {
         if (!_leader.IsNone)
         {
@@ -470,20 +470,20 @@ internal sealed partial class GroupClient : IGroupClientPort
     }
 
     // A single command leaves at once; commands that arrive while others are under way gather for a moment.
-    private void FlushOrGather_NeedsGate(bool isAlone)
+    private void FlushOrGather_Locked(bool isAlone)
     {
         if (!isAlone || _isFlushPosted)
         {
-            PostFlush_NeedsGate();
+            PostFlush_Locked();
             return;
         }
 
         // Suppresses the caller's ExecutionContext: work that starts here serves all callers.
         using var flow = ExecutionContext.IsFlowSuppressed() ? default : ExecutionContext.SuppressFlow();
-        Flush_NeedsGate();
+        Flush_Locked();
     }
 
-    private void PostFlush_NeedsGate()
+    private void PostFlush_Locked()
     {
         if (!_isFlushPosted)
         {
@@ -493,7 +493,7 @@ internal sealed partial class GroupClient : IGroupClientPort
     }
 
     // Where to send: the last known leader; else the silo's own replica, which names it; else each in turn.
-    private ReplicaId Target_NeedsGate()
+    private ReplicaId Target_Locked()
     {
         if (!_leader.IsNone)
         {
@@ -501,18 +501,18 @@ internal sealed partial class GroupClient : IGroupClientPort
         }
 
         var replicas = _routes.Replicas;
-        return replicas.Count == 0 ? ReplicaId.None : replicas[Guess_NeedsGate(replicas.Count)];
+        return replicas.Count == 0 ? ReplicaId.None : replicas[Guess_Locked(replicas.Count)];
     }
 
     // Kept small: in a group without a leader for days, the count would overflow.
-    private int Guess_NeedsGate(int count)
+    private int Guess_Locked(int count)
     {
         var guess = _nextGuess % count;
         _nextGuess = guess + 1;
         return guess;
     }
 
-    private void RefuseIfGivenUp_NeedsGate()
+    private void RefuseIfGivenUp_Locked()
     {
         if (_givenUpReason is { } reason)
         {
@@ -520,16 +520,16 @@ internal sealed partial class GroupClient : IGroupClientPort
         }
     }
 
-    private Exception Failed_NeedsGate(bool isWrite, TimeSpan waited, Exception error)
+    private Exception Failed_Locked(bool isWrite, TimeSpan waited, Exception error)
     {
         _settings.Calls?.OnFailed(_group, isWrite, waited, error.Message);
         return error;
     }
 
     // A caller whose own time limit is shorter than the budget sees no other failure.
-    private void OnCancelled_NeedsGate(bool isWrite, LinedRequest request)
+    private void OnCancelled_Locked(bool isWrite, QueuedRequest request)
     {
-        var deadline = LineOf_NeedsGate(isWrite).DeadlineOf(request);
+        var deadline = LineOf_Locked(isWrite).DeadlineOf(request);
         if (AgeOf(deadline, _clock.Now) is var waited && waited >= _settings.ResendAfter / 2)
         {
             var error = $"{_group}: the caller cancelled it after {waited.TotalMilliseconds:0} ms without an answer.";
@@ -564,9 +564,9 @@ internal sealed partial class GroupClient : IGroupClientPort
         /// <summary>Those of them that are to be sent, for the first time or again.</summary>
         public Queue<OpenRead> ReadsToSend { get; } = new();
 
-        public RequestLine CommandLine { get; } = new(settings);
+        public RequestQueue CommandLine { get; } = new(settings);
 
-        public RequestLine ReadLine { get; } = new(settings);
+        public RequestQueue ReadLine { get; } = new(settings);
 
         /// <summary>The last tick at which the silo was crowded.</summary>
         public TimeSpan? CrowdedAt { get; set; }

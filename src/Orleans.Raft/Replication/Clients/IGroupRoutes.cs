@@ -25,7 +25,7 @@ internal interface IGroupRoutes
     IReadOnlyList<GroupMember> Members { get; }
 
     /// <summary>How far away the other silos are.</summary>
-    Distance Distance => default;
+    NetworkDelay NetworkDelay => default;
 
     /// <summary>Sends to a replica, here or elsewhere. False when it can't be sent now.</summary>
     bool TrySend(ReplicaId replica, ChannelItemKind kind, long request, ReadOnlyMemory<byte> body);

@@ -39,26 +39,26 @@ internal sealed class SessionTable
     /// Decides what a command is: new, a repeat with its answer, or expired. One without a session is always new: its
     /// state machine recognizes repeats by itself.
     /// </summary>
-    public CommandVerdict Judge(long session, long sequence, out ReadOnlyMemory<byte> answer)
+    public SessionCommandState Judge(long session, long sequence, out ReadOnlyMemory<byte> answer)
     {
         answer = default;
         if (session == 0)
         {
-            return CommandVerdict.New;
+            return SessionCommandState.New;
         }
 
         if (!_sessions.TryGetValue(session, out var known) || sequence < known.LowWater)
         {
-            return CommandVerdict.Expired;
+            return SessionCommandState.Expired;
         }
 
         if (!known.Answers.TryGetValue(sequence, out var stored))
         {
-            return CommandVerdict.New;
+            return SessionCommandState.New;
         }
 
         answer = stored;
-        return CommandVerdict.Repeat;
+        return SessionCommandState.Repeat;
     }
 
     /// <summary>
@@ -277,7 +277,7 @@ internal sealed class SessionTable
 }
 
 /// <summary>State of a command in its session.</summary>
-internal enum CommandVerdict : byte
+internal enum SessionCommandState : byte
 {
     /// <summary>Never seen: apply it.</summary>
     New = 0,

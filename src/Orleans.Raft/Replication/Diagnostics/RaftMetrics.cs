@@ -32,7 +32,7 @@ internal sealed class RaftMetrics
     private readonly Histogram<int> _batchItems;
     private readonly Histogram<int> _batchBytes;
     private readonly Counter<long> _leaderChanges;
-    private readonly Counter<long> _leaderClaims;
+    private readonly Counter<long> _leadershipRequests;
     private readonly Counter<long> _dropped;
     private readonly Counter<long> _faults;
 
@@ -75,7 +75,7 @@ internal sealed class RaftMetrics
             "{change}",
             "Times a replica of this silo became or ceased to be leader."
         );
-        _leaderClaims = meter.CreateCounter<long>(
+        _leadershipRequests = meter.CreateCounter<long>(
             "orleans-raft-leader-claims",
             "{claim}",
             "Times this silo requested the leadership of a group of which it is the first choice."
@@ -134,8 +134,8 @@ internal sealed class RaftMetrics
         _leaderChanges.Add(1, new("family", family), new("change", leads ? "gained" : "lost"));
 
     /// <summary>Leadership was requested.</summary>
-    public void LeaderClaimed(string family, bool isGot) =>
-        _leaderClaims.Add(1, new("family", family), new("outcome", isGot ? "got" : "failed"));
+    public void LeadershipRequested(string family, bool isGot) =>
+        _leadershipRequests.Add(1, new("family", family), new("outcome", isGot ? "got" : "failed"));
 
     /// <summary>Items were dropped.</summary>
     public void Dropped(DropReason reason, int count = 1) =>

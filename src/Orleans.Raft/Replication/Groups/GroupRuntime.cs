@@ -13,7 +13,7 @@ internal sealed class GroupRuntime : IGroupRoutes
     /// </summary>
     public const long ReadyLag = 1_000;
 
-    private readonly IFrameOutlet _outlet;
+    private readonly IFrameSender _outlet;
     private readonly ReplicaIncarnation _incarnation;
     private readonly string _silo;
     private volatile GroupDescriptor _descriptor;
@@ -26,7 +26,7 @@ internal sealed class GroupRuntime : IGroupRoutes
     public GroupRuntime(
         GroupDescriptor descriptor,
         GroupClientSettings settings,
-        IFrameOutlet outlet,
+        IFrameSender outlet,
         StoreIdentity incarnation,
         IReplicaScheduler scheduler,
         IReplicaClock clock
@@ -83,7 +83,7 @@ internal sealed class GroupRuntime : IGroupRoutes
     /// If every replica answers reads, all caches compete for the same rows. But the leader needs a round trip of its
     /// own to confirm a read, which between zones takes longer than the disk.
     /// </remarks>
-    public bool PrefersLeader => Replica is { ExceedsCache: true } && Distance.Places == 0;
+    public bool PrefersLeader => Replica is { ExceedsCache: true } && NetworkDelay.Places == 0;
 
     /// <inheritdoc/>
     public IReadOnlyList<ReplicaId> Replicas => InOrder(_descriptor);
@@ -92,7 +92,7 @@ internal sealed class GroupRuntime : IGroupRoutes
     public IReadOnlyList<GroupMember> Members => _descriptor.Members;
 
     /// <inheritdoc/>
-    public Distance Distance => _outlet.Distance;
+    public NetworkDelay NetworkDelay => _outlet.NetworkDelay;
 
     /// <summary>The group's replicas have changed.</summary>
     public void Update(GroupDescriptor descriptor)
@@ -134,7 +134,7 @@ internal sealed class GroupRuntime : IGroupRoutes
             _incarnation,
             default
         );
-        var content = kind == ChannelItemKind.Read ? ClientCodec.Encode(new QueryBody(request, body)) : body;
+        var content = kind == ChannelItemKind.Read ? ClientCodec.Encode(new QueryMessage(request, body)) : body;
         return _outlet.TrySend(silo, ChannelFrame.Of(addresses, kind, content));
     }
 

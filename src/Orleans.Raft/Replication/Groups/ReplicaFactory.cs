@@ -16,7 +16,7 @@ internal sealed class ReplicaFactory(
     SiloSettings silo,
     Func<string, GroupClientSettings> client,
     Func<string, RaftConfig> node,
-    IFrameOutlet outlet,
+    IFrameSender outlet,
     IReplicaScheduler scheduler,
     IReplicaClock clock,
     ILogger logger
@@ -54,7 +54,7 @@ internal sealed class ReplicaFactory(
                 machine,
                 silo.StateStore,
                 log.Generation,
-                new ReplicaHome(silo.Incarnation.StoreId, id.Value)
+                new ReplicaStoreId(silo.Incarnation.StoreId, id.Value)
             ),
             Skipped = group.Skipped,
             FirstReadContext = RandomNumber(),

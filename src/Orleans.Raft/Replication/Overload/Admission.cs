@@ -7,7 +7,7 @@ namespace Orleans.Raft.Replication;
 /// <remarks>
 /// <para>
 /// <b>Places.</b> A silo is <em>crowded</em> while it has more requests than keep the cluster busy. It then divides that
-/// number among its <see cref="RequestLine"/>s, and further requests wait in them. Each line has its own share, so a group
+/// number among its <see cref="RequestQueue"/>s, and further requests wait in them. Each line has its own share, so a group
 /// that answers nothing holds up no other. All lines together may take only a part of the silo's memory.
 /// </para>
 /// <para>

@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Replication;
 
-/// <summary>Tells a lasting overload from a burst, and limits the length of a <see cref="RequestLine"/> in it.</summary>
+/// <summary>Tells a lasting overload from a burst, and limits the length of a <see cref="RequestQueue"/> in it.</summary>
 /// <remarks>
 /// <para>
 /// The two look alike at first, so a line has no limit until it has been long for half of the callers' timeout. A burst

@@ -11,7 +11,7 @@ internal sealed class OverloadMeter
     private TimeSpan? _seenAt;
 
     /// <summary>Notes rejected requests, or a request that has waited for long in a line that moves.</summary>
-    public void Note(TimeSpan now, int reads = 0, int writes = 0, TimeSpan wait = default)
+    public void Record(TimeSpan now, int reads = 0, int writes = 0, TimeSpan wait = default)
     {
         lock (_gate)
         {

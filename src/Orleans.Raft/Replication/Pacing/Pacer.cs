@@ -5,7 +5,7 @@ namespace Orleans.Raft.Replication;
 /// <summary>Lets all background work of a silo yield to the cluster's callers (docs/overload.md#background-work).</summary>
 /// <remarks>
 /// <para>
-/// Each silo's <see cref="CallerWatch"/> asks for some <b>restraint</b>, the channels announce it, and the highest one
+/// Each silo's <see cref="CallerLatencyMonitor"/> asks for some <b>restraint</b>, the channels announce it, and the highest one
 /// applies. Without restraint, work runs at full speed. With it, all work shares one allowance of time. Work proceeds in
 /// <b>steps</b>, and after each it <b>rests</b> until the allowance has covered that step and all earlier ones. So the
 /// sum is bounded however many kinds of work run, and a step that hangs holds up no other.
@@ -44,8 +44,8 @@ internal sealed class Pacer(TimeProvider time, Func<int> restraint)
     private static readonly AsyncLocal<bool> Background = new();
 
     private readonly long _origin = time.GetTimestamp();
-    private readonly Allowance _steps = new();
-    private readonly Allowance _reads = new();
+    private readonly SharedRateLimit _steps = new();
+    private readonly SharedRateLimit _reads = new();
 
     /// <summary>Whether the running code is background work, whose requests do not count as those of callers.</summary>
     public static bool IsBackground => Background.Value;

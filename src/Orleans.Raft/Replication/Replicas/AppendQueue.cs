@@ -173,8 +173,8 @@ internal sealed class AppendQueue(ReplicaContext context)
         lock (_gate)
         {
             _isSwitching = false;
-            Send_NeedsGate(append);
-            SendDurable_NeedsGate();
+            Send_Locked(append);
+            SendDurable_Locked();
         }
     }
 
@@ -220,20 +220,20 @@ internal sealed class AppendQueue(ReplicaContext context)
         lock (_gate)
         {
             written.IsDurable = true;
-            SendDurable_NeedsGate();
+            SendDurable_Locked();
         }
     }
 
     // An acknowledgement covers all entries before it, so it waits for the earlier writes, too.
-    private void SendDurable_NeedsGate()
+    private void SendDurable_Locked()
     {
         for (var append = _first; !_isSwitching && append is { IsDurable: true, Install: null }; append = append.Next)
         {
-            Send_NeedsGate(append);
+            Send_Locked(append);
         }
     }
 
-    private void Send_NeedsGate(PendingAppend append)
+    private void Send_Locked(PendingAppend append)
     {
         foreach (var (silo, frame) in append.Frames)
         {

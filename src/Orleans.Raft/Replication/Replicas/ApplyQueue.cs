@@ -11,7 +11,7 @@ internal sealed class ApplyQueue
     /// <summary>True when no batch waits.</summary>
     public bool IsEmpty => _batches.Count == 0;
 
-    /// <summary>True while the next batch waits for its rows (<see cref="ColdRows"/>). Read from any thread.</summary>
+    /// <summary>True while the next batch waits for its rows (<see cref="ColdRowPrefetcher"/>). Read from any thread.</summary>
     public bool WaitsForRows => _waitsForRows;
 
     /// <summary>The usual size of the recent entries. Read from any thread.</summary>

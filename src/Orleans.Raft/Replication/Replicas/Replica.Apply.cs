@@ -58,7 +58,7 @@ internal sealed partial class Replica
 
                 Apply(entry, batch);
                 last = entry.Id;
-                if (_mark != default || _context.PassedMark is not null)
+                if (_checksumId != default || _context.PassedBarrier is not null)
                 {
                     // A checksum or a view is taken at this entry; the following entries are applied afterwards.
                     break;
@@ -118,17 +118,17 @@ internal sealed partial class Replica
     {
         _applying = null;
         (_state as StoredReplicaState)?.OnVisible();
-        if (TryOpenMarkedView())
+        if (TryOpenBarrierView())
         {
             _interrupted = message;
             return;
         }
 
-        if (_mark != default)
+        if (_checksumId != default)
         {
             _applied = Math.Max(_applied, _executed);
-            Marks.Take(_mark, _state, _applied);
-            _mark = default;
+            ChecksumEntries.Take(_checksumId, _state, _applied);
+            _checksumId = default;
             _interrupted = message;
             return;
         }
@@ -208,8 +208,8 @@ internal sealed partial class Replica
 
     private void ApplyCommands(in Entry entry, in CommandBatch batch)
     {
-        _context.PassedMark = batch.BackupMark == default ? null : new AppliedMark(batch.BackupMark, entry.Index);
-        _mark = batch.Mark;
+        _context.PassedBarrier = batch.BarrierId == default ? null : new AppliedBarrier(batch.BarrierId, entry.Index);
+        _checksumId = batch.ChecksumId;
         if (batch.Registration is { } registration)
         {
             _state.Sessions.Register(entry.Index, registration.Nonce, registration.Silo);
@@ -227,8 +227,8 @@ internal sealed partial class Replica
 
     private void ApplyCommand(in Entry entry, int offset, in Command command)
     {
-        var verdict = _state.Sessions.Judge(command.Session, command.Sequence, out var answer);
-        if (verdict == CommandVerdict.New)
+        var result = _state.Sessions.Judge(command.Session, command.Sequence, out var answer);
+        if (result == SessionCommandState.New)
         {
             if (_skipped.Contains(entry.Index, offset))
             {
@@ -250,7 +250,7 @@ internal sealed partial class Replica
             return;
         }
 
-        var isExpired = verdict == CommandVerdict.Expired;
+        var isExpired = result == SessionCommandState.Expired;
         if (_tasks is null || !_tasks.Proposals.TryAnswer(command, isExpired, answer))
         {
             // The first replica on the client's own silo that applies it may answer: the verdict is the group's.
@@ -263,7 +263,7 @@ internal sealed partial class Replica
     {
         try
         {
-            var trusted = _state.Hints is { AreTrusted: true } hints ? hints : null;
+            var trusted = _state.WriteHints is { AreTrusted: true } hints ? hints : null;
             var position = new CommandPosition(entry.Term, entry.Index, offset);
             var answer = _state.Apply(position, command.Payload, command.Hint);
             if (trusted is { AreTrusted: false })
@@ -283,7 +283,7 @@ internal sealed partial class Replica
         }
         catch (Exception exception)
         {
-            _skipped.StoppedAt = new CommandPlace(entry.Index, offset);
+            _skipped.StoppedAt = new CommandLogPosition(entry.Index, offset);
 
             // With the commit index on disk, a restarted replica reaches this entry again and reports it. It could not
             // learn the index otherwise: the other replicas have stopped here too, and elect no leader.

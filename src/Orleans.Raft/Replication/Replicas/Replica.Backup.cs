@@ -4,13 +4,13 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <content>
-/// A replica's part in a backup (docs/internals/safety.md#backup-barrier). A leader joins a <see cref="WriteHold"/>,
+/// A replica's part in a backup (docs/internals/safety.md#backup-barrier). A leader joins a <see cref="ProposalPause"/>,
 /// and appends a mark when the hold is released. Each replica that applies the mark opens a view of its rows there.
 /// </content>
 internal sealed partial class Replica
 {
     /// <summary>Joins a hold that has not begun yet; false if this replica does not lead. It may stay asleep.</summary>
-    public Task<bool> JoinAsync(WriteHold hold) =>
+    public Task<bool> JoinAsync(ProposalPause hold) =>
         AskAsync(() =>
         {
             if (Node.Role != RaftRole.Leader || !hold.IsOpen)
@@ -18,7 +18,7 @@ internal sealed partial class Replica
                 return false;
             }
 
-            _context.Held = new HeldTerm(hold, Node.Term);
+            _context.Held = new PausedLeader(hold, Node.Term);
             return true;
         });
 
@@ -26,7 +26,7 @@ internal sealed partial class Replica
     /// Leaves a hold that has ended, and proposes what has gathered. Returns the index of the mark, or 0 if it appended
     /// none. The task never completes if the replica has ended.
     /// </summary>
-    public Task<long> LeaveAsync(WriteHold hold)
+    public Task<long> LeaveAsync(ProposalPause hold)
     {
         // Not a question, which a hanging replica would refuse: it would then never release its writes.
         var index = new TaskCompletionSource<long>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -38,25 +38,28 @@ internal sealed partial class Replica
     public bool HasApplied(long index) => Volatile.Read(ref _applied) >= index;
 
     /// <summary>Whether the replica has a view at a mark.</summary>
-    public Task<bool> HasViewAsync(Guid mark) =>
-        AskAsync(() => _state is StoredReplicaState stored && stored.Views.Contains(mark));
+    public Task<bool> HasViewAsync(Guid barrierId) =>
+        AskAsync(() => _state is StoredReplicaState stored && stored.Views.Contains(barrierId));
 
     /// <summary>
     /// Keeps the view at a mark open for another while, or closes it; from any thread. A view keeps overwritten rows on
     /// the disk, so a full disk closes it too.
     /// </summary>
-    public void KeepView(Guid mark, bool isNeeded)
+    public void KeepView(Guid barrierId, bool isNeeded)
     {
-        if (_state is StoredReplicaState stored && !(isNeeded && !Silo.Store.IsFull && stored.Views.TryRenew(mark)))
+        if (
+            _state is StoredReplicaState stored
+            && !(isNeeded && !Silo.Store.IsFull && stored.Views.TryRenew(barrierId))
+        )
         {
-            stored.Views.Close(mark);
+            stored.Views.Close(barrierId);
         }
     }
 
     /// <summary>Writes the commit index to the log, so that a restart applies at once what is applied now.</summary>
     public void PostStoreCommit() => PostAction(_appends.StoreCommit);
 
-    private long Leave(WriteHold hold)
+    private long Leave(ProposalPause hold)
     {
         if (_context.Held is not { } held || held.Hold != hold)
         {
@@ -71,24 +74,26 @@ internal sealed partial class Replica
         }
 
         WakeUp(isLeaderLost: false);
-        return Node.Propose(CommandCodec.EncodeBackupMark(hold.Mark), _context.Now).IsAccepted ? Node.LastIndex : 0;
+        return Node.Propose(CommandCodec.EncodeBarrierEntry(hold.BarrierId), _context.Now).IsAccepted
+            ? Node.LastIndex
+            : 0;
     }
 
     // Called when a batch is in the state store. False if the batch did not end with a backup's mark.
-    private bool TryOpenMarkedView()
+    private bool TryOpenBarrierView()
     {
-        if (_context.PassedMark is not { } passed)
+        if (_context.PassedBarrier is not { } passed)
         {
             return false;
         }
 
-        _context.PassedMark = null;
+        _context.PassedBarrier = null;
         _applied = Math.Max(_applied, _executed);
 
         // A snapshot may have replaced the rows meanwhile.
         if (_state is StoredReplicaState stored && stored.Stored.Position.Index == passed.Index)
         {
-            stored.Views.OpenMarked(passed.Mark, stored.Generation);
+            stored.Views.OpenAtBarrier(passed.BarrierId, stored.Generation);
         }
 
         return true;

@@ -60,8 +60,9 @@ internal sealed partial class Replica
             return true;
         });
 
-    /// <inheritdoc cref="StateMarks.Expect"/>
-    public void ExpectMark(Guid mark, Action<ReplicaState, long> take) => Marks.Expect(mark, take);
+    /// <inheritdoc cref="ChecksumEntries.Expect"/>
+    public void ExpectChecksumEntry(Guid checksumId, Action<ReplicaState, long> take) =>
+        ChecksumEntries.Expect(checksumId, take);
 
     // It may win an election, because the other replica that runs may have a shorter log.
     private void HandOverIfQuarantined()

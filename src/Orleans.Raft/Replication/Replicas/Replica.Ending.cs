@@ -60,9 +60,7 @@ internal sealed partial class Replica
                 Silo.Metrics.Dropped(DropReason.Hanging);
                 return true;
             case ReplicaWorkKind.Question:
-                ((ReplicaQuestion)work.Payload!).Refuse(
-                    Silo.Errors.Refused($"{Group}: replica {Id} on {Silo.Name} hangs")
-                );
+                ((ReplicaCall)work.Payload!).Refuse(Silo.Errors.Refused($"{Group}: replica {Id} on {Silo.Name} hangs"));
                 return true;
             default:
                 return false;
@@ -90,7 +88,7 @@ internal sealed partial class Replica
                     Tasks.Proposals.Refuse(work.Silo, RefusalKind.Gone, RefusedCommands.None);
                     break;
                 case ReplicaWorkKind.Question:
-                    ((ReplicaQuestion)work.Payload!).Refuse(
+                    ((ReplicaCall)work.Payload!).Refuse(
                         Silo.Errors.Refused(
                             $"{Group}: replica {Id} on {Silo.Name} "
                                 + $"{(_fault is null ? "has stopped" : $"has faulted: {_fault}")}"

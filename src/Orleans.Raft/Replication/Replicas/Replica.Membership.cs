@@ -7,7 +7,8 @@ namespace Orleans.Raft.Replication;
 /// <content>Requests to a replica from outside: changes of members, hand-overs, compaction, promises.</content>
 internal sealed partial class Replica
 {
-    private StateMarks Marks => LazyInitializer.EnsureInitialized(ref _marks, static () => new StateMarks());
+    private ChecksumEntries ChecksumEntries =>
+        LazyInitializer.EnsureInitialized(ref _checksumEntries, static () => new ChecksumEntries());
 
     /// <summary>Tells the replica on which silos the group's members are.</summary>
     public void PostMembers(IReadOnlyList<GroupMember> members) =>
@@ -38,11 +39,11 @@ internal sealed partial class Replica
     public Task<TransferResult> TransferAsync(ReplicaId to) => AskAsync(() => _handOver.To(to));
 
     /// <summary>If this replica leads, proposes a mark for checksums.</summary>
-    public Task<ProposeResult> MarkAsync(Guid mark) =>
-        AskAsync(() => Node.Propose(CommandCodec.EncodeMark(mark), _context.Now));
+    public Task<ProposeResult> ProposeChecksumAsync(Guid checksumId) =>
+        AskAsync(() => Node.Propose(CommandCodec.EncodeChecksumEntry(checksumId), _context.Now));
 
     /// <summary>The checksum at a mark, when this replica has passed it.</summary>
-    public Task<StateChecksum> ChecksumAsync(Guid mark) => Marks.GetAsync(mark);
+    public Task<StateChecksum> ChecksumAsync(Guid checksumId) => ChecksumEntries.GetAsync(checksumId);
 
     /// <summary>
     /// True when the log is to be cut: many of its entries are superfluous, or what it holds takes much room. Read from
@@ -103,7 +104,7 @@ internal sealed partial class Replica
     /// this object: the caller writes it down.
     /// </summary>
     public Task<bool> PromiseAsync(SkippedCommand command) =>
-        StoppedAt is { } place && place == new CommandPlace(command.Index, command.Offset)
+        StoppedAt is { } place && place == new CommandLogPosition(command.Index, command.Offset)
             ? Task.FromResult(true)
             : AskAsync(() => Promise(command));
 

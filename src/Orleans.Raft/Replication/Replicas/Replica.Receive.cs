@@ -61,7 +61,7 @@ internal sealed partial class Replica
                 break;
             case ChannelItemKind.Wake:
                 WakeUp(isLeaderLost: false, wokenBy: silo);
-                FullDisks.OnReport(_context, item);
+                FullDiskPolicy.OnReport(_context, item);
                 break;
             default:
                 _context.Drop(DropReason.Malformed, silo, $"item of kind {item.Kind}");
@@ -138,10 +138,10 @@ internal sealed partial class Replica
             Volatile.Write(ref _leaderCommit, Math.Max(_leaderCommit, message.Commit));
         }
 
-        if (message.Type == MessageType.MsgApp && Silo.Store.IsFull && !FullDisks.IsNeededToLead(message))
+        if (message.Type == MessageType.MsgApp && Silo.Store.IsFull && !FullDiskPolicy.IsNeededToLead(message))
         {
             // Back-pressure stops admission, never the loop (docs/internals/safety.md#back-pressure); the leader repeats.
-            FullDisks.Report(_context, peer);
+            FullDiskPolicy.Report(_context, peer);
             return;
         }
 

@@ -53,7 +53,7 @@ internal sealed partial class Replica
             return;
         }
 
-        var body = ClientCodec.Encode(new SleepBody(Node.Term, Node.LastIndex));
+        var body = ClientCodec.Encode(new QuiesceMessage(Node.Term, Node.LastIndex));
         foreach (var peer in _context.Peers.All)
         {
             if (peer.Id != Id)

@@ -27,7 +27,7 @@ internal sealed partial class Replica
     public bool IsVoter => _confState.Voters.Contains(Id);
 
     /// <summary>Where its rows are, for a state of which another store has a part; else null.</summary>
-    public ReplicaPlace? Place => _state.Place;
+    public ReplicaRowsLocation? Place => _state.Place;
 
     /// <summary>
     /// Its applied rows, for any thread; null while they must not be read. What was read from them is valid only if they
@@ -59,7 +59,7 @@ internal sealed partial class Replica
     public long GivenAwayTerm => _handOver.GivenAwayTerm;
 
     /// <summary>The command on which the state machine threw; null if it did not.</summary>
-    public CommandPlace? StoppedAt => _skipped.StoppedAt;
+    public CommandLogPosition? StoppedAt => _skipped.StoppedAt;
 
     /// <summary>
     /// True when it has faulted because its saved state can't be read, or its state machine does not take it.

@@ -27,7 +27,7 @@ internal sealed partial class Replica : IReplicaLoop
     private ReplicaTasks? _tasks;
 
     // Created on the first checksum request; most replicas never get one.
-    private StateMarks? _marks;
+    private ChecksumEntries? _checksumEntries;
     private volatile IReplicaScheduler _scheduler;
     private int _isDraining;
     private int _ticksDue;
@@ -50,7 +50,7 @@ internal sealed partial class Replica : IReplicaLoop
 
     // The checksum mark that was just applied, and the batch whose remaining entries wait until the checksum has its
     // view.
-    private Guid _mark;
+    private Guid _checksumId;
     private Message? _interrupted;
 
     // What counts as applied, and the last entry that the state machine has seen: the state store may not have it yet.
@@ -72,7 +72,7 @@ internal sealed partial class Replica : IReplicaLoop
 
     public Replica(
         ReplicaSettings settings,
-        IFrameOutlet outlet,
+        IFrameSender outlet,
         IReplicaClock clock,
         IReplicaScheduler scheduler,
         IGroupClientPort client,
@@ -132,9 +132,9 @@ internal sealed partial class Replica : IReplicaLoop
                 _context,
                 () => _state.Sessions,
                 () => IsApplyStalled,
-                () => FullDisks.WhyNoRoom(_context, this),
-                Silo.GivesHints && _state is StoredReplicaState { Hints: { } hints } stored
-                    ? new WriteChecks(_context, stored, hints, () => _applied)
+                () => FullDiskPolicy.WhyNoRoom(_context, this),
+                Silo.GivesHints && _state is StoredReplicaState { WriteHints: { } hints } stored
+                    ? new LeaderWriteChecks(_context, stored, hints, () => _applied)
                     : null
             ),
             new ReplicaReads(_context, _state.QueryAsync, () => _confState.Voters.Length > 1),
@@ -400,7 +400,7 @@ internal sealed partial class Replica : IReplicaLoop
                 OnSiloChanged(work.Silo!, isLost: work.Number != 0);
                 break;
             case ReplicaWorkKind.Question:
-                ((ReplicaQuestion)work.Payload!).Run();
+                ((ReplicaCall)work.Payload!).Run();
                 break;
             case ReplicaWorkKind.Stop:
                 Stop();
@@ -419,7 +419,7 @@ internal sealed partial class Replica : IReplicaLoop
         Post(
             new ReplicaWork(
                 ReplicaWorkKind.Question,
-                Payload: new ReplicaQuestion(
+                Payload: new ReplicaCall(
                     () =>
                     {
                         try

@@ -27,7 +27,7 @@ internal interface IReplicaLoop
 internal sealed class ReplicaContext(
     ReplicaSettings settings,
     IReplicaLoop loop,
-    IFrameOutlet outlet,
+    IFrameSender outlet,
     IReplicaClock clock,
     IGroupClientPort client,
     ILogger logger
@@ -47,7 +47,7 @@ internal sealed class ReplicaContext(
     public IReplicaLoop Loop { get; } = loop;
 
     /// <summary>Takes frames for other silos.</summary>
-    public IFrameOutlet Outlet { get; } = outlet;
+    public IFrameSender Outlet { get; } = outlet;
 
     /// <summary>Time of the process.</summary>
     public IReplicaClock Clock { get; } = clock;
@@ -89,10 +89,10 @@ internal sealed class ReplicaContext(
     public long SoftTerm { get; set; }
 
     /// <summary>The hold of a backup that this replica takes part in, and the term in which it led then.</summary>
-    public HeldTerm? Held { get; set; }
+    public PausedLeader? Held { get; set; }
 
     /// <summary>The backup's mark that was just applied. Later entries wait until it has its view.</summary>
-    public AppliedMark? PassedMark { get; set; }
+    public AppliedBarrier? PassedBarrier { get; set; }
 
     /// <summary>Which group.</summary>
     public RaftGroupId Group => Settings.Group.Id;

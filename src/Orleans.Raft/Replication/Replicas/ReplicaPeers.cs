@@ -17,7 +17,7 @@ internal sealed class ReplicaPeer(ReplicaId id, string silo)
     /// <summary>The last Ready of which the channel refused entries for it.</summary>
     public long RefusedIn { get; set; }
 
-    /// <summary>Its last report of a full disk (<see cref="FullDisks"/>).</summary>
+    /// <summary>Its last report of a full disk (<see cref="FullDiskPolicy"/>).</summary>
     public string? Shortage { get; set; }
 
     /// <summary>The tick at which <see cref="Shortage"/> expires.</summary>

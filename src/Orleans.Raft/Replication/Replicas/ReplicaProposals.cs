@@ -18,7 +18,7 @@ internal sealed class ReplicaProposals(
     Func<SessionTable> sessions,
     Func<bool> isApplyStalled,
     Func<string?> whyNoRoom,
-    WriteChecks? checks
+    LeaderWriteChecks? checks
 )
 {
     // Tags and numbers of an answer among others.
@@ -71,7 +71,7 @@ internal sealed class ReplicaProposals(
             }
 
             return _openEntries.Count - MaxOpenEntries is var beyond
-                && (beyond < 0 || context.Outlet.Distance.Admits(beyond, context.Now - _lastEntryAt));
+                && (beyond < 0 || context.Outlet.NetworkDelay.Admits(beyond, context.Now - _lastEntryAt));
         }
     }
 
@@ -249,7 +249,7 @@ internal sealed class ReplicaProposals(
             return;
         }
 
-        var body = new RefusalBody((int)kind, leader, context.SoftTerm, refused.Session, refused.Sequences)
+        var body = new RefusalMessage((int)kind, leader, context.SoftTerm, refused.Session, refused.Sequences)
         {
             Shortage = refused.Shortage,
         };
@@ -377,7 +377,7 @@ internal sealed class ReplicaProposals(
                 continue;
             }
 
-            if (sessions().Judge(command.Session, command.Sequence, out var answer) == CommandVerdict.Repeat)
+            if (sessions().Judge(command.Session, command.Sequence, out var answer) == SessionCommandState.Repeat)
             {
                 Answer(silo, command.Session, command.Sequence, isExpired: false, answer);
                 continue;
@@ -402,7 +402,7 @@ internal sealed class ReplicaProposals(
             return;
         }
 
-        var body = ClientCodec.Encode(new AnswersBody(session, nonce, []));
+        var body = ClientCodec.Encode(new CommandAnswersMessage(session, nonce, []));
         context.TrySend(silo, ReplicaId.None, ChannelItemKind.Answers, body);
     }
 
@@ -435,7 +435,7 @@ internal sealed class ReplicaProposals(
 
     private void SendAnswers(string silo, AnswerBatch batch)
     {
-        var body = ClientCodec.Encode(new AnswersBody(batch.Session, default, batch.Answers.ToArray()));
+        var body = ClientCodec.Encode(new CommandAnswersMessage(batch.Session, default, batch.Answers.ToArray()));
         context.TrySend(silo, ReplicaId.None, ChannelItemKind.Answers, body);
         batch.Answers.Clear();
         batch.Bytes = 0;
@@ -454,7 +454,7 @@ internal sealed class ReplicaProposals(
         int Format,
         long Bytes,
         ReadOnlyMemory<byte> Encoded,
-        WriteChecks.Reading? Reading
+        LeaderWriteChecks.Reading? Reading
     );
 
     /// <summary>Answers for one silo that leave together.</summary>

@@ -225,7 +225,9 @@ internal sealed class ReplicaReads(
         }
 
         context.RemoteReads += kind is RefusalKind.None ? 1 : 0;
-        var body = ClientCodec.Encode(new QueryAnswerBody(read.Request, (int)kind, leader, context.SoftTerm, answer));
+        var body = ClientCodec.Encode(
+            new QueryAnswerMessage(read.Request, (int)kind, leader, context.SoftTerm, answer)
+        );
         if (
             !context.TrySend(read.Silo, ReplicaId.None, ChannelItemKind.ReadAnswer, body, read.ReaderIncarnation)
             && !answer.IsEmpty
@@ -237,7 +239,7 @@ internal sealed class ReplicaReads(
         }
     }
 
-    private bool IsAdmitted(int beyond) => context.Outlet.Distance.Admits(beyond, context.Now - _askedAt);
+    private bool IsAdmitted(int beyond) => context.Outlet.NetworkDelay.Admits(beyond, context.Now - _askedAt);
 
     private void OnStarted()
     {

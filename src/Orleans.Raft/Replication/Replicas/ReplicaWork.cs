@@ -59,7 +59,7 @@ internal readonly record struct ReplicaWork(
 /// <summary>A question to a replica. Exactly one of its two delegates runs, once.</summary>
 /// <param name="Run">Runs the request and answers it.</param>
 /// <param name="Refuse">Fails the request because the replica has faulted or stopped.</param>
-internal sealed record ReplicaQuestion(Action Run, Action<Exception> Refuse);
+internal sealed record ReplicaCall(Action Run, Action<Exception> Refuse);
 
 /// <summary>Names a read: its repeats have the same name, and no other read has.</summary>
 /// <param name="Silo">The requesting silo; null for this one.</param>

@@ -81,7 +81,7 @@ internal sealed record SiloSettings
     /// </summary>
     public bool AnyLeadsFirst { get; init; }
 
-    /// <summary>Whether its leaders check writes for all replicas (<see cref="WriteChecks"/>).</summary>
+    /// <summary>Whether its leaders check writes for all replicas (<see cref="LeaderWriteChecks"/>).</summary>
     public bool GivesHints { get; init; } = true;
 
     /// <summary>Ticks without work after which a group sleeps; 0 for never.</summary>

@@ -53,7 +53,7 @@ internal sealed class SnapshotQueue(int limit)
         lock (_gate)
         {
             (ticket.IsGranted ? _running : _waiting).Add(ticket);
-            Grant_NeedsGate();
+            Grant_Locked();
         }
 
         return ticket;
@@ -65,11 +65,11 @@ internal sealed class SnapshotQueue(int limit)
         lock (_gate)
         {
             _running.RemoveAll(ticket => now - ticket.RenewedAt > Lapse);
-            Grant_NeedsGate();
+            Grant_Locked();
         }
     }
 
-    private void Grant_NeedsGate()
+    private void Grant_Locked()
     {
         while (_waiting.Count > 0 && _running.Count <= limit)
         {
@@ -125,7 +125,7 @@ internal sealed class SnapshotQueue(int limit)
             {
                 if (queue._running.Remove(this) || queue._waiting.Remove(this))
                 {
-                    queue.Grant_NeedsGate();
+                    queue.Grant_Locked();
                 }
             }
         }

@@ -16,7 +16,7 @@ internal sealed class SnapshotSender(ReplicaContext context)
 
     // Replicas that have got a snapshot and may lack what follows it, with how much that was at the last compaction.
     private readonly Dictionary<ReplicaId, (long Lacked, TimeSpan At)> _receivers = [];
-    private readonly SnapshotTurns _turns = new(context);
+    private readonly SnapshotPermits _turns = new(context);
     private bool _isTooLargeLogged;
 
     /// <summary>True when none is under way.</summary>
@@ -186,7 +186,7 @@ internal sealed class SnapshotSender(ReplicaContext context)
         _turns.Clear();
     }
 
-    private SnapshotTransfer Open(Message message, long generation, SnapshotTurn? turn)
+    private SnapshotTransfer Open(Message message, long generation, SnapshotPermit? turn)
     {
         // The view may be of a later moment than the offer; the message describes the view.
         var view = context.Silo.StateStore.OpenView(generation);

@@ -18,7 +18,7 @@ internal sealed class SnapshotTraffic(int limit, long bytesPerSecond)
     private static readonly TimeSpan Burst = TimeSpan.FromMilliseconds(200);
 
     private readonly Lock _gate = new();
-    private readonly Allowance _allowance = new();
+    private readonly SharedRateLimit _allowance = new();
     private (TimeSpan At, long Sequence)? _period;
     private bool _isLogSlow;
 

@@ -47,7 +47,7 @@ internal sealed class SnapshotTransfer : IDisposable
         Message message,
         PartRetryPolicy retryPolicy,
         bool cutsRows,
-        SnapshotTurn? turn = null
+        SnapshotPermit? turn = null
     )
     {
         Id = turn?.Id ?? Platform.Current.NewGuid();

@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>What rows stand for. Only rows of one form can be compared. Numbers are sent between silos.</summary>
-internal enum RowForm
+internal enum ComparedRowFormat
 {
     /// <summary>The state can't be written out.</summary>
     None = 0,
@@ -20,7 +20,8 @@ internal enum RowForm
 /// <param name="Form">What the rows stand for.</param>
 /// <param name="Rows">The rows in key order; may be read on any thread, until this is disposed.</param>
 /// <param name="View">Keeps them readable.</param>
-internal sealed record ComparedRows(RowForm Form, IEnumerable<StateRow> Rows, IDisposable? View = null) : IDisposable
+internal sealed record ComparedRows(ComparedRowFormat Form, IEnumerable<StateRow> Rows, IDisposable? View = null)
+    : IDisposable
 {
     /// <inheritdoc/>
     public void Dispose() => View?.Dispose();

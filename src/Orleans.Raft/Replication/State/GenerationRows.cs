@@ -24,12 +24,13 @@ internal sealed class GenerationRows(
     public bool IsLive => view is null;
 
     /// <summary>A row that need not be read again, because no command is applied while these rows are in use.</summary>
-    public KnownRow? Known { get; init; }
+    public PrefetchedRow? Known { get; init; }
 
     /// <summary>Values that hold for these rows; null if there are none.</summary>
-    public SteadyValues? Steady { get; private init; }
+    public StableRowCache? Steady { get; private init; }
 
-    private SteadyValues? LatestSteady => state.Steady is { } steady && steady.Generation == generation ? steady : null;
+    private StableRowCache? LatestSteady =>
+        state.Steady is { } steady && steady.Generation == generation ? steady : null;
 
     /// <summary>Runs a query on rows that are of one moment.</summary>
     public T AtOneMoment<T>(Func<GenerationRows, T> query)
@@ -42,7 +43,7 @@ internal sealed class GenerationRows(
     public static T AtOneMoment<T>(GenerationRows[] all, Func<GenerationRows[], T> query)
     {
         var steady = Array.ConvertAll(all, static rows => rows.LatestSteady);
-        var views = IJointViews.Open(all[0].Store, Array.ConvertAll(all, static rows => rows.Generation));
+        var views = IMultiViewStore.Open(all[0].Store, Array.ConvertAll(all, static rows => rows.Generation));
         try
         {
             return query([.. all.Select((rows, at) => rows.In(views[at], steady[at]))]);
@@ -88,7 +89,7 @@ internal sealed class GenerationRows(
         }
     }
 
-    private GenerationRows In(IStateView now, SteadyValues? before = null) =>
+    private GenerationRows In(IStateView now, StableRowCache? before = null) =>
         new(store, generation, state, now) { Steady = before == LatestSteady ? before : null };
 
     private IEnumerable<StateRow> ScanNow(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
@@ -101,10 +102,10 @@ internal sealed class GenerationRows(
     }
 
     /// <summary>A note of this replica only, or null.</summary>
-    public byte[]? GetNote(ReadOnlySpan<byte> key) => store.Get(generation, StateKeys.OfLocal(key));
+    public byte[]? GetMetadata(ReadOnlySpan<byte> key) => store.Get(generation, StateKeys.OfLocal(key));
 
     /// <summary>Deletes the notes whose keys begin alike. Those are deleted that are there at the call.</summary>
-    public async ValueTask DeleteNotesAsync(byte[] prefix)
+    public async ValueTask DeleteChangeRecordsAsync(byte[] prefix)
     {
         var first = StateKeys.OfLocal(prefix);
         var batch = new StateBatch(store, generation);
@@ -126,7 +127,7 @@ internal sealed class GenerationRows(
     }
 
     /// <summary>Stores a note of this replica only; it is no part of the replicated state.</summary>
-    public ValueTask NoteAsync(byte[] key, byte[]? value)
+    public ValueTask SetMetadataAsync(byte[] key, byte[]? value)
     {
         var batch = new StateBatch(store, generation);
         if (value is null)

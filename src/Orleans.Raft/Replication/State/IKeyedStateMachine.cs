@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// A state machine that can tell beforehand what its commands and queries will read, for <see cref="ColdRows"/>. Its
+/// A state machine that can tell beforehand what its commands and queries will read, for <see cref="ColdRowPrefetcher"/>. Its
 /// queries may run on any thread, beside each other and beside commands. These members never throw.
 /// </summary>
 internal interface IKeyedStateMachine : IStoredStateMachine
@@ -9,7 +9,7 @@ internal interface IKeyedStateMachine : IStoredStateMachine
     /// <summary>The key of the row that a command will read; null if it reads none.</summary>
     byte[]? RowOf(ReadOnlyMemory<byte> command);
 
-    /// <summary>Whether its commands can use hints (<see cref="WriteChecks"/>).</summary>
+    /// <summary>Whether its commands can use hints (<see cref="LeaderWriteChecks"/>).</summary>
     bool TakesHints => false;
 
     /// <summary>
@@ -24,7 +24,7 @@ internal interface IKeyedStateMachine : IStoredStateMachine
     /// </summary>
     bool Accepts(ReadOnlyMemory<byte> command, byte[]? row) => false;
 
-    /// <summary>A copy of what a command needs of a row that it accepts. At most <see cref="Hints.MaxExcerptBytes"/> are sent.</summary>
+    /// <summary>A copy of what a command needs of a row that it accepts. At most <see cref="WriteHints.MaxExcerptBytes"/> are sent.</summary>
     byte[] ExcerptOf(byte[] row) => [];
 
     /// <summary>
@@ -33,16 +33,16 @@ internal interface IKeyedStateMachine : IStoredStateMachine
     /// </summary>
     int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) => 0;
 
-    /// <summary>Whether queries may keep what they read from a row in <see cref="SteadyValues"/>.</summary>
+    /// <summary>Whether queries may keep what they read from a row in <see cref="StableRowCache"/>.</summary>
     bool IsSteady(ReadOnlySpan<byte> key) => false;
 
     /// <summary>The slot of a row; negative if a split does not move the row to another group.</summary>
     int SlotOf(ReadOnlySpan<byte> key) => -1;
 
     /// <summary>How much a query reads.</summary>
-    QueryReach ReachOf(ReadOnlyMemory<byte> query);
+    QueryScope ReachOf(ReadOnlyMemory<byte> query);
 
-    /// <summary>The key of the row that a query of <see cref="QueryReach.Row"/> reads.</summary>
+    /// <summary>The key of the row that a query of <see cref="QueryScope.Row"/> reads.</summary>
     byte[] RowOfQuery(ReadOnlyMemory<byte> query) => [];
 
     /// <summary>Whether such a query must read further rows if it finds this one.</summary>
@@ -50,7 +50,7 @@ internal interface IKeyedStateMachine : IStoredStateMachine
 }
 
 /// <summary>How much a query reads.</summary>
-internal enum QueryReach
+internal enum QueryScope
 {
     /// <summary>No row.</summary>
     Nothing,

@@ -10,7 +10,7 @@ internal interface IProjectedStateMachine : IStoredStateMachine
     /// <summary>
     /// The rows are those of this place from now on: at the replica's start, and when a snapshot has replaced them.
     /// </summary>
-    void Attach(ReplicaPlace place);
+    void Attach(ReplicaRowsLocation place);
 
     /// <summary>What of a row stays in the state store, once its batch is projected.</summary>
     byte[] Reduce(byte[] key, byte[] value);
@@ -23,7 +23,7 @@ internal interface IProjectedStateMachine : IStoredStateMachine
     /// </summary>
     /// <param name="place">The replica and generation of the rows.</param>
     /// <param name="rows">The rows as decided, each key once; null is a deletion.</param>
-    Task ProjectAsync(ReplicaPlace place, IReadOnlyList<DecidedRow> rows);
+    Task ProjectAsync(ReplicaRowsLocation place, IReadOnlyList<DecidedRow> rows);
 
     /// <summary>What the external store refuses, and its error; null while it takes all writes.</summary>
     string? Refusal => null;
@@ -36,13 +36,13 @@ internal interface IProjectedStateMachine : IStoredStateMachine
 
     /// <summary>Answers a query.</summary>
     /// <exception cref="StateElsewhereException">This replica can't; another one may.</exception>
-    ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReplicaPlace place, ReadOnlyMemory<byte> query);
+    ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReplicaRowsLocation place, ReadOnlyMemory<byte> query);
 
     /// <summary>
     /// Deletes what the other store holds of a place that is given up, by the list of its rows, also when the replica
     /// has stopped. Waits as long as it takes.
     /// </summary>
-    Task ForgetAsync(ReplicaPlace place, CancellationToken cancellationToken);
+    Task ForgetAsync(ReplicaRowsLocation place, CancellationToken cancellationToken);
 
     /// <summary>Ends all waits, because the replica has stopped.</summary>
     void Stop();
@@ -59,12 +59,12 @@ internal readonly record struct DecidedRow(byte[] Key, byte[]? Value);
 /// <param name="Home">The store and the replica.</param>
 /// <param name="Generation">Generation of the rows.</param>
 /// <param name="Rows">The rows.</param>
-internal sealed record ReplicaPlace(ReplicaHome Home, long Generation, GenerationRows Rows);
+internal sealed record ReplicaRowsLocation(ReplicaStoreId Home, long Generation, GenerationRows Rows);
 
 /// <summary>Which replica in which store.</summary>
 /// <param name="Store">The silo's store.</param>
 /// <param name="Replica">The replica's number in its group.</param>
-internal readonly record struct ReplicaHome(Guid Store, long Replica);
+internal readonly record struct ReplicaStoreId(Guid Store, long Replica);
 
 /// <summary>This replica lacks the requested rows; others may have them.</summary>
 internal sealed class StateElsewhereException(string message, Exception? innerException = null)

@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Passes rows that <see cref="ColdRows"/> has loaded to the commands that wait for them, which saves a second read
+/// Passes rows that <see cref="ColdRowPrefetcher"/> has loaded to the commands that wait for them, which saves a second read
 /// (docs/internals/safety.md#cold-rows).
 /// </summary>
 /// <remarks>
@@ -21,7 +21,7 @@ internal sealed class LoadedRows
     >(KeyComparer.Instance).GetAlternateLookup<ReadOnlySpan<byte>>();
 
     /// <summary>Reserves the place of a row. All changes so far must be visible in the store.</summary>
-    public WantedRow Expect(byte[] key)
+    public PrefetchKey Expect(byte[] key)
     {
         if (_places.Dictionary.Count >= MaxRows)
         {
@@ -42,7 +42,7 @@ internal sealed class LoadedRows
     /// <summary>A command changes a row.</summary>
     public void OnChanged(ReadOnlySpan<byte> key) => TryTake(key, out _);
 
-    private sealed class Place(byte[] key) : WantedRow(key)
+    private sealed class Place(byte[] key) : PrefetchKey(key)
     {
         private byte[]? _row;
         private volatile bool _isFilled;

@@ -104,12 +104,12 @@ internal sealed class MemoryReplicaState(IStateMachine machine, IStateStore stor
     {
         if (_machine is not ISnapshotStateMachine saved)
         {
-            return new(RowForm.None, []);
+            return new(ComparedRowFormat.None, []);
         }
 
         var output = new ArrayBufferWriter<byte>();
         saved.Snapshot(output);
-        return new(RowForm.Snapshot, [new StateRow([StateKeys.Saved], output.WrittenSpan.ToArray())]);
+        return new(ComparedRowFormat.Snapshot, [new StateRow([StateKeys.Saved], output.WrittenSpan.ToArray())]);
     }
 
     /// <inheritdoc/>

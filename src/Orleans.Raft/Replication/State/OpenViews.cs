@@ -12,7 +12,7 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
     public const int MaxViews = 8;
 
     /// <summary>Views of backups at once. They are opened whatever the number of other views is.</summary>
-    public const int MaxMarkedViews = 4;
+    public const int MaxBarrierViews = 4;
 
     /// <summary>A view that was not used for so long is closed.</summary>
     public static readonly TimeSpan IdleLimit = TimeSpan.FromMinutes(1);
@@ -91,25 +91,25 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
                 );
             }
 
-            return Add_NeedsGate(Platform.Current.NewGuid(), generation);
+            return Add_Locked(Platform.Current.NewGuid(), generation);
         }
     }
 
     /// <summary>Opens the view of a backup, whose id is the mark that the rows stand at.</summary>
-    public void OpenMarked(Guid mark, long generation)
+    public void OpenAtBarrier(Guid barrierId, long generation)
     {
         lock (_gate)
         {
-            if (_isStopped || _views.ContainsKey(mark))
+            if (_isStopped || _views.ContainsKey(barrierId))
             {
                 return;
             }
 
-            var marked = _views.Values.Where(static view => view.IsMarked).ToArray();
-            var added = Add_NeedsGate(mark, generation);
-            added.IsMarked = true;
+            var marked = _views.Values.Where(static view => view.IsAtBarrier).ToArray();
+            var added = Add_Locked(barrierId, generation);
+            added.IsAtBarrier = true;
             added.MayPause = true;
-            if (marked.Length >= MaxMarkedViews)
+            if (marked.Length >= MaxBarrierViews)
             {
                 // Views of failed attempts and of replayed marks have no reader.
                 var oldest = marked.MinBy(static view => (view.HasReader, view.Index))!;
@@ -180,7 +180,7 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
         CloseAll();
     }
 
-    private QueryView Add_NeedsGate(Guid id, long generation)
+    private QueryView Add_Locked(Guid id, long generation)
     {
         if (_reserved + _views.Count == 0)
         {
@@ -267,7 +267,7 @@ internal sealed class QueryView(Guid id, IStateView view, TimeProvider time) : I
     public long Index { get; } = view.Applied.Position.Index;
 
     /// <summary>True for the view of a backup, which all replicas have under the same id.</summary>
-    public bool IsMarked { get; set; }
+    public bool IsAtBarrier { get; set; }
 
     /// <summary>True once a page was read, which tells a reader the id.</summary>
     public bool HasReader { get; set; }
@@ -309,7 +309,7 @@ internal sealed class QueryView(Guid id, IStateView view, TimeProvider time) : I
             }
 
             Touch();
-            if (IsMarked || MayPause)
+            if (IsAtBarrier || MayPause)
             {
                 (view as IUncachedView)?.BypassCache();
             }

@@ -34,7 +34,7 @@ internal abstract class ReplicaState(IStateStore store, long generation)
     protected IStateStore Store { get; } = store;
 
     /// <summary>Makes the state of a registered machine.</summary>
-    public static ReplicaState Of(object machine, IStateStore store, long generation, ReplicaHome home = default) =>
+    public static ReplicaState Of(object machine, IStateStore store, long generation, ReplicaStoreId home = default) =>
         machine switch
         {
             IStoredStateMachine stored => new StoredReplicaState(stored, store, generation, home),
@@ -76,7 +76,7 @@ internal abstract class ReplicaState(IStateStore store, long generation)
         Apply(position, command);
 
     /// <summary>Null if the state machine takes no hints.</summary>
-    public Hints? Hints { get; protected init; }
+    public WriteHints? WriteHints { get; protected init; }
 
     /// <summary>Brings the rows into memory that the commands of committed entries will read. Never fails.</summary>
     public virtual Task LoadRowsAsync(ReadOnlySpan<Entry> entries) => Task.CompletedTask;
@@ -95,7 +95,7 @@ internal abstract class ReplicaState(IStateStore store, long generation)
     public virtual ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReadOnlyMemory<byte> query) => new(Query(query));
 
     /// <summary>Where the rows are, for a state of which another store has a part; else null.</summary>
-    public virtual ReplicaPlace? Place => null;
+    public virtual ReplicaRowsLocation? Place => null;
 
     /// <summary>True where the bulk of the state is in another store, which may be slow or fail.</summary>
     public virtual bool IsProjected => false;

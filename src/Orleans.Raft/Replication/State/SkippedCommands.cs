@@ -10,10 +10,10 @@ namespace Orleans.Raft.Replication;
 internal sealed class SkippedCommands(ImmutableArray<SkippedCommand> known)
 {
     private ImmutableArray<SkippedCommand> _known = known;
-    private volatile CommandPlace? _stoppedAt;
+    private volatile CommandLogPosition? _stoppedAt;
 
     /// <summary>The command on which the state machine threw; null if it did not. Read from any thread.</summary>
-    public CommandPlace? StoppedAt
+    public CommandLogPosition? StoppedAt
     {
         get => _stoppedAt;
         set => _stoppedAt = value;
@@ -63,4 +63,4 @@ internal sealed class SkippedCommands(ImmutableArray<SkippedCommand> known)
 /// <summary>A command in a group's log.</summary>
 /// <param name="Entry">Index of its entry.</param>
 /// <param name="Offset">Its number within that.</param>
-internal sealed record CommandPlace(long Entry, int Offset);
+internal sealed record CommandLogPosition(long Entry, int Offset);

@@ -19,10 +19,10 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
 
     private readonly IStoredStateMachine _machine;
     private readonly IProjectedStateMachine? _projected;
-    private readonly ReplicaHome _home;
-    private readonly ColdRows? _cold;
-    private volatile ReplicaPlace _place;
-    private volatile SteadyValues? _steady;
+    private readonly ReplicaStoreId _home;
+    private readonly ColdRowPrefetcher? _cold;
+    private volatile ReplicaRowsLocation _place;
+    private volatile StableRowCache? _steady;
     private volatile bool _isStopped;
     private OpenViews? _views;
     private LoadedRows? _loaded;
@@ -41,19 +41,24 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     // space the change frees without a further read.
     private (int KeyHash, int Length) _lastRead;
 
-    public StoredReplicaState(IStoredStateMachine machine, IStateStore store, long generation, ReplicaHome home)
+    public StoredReplicaState(IStoredStateMachine machine, IStateStore store, long generation, ReplicaStoreId home)
         : base(store, generation)
     {
         _machine = machine;
         _projected = machine as IProjectedStateMachine;
         Keyed = machine as IKeyedStateMachine;
         _cold =
-            machine is IKeyedStateMachine keyed && store is IColdRows disk ? new ColdRows(keyed, store, disk) : null;
-        Hints = machine is IKeyedStateMachine { TakesHints: true } hinted ? new Hints(hinted) : null;
-        Heads = Hints is not null && store is IColdRows cached ? new ReplicaHeads(Hints.Machine, cached) : null;
+            machine is IKeyedStateMachine keyed && store is IColdRows disk
+                ? new ColdRowPrefetcher(keyed, store, disk)
+                : null;
+        WriteHints = machine is IKeyedStateMachine { TakesHints: true } hinted ? new WriteHints(hinted) : null;
+        Heads =
+            WriteHints is not null && store is IColdRows cached
+                ? new ReplicaRowPrefixCache(WriteHints.Machine, cached)
+                : null;
         _home = home;
         _place = PlaceOf(generation);
-        _steady = new SteadyValues(generation);
+        _steady = new StableRowCache(generation);
     }
 
     /// <summary>
@@ -80,10 +85,10 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     public IKeyedStateMachine? Keyed { get; }
 
     /// <summary>Null while a change of a steady row is not visible yet. From any thread.</summary>
-    public SteadyValues? Steady => _steady;
+    public StableRowCache? Steady => _steady;
 
     /// <summary>The heads of the rows that it has written lately; null if its commands take no hints.</summary>
-    public ReplicaHeads? Heads { get; }
+    public ReplicaRowPrefixCache? Heads { get; }
 
     /// <summary>Whether its rows compete for a cache that is smaller than the silo's data. From any thread.</summary>
     public bool ExceedsCache => _cold is not null && _projected is null && Store is IColdRows { Heads: not null };
@@ -117,7 +122,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         // A state machine may catch the store's error and go on without the row, or throw another in its place.
         try
         {
-            Hints?.Begin(this, position, command, hint);
+            WriteHints?.Begin(this, position, command, hint);
             var answer = _machine.Apply(this, position, command);
             return _unreadable is null ? answer : throw _unreadable;
         }
@@ -140,7 +145,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     }
 
     /// <inheritdoc/>
-    public override ReplicaPlace? Place => _projected is null ? null : _place;
+    public override ReplicaRowsLocation? Place => _projected is null ? null : _place;
 
     /// <inheritdoc/>
     public override bool IsProjected => _projected is not null;
@@ -155,7 +160,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     public override ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReadOnlyMemory<byte> query)
     {
         var mayKeep = MayKeepRows;
-        var found = default(KnownRow?);
+        var found = default(PrefetchedRow?);
         return _projected is not null ? _projected.QueryAsync(_place, query)
             : _cold?.AsideReach(Generation, query, out found) is { } reach ? QueryAsideAsync(_cold, reach, query)
             : found is not null && mayKeep
@@ -165,17 +170,17 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
 
     /// <inheritdoc/>
     public override Task LoadRowsAsync(ReadOnlySpan<Entry> entries) =>
-        _cold?.LoadAsync(Generation, entries, MayKeepRows ? _loaded ??= new() : null, Hints) ?? Task.CompletedTask;
+        _cold?.LoadAsync(Generation, entries, MayKeepRows ? _loaded ??= new() : null, WriteHints) ?? Task.CompletedTask;
 
     /// <summary>Reads rows as they are visible now, or later. The task never fails.</summary>
-    public Task ReadRowsAsync(List<WantedRow> wanted)
+    public Task ReadRowsAsync(List<PrefetchKey> wanted)
     {
         if (_cold is not null && Store is IColdRows { IsSlow: true })
         {
             return _cold.LoadAsync(Generation, wanted);
         }
 
-        WantedRow.Read(Store, Generation, CollectionsMarshal.AsSpan(wanted));
+        PrefetchKey.Read(Store, Generation, CollectionsMarshal.AsSpan(wanted));
         return Task.CompletedTask;
     }
 
@@ -211,7 +216,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     /// <summary>What was committed last is visible now.</summary>
     public void OnVisible()
     {
-        _steady ??= new SteadyValues(Generation);
+        _steady ??= new StableRowCache(Generation);
         if (_change is not null)
         {
             Interlocked.Exchange(ref _change, null)?.TrySetResult();
@@ -268,7 +273,11 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     public override ComparedRows OpenRows()
     {
         var view = Store.OpenView(Generation);
-        return new(_projected is null ? RowForm.Stored : RowForm.WithoutPayloads, ScanCompared(view), view);
+        return new(
+            _projected is null ? ComparedRowFormat.Stored : ComparedRowFormat.WithoutPayloads,
+            ScanCompared(view),
+            view
+        );
     }
 
     /// <inheritdoc/>
@@ -295,7 +304,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     /// <inheritdoc/>
     RowHint IScannedRows.HintFor(ReadOnlySpan<byte> key)
     {
-        var hint = Hints?.Current ?? default;
+        var hint = WriteHints?.Current ?? default;
         _lastRead = hint.HasRow ? (KeyComparer.Instance.GetHashCode(key), hint.RowBytes) : default;
         return hint;
     }
@@ -355,7 +364,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     {
         _batch = null;
         _loaded = null;
-        _steady = new SteadyValues(Generation);
+        _steady = new StableRowCache(Generation);
         Heads?.Forget();
         _place = PlaceOf(Generation);
         _projected?.Attach(_place);
@@ -388,10 +397,14 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         }
     }
 
-    private ValueTask<ReadOnlyMemory<byte>> QueryAsideAsync(ColdRows cold, QueryReach reach, ReadOnlyMemory<byte> query)
+    private ValueTask<ReadOnlyMemory<byte>> QueryAsideAsync(
+        ColdRowPrefetcher cold,
+        QueryScope reach,
+        ReadOnlyMemory<byte> query
+    )
     {
         var place = _place;
-        var view = reach is QueryReach.Ranges ? ISharedRows.OpenBriefView(Store, Generation) : null;
+        var view = reach is QueryScope.Ranges ? ISharedRows.OpenBriefView(Store, Generation) : null;
         var rows = view is null ? place.Rows : new GenerationRows(Store, Generation, this, view);
         return cold.QueryAsync(
             () => _machine.Query(rows, query),
@@ -428,7 +441,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         }
     }
 
-    private ReplicaPlace PlaceOf(long generation) =>
+    private ReplicaRowsLocation PlaceOf(long generation) =>
         new(_home, generation, new GenerationRows(Store, generation, this));
 }
 

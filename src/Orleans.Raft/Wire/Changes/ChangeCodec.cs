@@ -5,7 +5,7 @@ namespace Orleans.Raft.Wire;
 /// <summary>Frames the messages of <c>changes.proto</c>.</summary>
 internal static class ChangeCodec
 {
-    private const byte Prefix = StoredTags.GroupMessages.Changes;
+    private const byte Prefix = StoredTags.GroupMessageTags.Changes;
 
     /// <summary>Whether bytes are a message about noted changes.</summary>
     public static bool IsMessage(ReadOnlyMemory<byte> bytes) => bytes.Span is [Prefix, ..];
@@ -32,7 +32,7 @@ internal sealed partial class ChangeRounds
     public static ChangeRounds Never => new() { Kept = 1 };
 
     /// <summary>Whether changes are noted.</summary>
-    public bool IsNoting => Kept <= Round;
+    public bool IsRecording => Kept <= Round;
 
     /// <summary>Whether every change since the group was in a round is noted.</summary>
     public bool Cover(uint since) => Kept <= since && since <= Round;

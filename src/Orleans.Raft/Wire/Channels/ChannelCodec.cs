@@ -315,7 +315,7 @@ internal static class ChannelCodec
     private static string ReadText(ref WireReader reader)
     {
         var bytes = reader.Bytes().Span;
-        if (KnownNames.TryFind(bytes, out var known))
+        if (InternedNames.TryFind(bytes, out var known))
         {
             return known;
         }
@@ -328,7 +328,7 @@ internal static class ChannelCodec
         try
         {
             var text = StrictUtf8.GetString(bytes);
-            KnownNames.Add(bytes, text);
+            InternedNames.Add(bytes, text);
             return text;
         }
         catch (ArgumentException)

@@ -14,10 +14,10 @@ internal static class ClientCodec
     private const int AnswersField = 3;
 
     /// <summary>Encodes answers.</summary>
-    public static byte[] Encode(in AnswersBody body) => WireWriter.Encode(body, WriteAnswers);
+    public static byte[] Encode(in CommandAnswersMessage body) => WireWriter.Encode(body, WriteAnswers);
 
     /// <summary>Encodes a refusal.</summary>
-    public static byte[] Encode(in RefusalBody body) =>
+    public static byte[] Encode(in RefusalMessage body) =>
         new Schema.Refusal
         {
             Kind = (uint)body.Kind,
@@ -29,18 +29,18 @@ internal static class ClientCodec
         }.ToByteArray();
 
     /// <summary>Encodes a leader's message that its group sleeps.</summary>
-    public static byte[] Encode(in SleepBody body) =>
+    public static byte[] Encode(in QuiesceMessage body) =>
         new Schema.Sleep { Term = (ulong)body.Term, LastIndex = (ulong)body.LastIndex }.ToByteArray();
 
     /// <summary>Encodes a query.</summary>
-    public static byte[] Encode(in QueryBody body) => WireWriter.Encode(body, WriteQuery);
+    public static byte[] Encode(in QueryMessage body) => WireWriter.Encode(body, WriteQuery);
 
     /// <summary>Encodes a query's answer.</summary>
-    public static byte[] Encode(in QueryAnswerBody body) => WireWriter.Encode(body, WriteQueryAnswer);
+    public static byte[] Encode(in QueryAnswerMessage body) => WireWriter.Encode(body, WriteQueryAnswer);
 
     /// <summary>Reads answers; their data are slices of the input.</summary>
     /// <exception cref="WireFormatException">The bytes are no answers.</exception>
-    public static AnswersBody ReadAnswers(ReadOnlyMemory<byte> input)
+    public static CommandAnswersMessage ReadAnswers(ReadOnlyMemory<byte> input)
     {
         var reader = new WireReader(input, "Answers");
         var answers = new CommandAnswer[reader.Count(AnswersField)];
@@ -64,20 +64,20 @@ internal static class ClientCodec
             }
         }
 
-        return new AnswersBody(session, nonce, answers);
+        return new CommandAnswersMessage(session, nonce, answers);
     }
 
     /// <summary>Reads a leader's message that its group sleeps.</summary>
     /// <exception cref="WireFormatException">The bytes are no such message.</exception>
-    public static SleepBody ReadSleep(ReadOnlyMemory<byte> input) =>
-        SchemaBytes.Read<Schema.Sleep, SleepBody>(input, static read =>
+    public static QuiesceMessage ReadSleep(ReadOnlyMemory<byte> input) =>
+        SchemaBytes.Read<Schema.Sleep, QuiesceMessage>(input, static read =>
             new(read.Term.ToNumber(), read.LastIndex.ToNumber())
         );
 
     /// <summary>Reads a refusal.</summary>
     /// <exception cref="WireFormatException">The bytes are no refusal.</exception>
-    public static RefusalBody ReadRefusal(ReadOnlyMemory<byte> input) =>
-        SchemaBytes.Read<Schema.Refusal, RefusalBody>(input, static read =>
+    public static RefusalMessage ReadRefusal(ReadOnlyMemory<byte> input) =>
+        SchemaBytes.Read<Schema.Refusal, RefusalMessage>(input, static read =>
             new(
                 read.Kind.ToCount(),
                 new ReplicaId(read.Leader.ToNumber()),
@@ -92,10 +92,10 @@ internal static class ClientCodec
 
     /// <summary>Reads a query; its data is a slice of the input.</summary>
     /// <exception cref="WireFormatException">The bytes are no query.</exception>
-    public static QueryBody ReadQuery(ReadOnlyMemory<byte> input)
+    public static QueryMessage ReadQuery(ReadOnlyMemory<byte> input)
     {
         var reader = new WireReader(input, "Query");
-        var body = default(QueryBody);
+        var body = default(QueryMessage);
         while (reader.Next())
         {
             body = reader.Field switch
@@ -111,10 +111,10 @@ internal static class ClientCodec
 
     /// <summary>Reads a query's answer; its data is a slice of the input.</summary>
     /// <exception cref="WireFormatException">The bytes are no answer.</exception>
-    public static QueryAnswerBody ReadQueryAnswer(ReadOnlyMemory<byte> input)
+    public static QueryAnswerMessage ReadQueryAnswer(ReadOnlyMemory<byte> input)
     {
         var reader = new WireReader(input, "QueryAnswer");
-        var body = default(QueryAnswerBody);
+        var body = default(QueryAnswerMessage);
         while (reader.Next())
         {
             body = reader.Field switch
@@ -131,7 +131,7 @@ internal static class ClientCodec
         return body;
     }
 
-    private static void WriteAnswers(ref WireWriter writer, in AnswersBody body)
+    private static void WriteAnswers(ref WireWriter writer, in CommandAnswersMessage body)
     {
         writer.Number(1, body.Session);
         writer.Identity(2, body.Nonce);
@@ -148,13 +148,13 @@ internal static class ClientCodec
         writer.Bytes(3, answer.Data.Span);
     }
 
-    private static void WriteQuery(ref WireWriter writer, in QueryBody body)
+    private static void WriteQuery(ref WireWriter writer, in QueryMessage body)
     {
         writer.Number(1, body.Request);
         writer.Bytes(2, body.Data.Span);
     }
 
-    private static void WriteQueryAnswer(ref WireWriter writer, in QueryAnswerBody body)
+    private static void WriteQueryAnswer(ref WireWriter writer, in QueryAnswerMessage body)
     {
         writer.Number(1, body.Request);
         writer.Number(2, body.Kind);

@@ -13,8 +13,8 @@ internal struct CommandBatch(List<Command> commands)
     public SessionRegistration? Registration { get; set; }
 
     /// <summary>Set where the entry is the mark of a backup instead.</summary>
-    public Guid BackupMark { get; set; }
+    public Guid BarrierId { get; set; }
 
     /// <summary>Set where the entry is a mark for checksums instead.</summary>
-    public Guid Mark { get; set; }
+    public Guid ChecksumId { get; set; }
 }

@@ -27,8 +27,8 @@ internal static class CommandCodec
     private const int FormatField = 1;
     private const int CommandsField = 2;
     private const int RegistrationField = 3;
-    private const int MarkField = 4;
-    private const int BackupMarkField = 50;
+    private const int ChecksumIdField = 4;
+    private const int BarrierIdField = 50;
 
     /// <summary>Encoded length of a command within a batch: what limits an entry's size.</summary>
     public static int Size(in Command command) => WireWriter.BytesFieldSize(WireWriter.Size(command, WriteCommand));
@@ -53,12 +53,12 @@ internal static class CommandCodec
     /// <summary>
     /// Encodes a mark, which is an entry of its own: every replica takes a checksum of its state there.
     /// </summary>
-    public static byte[] EncodeMark(Guid mark) =>
-        new Schema.CommandBatch { Format = FirstFormat, Mark = mark.ToBytes() }.ToByteArray();
+    public static byte[] EncodeChecksumEntry(Guid checksumId) =>
+        new Schema.CommandBatch { Format = FirstFormat, ChecksumId = checksumId.ToBytes() }.ToByteArray();
 
     /// <summary>Encodes the mark of a backup. To binaries that don't know it, it is an entry without commands.</summary>
-    public static byte[] EncodeBackupMark(Guid mark) =>
-        new Schema.CommandBatch { Format = FirstFormat, BackupMark = mark.ToBytes() }.ToByteArray();
+    public static byte[] EncodeBarrierEntry(Guid barrierId) =>
+        new Schema.CommandBatch { Format = FirstFormat, BarrierId = barrierId.ToBytes() }.ToByteArray();
 
     /// <summary>
     /// Reads all data of an entry at once, so that no entry is applied in part. Leaders call it before they propose,
@@ -94,11 +94,11 @@ internal static class CommandCodec
                         static read => new(read.Nonce.ToIdentity(), read.Silo)
                     );
                     break;
-                case BackupMarkField:
-                    batch.BackupMark = reader.Identity();
+                case BarrierIdField:
+                    batch.BarrierId = reader.Identity();
                     break;
-                case MarkField:
-                    batch.Mark = reader.Identity();
+                case ChecksumIdField:
+                    batch.ChecksumId = reader.Identity();
                     break;
             }
         }

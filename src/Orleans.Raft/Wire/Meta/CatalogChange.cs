@@ -26,10 +26,10 @@ internal abstract record CatalogStep
             : FeatureLevels.Autopilot;
 
     /// <summary>Notes what a silo's configuration says about holding replicas, if the process is still its own.</summary>
-    internal sealed record Declare(string Silo, Guid Process, HolderClaim Claim) : CatalogStep;
+    internal sealed record Declare(string Silo, Guid Process, HolderSetting HolderSetting) : CatalogStep;
 
-    /// <summary>Sets <see cref="Catalog.BackupNotes"/>.</summary>
-    internal sealed record SetBackupNotes(string Notes) : CatalogStep
+    /// <summary>Sets <see cref="Catalog.BackupMetadata"/>.</summary>
+    internal sealed record SetBackupMetadata(string Metadata) : CatalogStep
     {
         /// <inheritdoc/>
         public override int Level => FeatureLevels.Backups;
@@ -103,11 +103,11 @@ internal abstract record CatalogStep
     internal sealed record Keep(RaftGroupId Group, ReplicaId Replica) : CatalogStep;
 
     /// <summary>Appends to <see cref="Catalog.Events"/>, and drops the oldest if there are too many.</summary>
-    internal sealed record Note(PlanEvent Event) : CatalogStep;
+    internal sealed record RecordEvent(PlanEvent Event) : CatalogStep;
 }
 
 /// <summary>What a silo's own configuration says about holding replicas.</summary>
-internal enum HolderClaim
+internal enum HolderSetting
 {
     /// <summary>The silo has not declared it yet, or its binaries don't know holders.</summary>
     Unknown = 0,

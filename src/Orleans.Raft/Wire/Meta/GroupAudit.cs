@@ -44,6 +44,6 @@ internal sealed record GroupAudit(RaftGroupId Group, AuditOutcome Outcome, DateT
     public bool MayBeHarmless { get; init; }
 
     /// <summary>Whether a replica is marked as damaged, and is still in its group.</summary>
-    public bool Marks(ReplicaId replica, GroupPlacement placement) =>
+    public bool ShowsDamage(ReplicaId replica, GroupPlacement placement) =>
         Damaged.Contains(replica) && placement.Replicas.Any(placed => placed.Replica == replica);
 }

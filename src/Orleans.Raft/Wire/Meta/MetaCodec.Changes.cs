@@ -64,8 +64,8 @@ internal static partial class MetaCodec
         );
 
     /// <summary>Reads a claim. One that only a later release knows counts as unknown.</summary>
-    public static HolderClaim ToClaim(uint read) =>
-        read <= (uint)HolderClaim.Declines ? (HolderClaim)read : HolderClaim.Unknown;
+    public static HolderSetting ToHolderSetting(uint read) =>
+        read <= (uint)HolderSetting.Declines ? (HolderSetting)read : HolderSetting.Unknown;
 
     private static Schema.CatalogStep ToSchema(CatalogStep step) =>
         step switch
@@ -76,10 +76,10 @@ internal static partial class MetaCodec
                 {
                     Silo = declare.Silo,
                     Process = declare.Process.ToBytes(),
-                    Claim = (uint)declare.Claim,
+                    HolderSetting = (uint)declare.HolderSetting,
                 },
             },
-            CatalogStep.SetBackupNotes set => new() { BackupNotes = set.Notes },
+            CatalogStep.SetBackupMetadata set => new() { BackupMetadata = set.Metadata },
             CatalogStep.Create create => new() { Create = ToSchema(create.Family) },
             CatalogStep.Move move => new() { Move = ToSchema(move.Change) },
             CatalogStep.Admit admit => new() { Admit = admit.Silo },
@@ -118,7 +118,7 @@ internal static partial class MetaCodec
             {
                 Keep = new() { Group = keep.Group.ToString(), Replica = ToSchema(keep.Replica) },
             },
-            CatalogStep.Note note => new() { Note = ToSchema(note.Event) },
+            CatalogStep.RecordEvent eventStep => new() { Event = ToSchema(eventStep.Event) },
             CatalogStep.Drop drop => new() { Drop = ToSchema(drop.Family) },
             CatalogStep.FinishUpgrade finish => new() { FinishUpgrade = (uint)finish.Known },
             _ => throw new UnreachableException(),
@@ -130,9 +130,9 @@ internal static partial class MetaCodec
             Schema.CatalogStep.StepOneofCase.Declare => new CatalogStep.Declare(
                 read.Declare.Silo,
                 read.Declare.Process.ToIdentity(),
-                ToClaim(read.Declare.Claim)
+                ToHolderSetting(read.Declare.HolderSetting)
             ),
-            Schema.CatalogStep.StepOneofCase.BackupNotes => new CatalogStep.SetBackupNotes(read.BackupNotes),
+            Schema.CatalogStep.StepOneofCase.BackupMetadata => new CatalogStep.SetBackupMetadata(read.BackupMetadata),
             Schema.CatalogStep.StepOneofCase.Create => new CatalogStep.Create(ToValue(read.Create)),
             Schema.CatalogStep.StepOneofCase.Move => new CatalogStep.Move(ToValue(read.Move)),
             Schema.CatalogStep.StepOneofCase.Admit => new CatalogStep.Admit(read.Admit),
@@ -160,7 +160,7 @@ internal static partial class MetaCodec
                 ToGroup(read.Keep.Group),
                 ToReplica(read.Keep.Replica)
             ),
-            Schema.CatalogStep.StepOneofCase.Note => new CatalogStep.Note(ToValue(read.Note)),
+            Schema.CatalogStep.StepOneofCase.Event => new CatalogStep.RecordEvent(ToValue(read.Event)),
             Schema.CatalogStep.StepOneofCase.FinishUpgrade => new CatalogStep.FinishUpgrade(
                 read.FinishUpgrade.ToCount()
             ),

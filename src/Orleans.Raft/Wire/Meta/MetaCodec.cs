@@ -19,7 +19,7 @@ internal static partial class MetaCodec
         {
             Cluster = value.Cluster.ToBytes(),
             Version = (ulong)value.Version,
-            BackupNotes = value.BackupNotes,
+            BackupMetadata = value.BackupMetadata,
             Silos = { value.Silos.Select(ToSchema) },
             Families = { value.Families.Select(ToSchema) },
             Placements =
@@ -91,7 +91,7 @@ internal static partial class MetaCodec
             {
                 IsRecovering = read.IsRecovering,
                 Introduced = read.Introduced == 0 ? null : read.Introduced.ToNumber() - 1,
-                Copies = CopyNotes.Of(read.Copies),
+                Copies = RestoredCopyState.Of(read.Copies),
                 Dropped = [.. read.Dropped.Select(ToValue)],
                 Unregistered = [.. read.Unregistered],
                 Damaged = ToReplica(read.Damaged),
@@ -143,7 +143,7 @@ internal static partial class MetaCodec
         )
         {
             FeatureLevel = read.FeatureLevel.ToCount(),
-            BackupNotes = read.BackupNotes,
+            BackupMetadata = read.BackupMetadata,
             Skipped = [.. read.Skipped.Select(ToValue)],
             Audits = ImmutableDictionary<RaftGroupId, GroupAudit>.Empty.SetItems(
                 read.Audits.Select(ToValue).Select(audit => KeyValuePair.Create(audit.Group, audit))
@@ -165,7 +165,7 @@ internal static partial class MetaCodec
             IsRetired = value.IsRetired,
             FeatureLevel = (uint)value.FeatureLevel,
             IsGone = value.IsGone,
-            Claim = (uint)value.Claim,
+            HolderSetting = (uint)value.HolderSetting,
             IsAdded = value.IsAdded,
             Zone = value.Zone,
             IsDead = value.IsDead,
@@ -183,7 +183,7 @@ internal static partial class MetaCodec
             IsRetired = read.IsRetired,
             FeatureLevel = read.FeatureLevel.ToCount(),
             IsGone = read.IsGone,
-            Claim = ToClaim(read.Claim),
+            HolderSetting = ToHolderSetting(read.HolderSetting),
             IsAdded = read.IsAdded,
             Zone = read.Zone,
             IsDead = read.IsDead,

@@ -24,7 +24,7 @@ internal sealed record SiloBinding(ReplicaId Replica, string Silo, Guid Store, l
     public int FeatureLevel { get; init; }
 
     /// <summary>What the silo's configuration says about holding replicas, as it last declared.</summary>
-    public HolderClaim Claim { get; init; }
+    public HolderSetting HolderSetting { get; init; }
 
     /// <summary>An operator has added the silo, and not removed it since.</summary>
     public bool IsAdded { get; init; }
@@ -156,7 +156,7 @@ internal sealed record Catalog(
     public int FeatureLevel { get; init; }
 
     /// <summary>What the silos' backup services share. The control group only stores it.</summary>
-    public string BackupNotes { get; init; } = "";
+    public string BackupMetadata { get; init; } = "";
 
     /// <summary>Commands that groups skip, and requests to skip that are not decided yet.</summary>
     public ImmutableArray<SkippedCommand> Skipped { get; init; } = [];
@@ -244,7 +244,7 @@ internal sealed record MetaRecord(
     public long? Introduced { get; init; }
 
     /// <summary>What is noted about restored copies, of this directory and of others.</summary>
-    public CopyNotes Copies { get; init; } = CopyNotes.None;
+    public RestoredCopyState Copies { get; init; } = RestoredCopyState.None;
 
     /// <summary>The drops that the silo has carried out.</summary>
     public ImmutableArray<DroppedFamily> Dropped { get; init; } = [];

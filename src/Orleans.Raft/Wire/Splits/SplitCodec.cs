@@ -6,8 +6,8 @@ namespace Orleans.Raft.Wire;
 /// <summary>Frames the messages of <c>splits.proto</c>.</summary>
 internal static class SplitCodec
 {
-    private const byte Prefix = StoredTags.GroupMessages.Split;
-    private const byte LabelPrefix = StoredTags.GroupMessages.LabeledPage;
+    private const byte Prefix = StoredTags.GroupMessageTags.Split;
+    private const byte LabelPrefix = StoredTags.GroupMessageTags.LabeledPage;
     private const int LabelSize = 1 + (2 * sizeof(ushort));
 
     /// <summary>The query for a group's slots and progress.</summary>

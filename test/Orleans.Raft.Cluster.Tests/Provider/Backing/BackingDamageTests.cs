@@ -117,7 +117,7 @@ public sealed class BackingDamageTests
     private static GrainId Key(SiloSet silos, int silo, int number) =>
         BackingRows.KeyOf(Place(silos, silo), Group, RecordKey.Create(Grain(number), "s"));
 
-    private static ReplicaPlace Place(SiloSet silos, int silo) =>
+    private static ReplicaRowsLocation Place(SiloSet silos, int silo) =>
         silos[silo].GetRequiredService<LocalRaft>().TryFind(Group, out var runtime) && runtime.Replica is { } replica
             ? replica.Place!
             : throw new RaftUnavailableException($"silo {silo} has no replica of {Group} yet");

@@ -85,7 +85,7 @@ public abstract class ObjectStoreContract(SharedServer shared)
             var service = silos[0].GetRequiredService<BackupService>();
             return Until.TrueAsync(
                 () => service.Find().Any(finding => finding.Message.Contains(text, StringComparison.Ordinal)),
-                () => $"'{text}' is not reported: {service.Silo.Ledger.Known.Encode()}"
+                () => $"'{text}' is not reported: {service.Silo.MetadataStore.Known.Encode()}"
             );
         }
     }

@@ -60,7 +60,7 @@ public sealed class S3SinkTests(SharedServer shared) : ObjectStoreContract(share
     }
 
     [SkippableFact]
-    public async Task The_folders_that_a_bucket_with_Object_Lock_keeps_hide_no_mark()
+    public async Task The_folders_that_a_bucket_with_Object_Lock_keeps_hide_no_restore_point()
     {
         await OpenAsync();
         using var client = ClientOf(Server.Endpoint, new());

@@ -65,7 +65,7 @@ public abstract class SinkContract
     }
 
     [SkippableFact]
-    public async Task A_time_gets_the_newest_mark_or_fails() => await AssertNoFallbackAsync(await OpenAsync());
+    public async Task A_time_gets_the_newest_restore_point_or_fails() => await AssertNoFallbackAsync(await OpenAsync());
 
     [SkippableTheory]
     [InlineData(700)]

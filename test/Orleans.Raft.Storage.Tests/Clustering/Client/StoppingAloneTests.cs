@@ -69,7 +69,7 @@ public sealed class StoppingAloneTests
 
     // Orleans hears of changes by gossip between its reads, and passes over an end that is older.
     [Fact]
-    public async Task A_voter_that_is_alone_notes_its_end_on_top_of_what_has_changed_since_its_silo_read_the_table()
+    public async Task A_voter_that_is_alone_records_its_end_on_top_of_what_has_changed_since_its_silo_read_the_table()
     {
         await using var cluster = new VoterCluster(3);
         await cluster.StartAllAsync();

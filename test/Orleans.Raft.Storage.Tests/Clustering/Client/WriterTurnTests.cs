@@ -48,7 +48,7 @@ public sealed class WriterTurnTests
     public async Task A_turn_ends_with_the_write_or_by_itself_and_nobody_waits_longer_than_two()
     {
         var time = new FakeTimeProvider();
-        var turns = new WriterTurns(TimeSpan.FromSeconds(1), time);
+        var turns = new TableWriterQueue(TimeSpan.FromSeconds(1), time);
         await turns.WaitAsync("a", default);
         var second = turns.WaitAsync("b", default);
         turns.End("c");

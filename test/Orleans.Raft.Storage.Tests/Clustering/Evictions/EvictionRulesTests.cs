@@ -8,45 +8,48 @@ namespace Orleans.Raft.Storage.Tests.Clustering;
 public sealed class EvictionRulesTests
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
-    private static readonly Contact Closed = new(Second, IsOpen: false, WasClosed: true);
+    private static readonly SiloContact Closed = new(Second, IsOpen: false, WasClosed: true);
 
     [Fact]
     public void A_silent_silo_gets_its_time_and_a_crashed_one_does_not()
     {
         var lost = Case(new(3, 3), 3, heard: [1, 2]);
         Assert.Null(Judge(lost));
-        Assert.Null(Judge(lost with { Contact = Closed }));
-        Assert.Equal(Reprieve.RecentlyHeard, Judge(lost with { Contact = Silent(14) }));
-        Assert.Equal(Reprieve.RecentlyHeard, Judge(lost with { Contact = default }));
-        Assert.Null(Judge(lost with { Contact = Silent(1), EvictAfter = null }));
+        Assert.Null(Judge(lost with { SiloContact = Closed }));
+        Assert.Equal(EvictionDelayReason.RecentlyHeard, Judge(lost with { SiloContact = Silent(14) }));
+        Assert.Equal(EvictionDelayReason.RecentlyHeard, Judge(lost with { SiloContact = default }));
+        Assert.Null(Judge(lost with { SiloContact = Silent(1), EvictAfter = null }));
     }
 
     [Fact]
     public void A_silo_whose_voter_answers_has_not_crashed_and_gets_a_minute()
     {
         var alive = Case(new(3, 3), 3, heard: [1, 2, 3]);
-        Assert.Equal(Reprieve.VoterAnswers, Judge(alive));
-        Assert.Equal(Reprieve.RecentlyHeard, Judge(alive with { Contact = Closed }));
-        Assert.Null(Judge(alive with { Contact = Silent(60) }));
+        Assert.Equal(EvictionDelayReason.VoterAnswers, Judge(alive));
+        Assert.Equal(EvictionDelayReason.RecentlyHeard, Judge(alive with { SiloContact = Closed }));
+        Assert.Null(Judge(alive with { SiloContact = Silent(60) }));
     }
 
     [Fact]
     public void A_breakpoint_evicts_nothing_until_the_process_ends()
     {
         var debugged = Case(new(3, 3), 3, heard: [1, 2]) with { MayBeDebugged = true };
-        Assert.Equal(Reprieve.Breakpoint, Judge(debugged with { Contact = Silent(3600) }));
-        Assert.Null(Judge(debugged with { Contact = Closed }));
-        Assert.Null(Judge(debugged with { Contact = Silent(15) with { IsOpen = false } }));
+        Assert.Equal(EvictionDelayReason.Breakpoint, Judge(debugged with { SiloContact = Silent(3600) }));
+        Assert.Null(Judge(debugged with { SiloContact = Closed }));
+        Assert.Null(Judge(debugged with { SiloContact = Silent(15) with { IsOpen = false } }));
     }
 
     [Fact]
     public void A_voter_that_the_table_needs_stays_whatever_the_settings()
     {
         var table = new SiloTable(4, 3);
-        var waking = Case(table, 2, heard: [1]) with { Contact = Silent(3600), EvictAfter = null };
-        Assert.Equal(Reprieve.TableNeedsIt, Judge(waking));
+        var waking = Case(table, 2, heard: [1]) with { SiloContact = Silent(3600), EvictAfter = null };
+        Assert.Equal(EvictionDelayReason.TableNeedsIt, Judge(waking));
         Assert.Null(Judge(waking with { SuspectedFor = LongSilence }));
-        Assert.Equal(Reprieve.TableNeedsIt, Judge(Case(table, 2, heard: [1, 2]) with { SuspectedFor = LongSilence }));
+        Assert.Equal(
+            EvictionDelayReason.TableNeedsIt,
+            Judge(Case(table, 2, heard: [1, 2]) with { SuspectedFor = LongSilence })
+        );
         Assert.Null(Judge(Case(table, 4, heard: [1])));
     }
 
@@ -57,7 +60,7 @@ public sealed class EvictionRulesTests
     {
         var table = new SiloTable(3, 3);
         table[3] = (table[3] with { FaultZone = lease }).Ended(1);
-        Assert.Equal(Reprieve.TableNeedsIt, Judge(Case(table, 2, heard: [1, 3])));
+        Assert.Equal(EvictionDelayReason.TableNeedsIt, Judge(Case(table, 2, heard: [1, 3])));
         table.Start(3, SiloStatus.Joining);
         Assert.Null(Judge(Case(table, 2, heard: [1, 3])));
     }
@@ -74,10 +77,10 @@ public sealed class EvictionRulesTests
                 ["s4", "s5", "s6"],
             ],
         };
-        Assert.Equal(Reprieve.GroupNeedsIt, Judge(needed));
-        Assert.Null(Judge(needed with { Contact = Silent(60) }));
-        Assert.Equal(Reprieve.RecentlyHeard, Judge(needed with { Contact = Closed }));
-        Assert.Null(Judge(needed with { Contact = Closed with { Silence = 15 * Second } }));
+        Assert.Equal(EvictionDelayReason.GroupNeedsIt, Judge(needed));
+        Assert.Null(Judge(needed with { SiloContact = Silent(60) }));
+        Assert.Equal(EvictionDelayReason.RecentlyHeard, Judge(needed with { SiloContact = Closed }));
+        Assert.Null(Judge(needed with { SiloContact = Closed with { Silence = 15 * Second } }));
         Assert.Null(
             Judge(
                 needed with
@@ -105,7 +108,7 @@ public sealed class EvictionRulesTests
             ],
         };
         Assert.Null(Judge(paused));
-        Assert.Equal(Reprieve.GroupNeedsIt, Judge(paused with { Silent = [table[4].Silo] }));
+        Assert.Equal(EvictionDelayReason.GroupNeedsIt, Judge(paused with { Silent = [table[4].Silo] }));
     }
 
     [Fact]
@@ -119,7 +122,7 @@ public sealed class EvictionRulesTests
         }
 
         var next = Case(table, 5, heard: [1, 2]);
-        Assert.Equal(Reprieve.TooManyEvicted, Judge(next));
+        Assert.Equal(EvictionDelayReason.TooManyEvicted, Judge(next));
         Assert.Null(Judge(next with { Now = next.Now.AddMinutes(5) }));
         table.Start(9);
         table.End(8, by: 8);
@@ -135,11 +138,11 @@ public sealed class EvictionRulesTests
     }
 
     [Fact]
-    public void A_silo_that_a_witness_reaches_is_neither_silent_nor_crashed()
+    public void A_silo_is_not_suspected_while_another_silo_can_reach_it()
     {
         Assert.Equal(Closed, Silent(0).After(Second, null, hasWitness: false, hearsVoters: true));
         Assert.Equal(default, Closed.After(Second, null, hasWitness: true, hearsVoters: true));
-        Assert.False(default(Contact).After(Second, null, hasWitness: false, hearsVoters: true).WasClosed);
+        Assert.False(default(SiloContact).After(Second, null, hasWitness: false, hearsVoters: true).WasClosed);
     }
 
     [Fact]
@@ -157,7 +160,7 @@ public sealed class EvictionRulesTests
     }
 
     [Fact]
-    public void A_kill_on_request_and_a_mark_are_no_votes()
+    public void A_kill_on_request_and_an_eviction_flag_are_no_votes()
     {
         var (vote, row) = (new Suspicion("s1", 1), new SiloTable(1, 1)[1]);
         Assert.True(IsVote(row with { Suspicions = [vote] }));
@@ -166,9 +169,9 @@ public sealed class EvictionRulesTests
         Assert.False(IsVote(row with { FaultZone = -1 }));
     }
 
-    private static Contact Silent(int seconds) => new(seconds * Second, IsOpen: true, WasClosed: false);
+    private static SiloContact Silent(int seconds) => new(seconds * Second, IsOpen: true, WasClosed: false);
 
-    private static EvictionCase Case(SiloTable table, int target, int[] heard) =>
+    private static EvictionFacts Case(SiloTable table, int target, int[] heard) =>
         new(table.View, table[target], Silent(15), [.. heard.Select(voter => table.View.Voters[voter])], 15 * Second)
         {
             Now = SiloTable.Now,

@@ -114,7 +114,9 @@ internal sealed class ModelVoters
                 new(round),
                 TimeSpan.FromSeconds(_now)
             );
-            var picture = new VoterPicture(_catalog, seen, one => _lagging.IsResting(one, TimeSpan.FromSeconds(_now)));
+            var picture = new ObservedVoters(_catalog, seen, one =>
+                _lagging.IsResting(one, TimeSpan.FromSeconds(_now))
+            );
             Plan = VoterPlanner.Plan(picture, TimeSpan.FromSeconds(_now - _changedAt));
             if (Plan.Lagging is { } lagging)
             {

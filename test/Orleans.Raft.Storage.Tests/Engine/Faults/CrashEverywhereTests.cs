@@ -90,7 +90,7 @@ public sealed class CrashEverywhereTests(ITestOutputHelper output)
         var head = disk[Third][SegmentHeader.Size..(2 * SegmentHeader.Size)];
         disk[Third][20_000] ^= 1;
         store = new InlineLogStore(disk, Settings, Options);
-        store.Mark();
+        store.WriteMarker();
         log = await store.OpenAsync(id, default);
         Assert.Equal((2, vote), (log.Reader.LastIndex, log.Reader.InitialState.HardState));
 

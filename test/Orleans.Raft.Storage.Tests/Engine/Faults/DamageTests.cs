@@ -202,7 +202,7 @@ public sealed class DamageTests(ITestOutputHelper output)
         var (sequence, files) = (store.GetStatus().LastSequence, disk.Files.ToHashSet());
         await run.DoAsync(script[^1]);
         store.Abandon();
-        return !script[^1].IsMark
+        return !script[^1].IsMarker
             && script[^1].Operations.Count > 0
             && store.GetStatus().LastSequence == sequence + 1
             && files.SetEquals(disk.Files);

@@ -66,7 +66,7 @@ internal sealed class InlineLogStore : ILogStore
     }
 
     /// <summary>Writes that everything before is durable, as the threaded store does after some idleness.</summary>
-    public void Mark() => Run(() => _log.Mark(closing: false));
+    public void WriteMarker() => Run(() => _log.WriteMarker(closing: false));
 
     public IReadOnlyCollection<ReplicaId> GetRemovedReplicas(RaftGroupId group) => _log.GetRemovedReplicas(group);
 
@@ -91,7 +91,7 @@ internal sealed class InlineLogStore : ILogStore
     {
         if (_failure is null)
         {
-            Run(() => _log.Mark(closing: true));
+            Run(() => _log.WriteMarker(closing: true));
         }
 
         Abandon();

@@ -7,7 +7,7 @@ internal sealed record ScriptStep(
     string Text,
     RaftGroupId? Opens,
     IReadOnlyList<ScriptOperation> Operations,
-    bool IsMark = false
+    bool IsMarker = false
 );
 
 /// <summary>One operation of a batch, without the handle of any store.</summary>
@@ -47,7 +47,7 @@ internal sealed class Script
 
         if (_random.Next(15) == 0)
         {
-            return new ScriptStep("mark", null, [], IsMark: true);
+            return new ScriptStep("mark", null, [], IsMarker: true);
         }
 
         // The last group lags: it appends early and compacts never, so that its entries must be moved.

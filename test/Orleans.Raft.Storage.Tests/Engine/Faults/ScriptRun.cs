@@ -11,9 +11,9 @@ internal sealed class ScriptRun(ILogStore store)
 
     public async Task DoAsync(ScriptStep step)
     {
-        if (step.IsMark)
+        if (step.IsMarker)
         {
-            (store as InlineLogStore)?.Mark();
+            (store as InlineLogStore)?.WriteMarker();
             return;
         }
 

@@ -163,7 +163,7 @@ public sealed class ScrubTests(ITestOutputHelper output) : IAsyncLifetime, IDisp
     public async Task A_directory_that_is_set_aside_opens_as_a_new_store_and_the_evidence_stays_bounded()
     {
         Assert.Throws<IOException>(() => Files.SetAside("in use"));
-        for (var i = 0; i <= EvidenceFolder.MaxStores; i++)
+        for (var i = 0; i <= DamageReportFolder.MaxStores; i++)
         {
             var former = _log.Identity.StoreId;
             await DisposeAsync();
@@ -175,14 +175,14 @@ public sealed class ScrubTests(ITestOutputHelper output) : IAsyncLifetime, IDisp
             Assert.True(File.Exists(Path.Combine(kept, "log", "manifest")));
         }
 
-        for (var i = 0; i <= EvidenceFolder.MaxReports; i++)
+        for (var i = 0; i <= DamageReportFolder.MaxReports; i++)
         {
             Assert.Equal("text", await File.ReadAllTextAsync(Files.SaveEvidence($"../orders/{i}", "text")));
         }
 
         var evidence = new DirectoryInfo(Path.Combine(_directory.Path, "damaged"));
-        Assert.Equal(EvidenceFolder.MaxStores, evidence.GetDirectories().Length);
-        Assert.Equal(EvidenceFolder.MaxReports, evidence.GetFiles().Length);
+        Assert.Equal(DamageReportFolder.MaxStores, evidence.GetDirectories().Length);
+        Assert.Equal(DamageReportFolder.MaxReports, evidence.GetFiles().Length);
     }
 
     [Theory]

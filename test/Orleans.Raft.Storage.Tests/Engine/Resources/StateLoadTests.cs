@@ -37,7 +37,7 @@ public sealed class StateLoadTests : IDisposable
         Assert.NotNull(store.Get(1, [1]));
         using var view = new Replication.QueryView(default, store.OpenView(1), TimeProvider.System)
         {
-            IsMarked = isBackup,
+            IsAtBarrier = isBackup,
         };
         view.Scan(default, static _ => true);
         Assert.Equal(!isBackup, store.TryGetCached(1, key, out _));
@@ -117,7 +117,7 @@ public sealed class StateLoadTests : IDisposable
     public void Reads_count_as_slow_from_a_notable_share_on(int oneIn, bool isSlow)
     {
         var time = new FakeTimeProvider();
-        var speed = new ReadSpeed(time);
+        var speed = new SlowReadDetector(time);
         for (var read = 1; read < 10_000; read++)
         {
             time.Advance(TimeSpan.FromMilliseconds(1));
@@ -130,7 +130,7 @@ public sealed class StateLoadTests : IDisposable
     [Fact]
     public void A_large_batch_that_reads_its_loaded_rows_does_not_make_the_disk_seem_quick()
     {
-        var speed = new ReadSpeed(new FakeTimeProvider());
+        var speed = new SlowReadDetector(new FakeTimeProvider());
         foreach (var milliseconds in Enumerable.Repeat(2.0, 5000).Concat(Enumerable.Repeat(0.01, 5000)))
         {
             speed.Add(TimeSpan.FromMilliseconds(milliseconds));

@@ -24,7 +24,9 @@ public sealed class BackedExportTests
         var versions = new List<RecordVersion>();
         for (var key = 0; key < 9; key++)
         {
-            versions.Add((await _replica.WriteAsync(key, Expectation.Absent, $"old {key}")).Record!.Value.Version);
+            versions.Add(
+                (await _replica.WriteAsync(key, WritePrecondition.Absent, $"old {key}")).Record!.Value.Version
+            );
         }
 
         var page = await _replica.ExportAsync(null, pageBytes: 1);
@@ -41,18 +43,18 @@ public sealed class BackedExportTests
             var answer = await _replica.SendAsync(
                 kind,
                 key,
-                Expectation.Exactly(versions[key]),
+                WritePrecondition.Exactly(versions[key]),
                 kind is GrainCommandKind.Write ? "new"u8.ToArray() : null
             );
-            Assert.NotEqual(GrainVerdict.Conflict, answer.Verdict);
+            Assert.NotEqual(GrainResult.Conflict, answer.Result);
         }
 
         var kept = Notes();
         Assert.NotEqual(0, kept);
 
         // Overwritten once more: what no view shows is not kept.
-        await _replica.WriteAsync(1, Expectation.Exactly(Last(1).Version), "newer");
-        await _replica.WriteAsync(1, Expectation.Exactly(Last(1).Version), "newest");
+        await _replica.WriteAsync(1, WritePrecondition.Exactly(Last(1).Version), "newer");
+        await _replica.WriteAsync(1, WritePrecondition.Exactly(Last(1).Version), "newest");
         Assert.Equal(kept, Notes());
         var (view, index) = (page.View, page.Index);
         while (!page.Page.IsLast)
@@ -71,10 +73,10 @@ public sealed class BackedExportTests
     [Fact]
     public async Task A_view_that_is_opened_while_a_batch_is_on_its_way_to_the_storage_shows_that_batch()
     {
-        var first = await _replica.WriteAsync(1, Expectation.Absent, "before");
+        var first = await _replica.WriteAsync(1, WritePrecondition.Absent, "before");
         var gate = new TaskCompletionSource();
         _backing.Gate = gate.Task;
-        var write = _replica.WriteAsync(1, Expectation.Exactly(first.Record!.Value.Version), "under way");
+        var write = _replica.WriteAsync(1, WritePrecondition.Exactly(first.Record!.Value.Version), "under way");
         var export = _replica.ExportAsync(null, pageBytes: 1000);
         Assert.False(write.IsCompleted);
         Assert.False(export.IsCompleted);
@@ -90,11 +92,11 @@ public sealed class BackedExportTests
         var replica = new BackedReplica(_backing, _store, time: time);
         var gate = new TaskCompletionSource();
         _backing.Gate = gate.Task;
-        var write = replica.WriteAsync(1, Expectation.Absent, "short-lived");
+        var write = replica.WriteAsync(1, WritePrecondition.Absent, "short-lived");
         var export = replica.ExportAsync(null, pageBytes: 1000);
         gate.SetResult();
         var written = await write;
-        await replica.SendAsync(GrainCommandKind.Delete, 1, Expectation.Exactly(written.Record!.Value.Version));
+        await replica.SendAsync(GrainCommandKind.Delete, 1, WritePrecondition.Exactly(written.Record!.Value.Version));
         time.Advance(TimeSpan.FromSeconds(1));
         Assert.Empty((await export.WaitAsync(TimeSpan.FromSeconds(30))).Page.Records);
     }
@@ -102,10 +104,10 @@ public sealed class BackedExportTests
     [Fact]
     public async Task A_payload_that_is_lost_fails_the_export_and_what_a_killed_process_had_kept_is_forgotten()
     {
-        var written = await _replica.WriteAsync(1, Expectation.Absent, "one");
-        await _replica.WriteAsync(2, Expectation.Absent, "two");
+        var written = await _replica.WriteAsync(1, WritePrecondition.Absent, "one");
+        await _replica.WriteAsync(2, WritePrecondition.Absent, "two");
         await _replica.ExportAsync(null, pageBytes: 1);
-        await _replica.WriteAsync(1, Expectation.Exactly(written.Record!.Value.Version), "one again");
+        await _replica.WriteAsync(1, WritePrecondition.Exactly(written.Record!.Value.Version), "one again");
         Assert.Equal(1, Notes());
 
         var restarted = new BackedReplica(_backing, _store);
@@ -117,7 +119,7 @@ public sealed class BackedExportTests
     [Fact]
     public async Task A_first_page_that_fails_leaves_no_view_open()
     {
-        await _replica.WriteAsync(1, Expectation.Absent, "one");
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "one");
         var restarted = new BackedReplica(_backing, _store);
         _backing.Rows.Clear();
         for (var attempt = 0; attempt <= OpenViews.MaxViews; attempt++)
@@ -132,8 +134,8 @@ public sealed class BackedExportTests
     {
         var (backing, store) = (new FakeBacking(), new MemoryStateStore());
         var replica = new BackedReplica(backing, store, keepsPayloads: true);
-        await replica.WriteAsync(1, Expectation.Absent, "one");
-        await replica.WriteAsync(2, Expectation.Absent, "two");
+        await replica.WriteAsync(1, WritePrecondition.Absent, "one");
+        await replica.WriteAsync(2, WritePrecondition.Absent, "two");
 
         var emptied = new FakeBacking();
         var restarted = new BackedReplica(emptied, store, keepsPayloads: true);

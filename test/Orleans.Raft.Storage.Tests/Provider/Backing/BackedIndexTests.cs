@@ -13,7 +13,7 @@ public sealed class BackedIndexTests
     private static readonly IndexRead All = new(
         IndexReadKind.Entries,
         Index.Id,
-        IndexKeys.Between(TermKind.Value, TermKind.Value),
+        IndexRowKeys.Between(IndexKeyKind.Value, IndexKeyKind.Value),
         MaxRows: 10,
         Flags: IndexReadFlags.Complete | IndexReadFlags.Payloads
     );
@@ -30,7 +30,7 @@ public sealed class BackedIndexTests
         Assert.Equal("c", await replica.ReadAsync(0));
         Assert.Equal(["a", "b", "c"], TextsOf((await replica.ReadAsync(All)).Records));
 
-        await replica.WriteAsync(3, Expectation.Absent, "pending");
+        await replica.WriteAsync(3, WritePrecondition.Absent, "pending");
         var first = await replica.ReadAsync(All with { MaxBytes = 1 });
         Assert.Equal(["a"], TextsOf(first.Records));
         Assert.Equal(["pending"], TextsOf(first.Pending));
@@ -46,7 +46,7 @@ public sealed class BackedIndexTests
         _backing.ReadGate = _ => asked.TrySetResult() ? written.Task : Task.CompletedTask;
         var reading = replica.ReadAsync(All);
         Assert.Same(asked.Task, await Task.WhenAny(asked.Task, reading));
-        await replica.WriteAsync(0, Expectation.Exactly(version), "new");
+        await replica.WriteAsync(0, WritePrecondition.Exactly(version), "new");
         written.SetResult();
         var found = Assert.Single((await reading).Records);
         Assert.Equal(("new", true), (BackedReplica.Text(found.Record), found.IsUnconfirmed));
@@ -61,17 +61,17 @@ public sealed class BackedIndexTests
         var replica = new BackedReplica(_backing, new MemoryStateStore(), keepsPayloads);
         foreach (var (key, text) in texts.Index())
         {
-            await replica.WriteAsync(key, Expectation.Absent, text);
+            await replica.WriteAsync(key, WritePrecondition.Absent, text);
         }
 
         await replica.SendAsync(new IndexCommand(IndexCommandKind.Define, Index.Id, Index.Encode()));
         var page = await replica.ReadAsync(
             new IndexRead(IndexReadKind.States, Index.Id, MaxRows: 10, Flags: IndexReadFlags.Payloads)
         );
-        var states = page.Records.Select(static one => new ComputedTerms(
+        var states = page.Records.Select(static one => new ComputedIndexKeys(
             one.Position,
             one.Record.Version,
-            TermList.Of([one.Record.Payload.ToArray()])
+            IndexKeyList.Of([one.Record.Payload.ToArray()])
         ));
         await replica.SendAsync(new IndexCommand(IndexCommandKind.Walk, Index.Id) { States = [.. states] });
         return replica;

@@ -29,11 +29,11 @@ public sealed class BackedInstallTests
         await _behind.SendAsync(
             last,
             1,
-            Expectation.Exactly(first),
+            WritePrecondition.Exactly(first),
             last is GrainCommandKind.Write ? "second"u8.ToArray() : null
         );
-        var second = await _ahead.WriteAsync(1, Expectation.Exactly(first), "second");
-        await _ahead.WriteAsync(1, Expectation.Exactly(second.Record!.Value.Version), "third");
+        var second = await _ahead.WriteAsync(1, WritePrecondition.Exactly(first), "second");
+        await _ahead.WriteAsync(1, WritePrecondition.Exactly(second.Record!.Value.Version), "third");
 
         await _behind.InstallAsync(_ahead, generation: 2);
         await Assert.ThrowsAsync<StateElsewhereException>(() => _behind.ReadAsync(1));
@@ -43,11 +43,11 @@ public sealed class BackedInstallTests
     public async Task A_batch_that_was_under_way_when_a_snapshot_came_is_neither_answered_nor_leaves_rows_behind()
     {
         var first = await WriteOnBothAsync("first");
-        var second = await _ahead.WriteAsync(1, Expectation.Exactly(first), "second");
-        await _ahead.WriteAsync(1, Expectation.Exactly(second.Record!.Value.Version), "third");
+        var second = await _ahead.WriteAsync(1, WritePrecondition.Exactly(first), "second");
+        await _ahead.WriteAsync(1, WritePrecondition.Exactly(second.Record!.Value.Version), "third");
         var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _backing.Gate = gate.Task;
-        var underWay = _behind.WriteAsync(1, Expectation.Exactly(first), "second");
+        var underWay = _behind.WriteAsync(1, WritePrecondition.Exactly(first), "second");
         Assert.False(underWay.IsCompleted);
 
         await _behind.InstallAsync(_ahead, generation: 2);
@@ -63,8 +63,8 @@ public sealed class BackedInstallTests
     public async Task A_read_that_was_under_way_when_a_snapshot_came_does_not_take_the_deleted_rows_for_no_record()
     {
         await WriteOnBothAsync("first");
-        await _behind.WriteAsync(2, Expectation.Absent, "other");
-        await _ahead.WriteAsync(2, Expectation.Absent, "other");
+        await _behind.WriteAsync(2, WritePrecondition.Absent, "other");
+        await _ahead.WriteAsync(2, WritePrecondition.Absent, "other");
         var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _backing.ReadGate = _ => gate.Task;
         var read = _behind.ReadAsync(1);
@@ -79,7 +79,7 @@ public sealed class BackedInstallTests
     {
         await Until.SpinAsync(() => _behind.IsWhole);
         await WriteOnBothAsync("first");
-        await _behind.WriteAsync(2, Expectation.Absent, "other");
+        await _behind.WriteAsync(2, WritePrecondition.Absent, "other");
         var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _backing.ReadGate = _ => gate.Task;
         var read = _behind.ReadAsync(1);
@@ -95,12 +95,12 @@ public sealed class BackedInstallTests
     [Fact]
     public async Task An_export_that_waited_for_a_batch_when_a_snapshot_came_does_not_show_what_is_left_of_the_deleted_rows()
     {
-        await _behind.WriteAsync(2, Expectation.Absent, "other");
-        await _ahead.WriteAsync(2, Expectation.Absent, "other");
+        await _behind.WriteAsync(2, WritePrecondition.Absent, "other");
+        await _ahead.WriteAsync(2, WritePrecondition.Absent, "other");
         var first = await WriteOnBothAsync("first");
         var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _backing.Gate = gate.Task;
-        var underWay = _behind.SendAsync(GrainCommandKind.Delete, 1, Expectation.Exactly(first));
+        var underWay = _behind.SendAsync(GrainCommandKind.Delete, 1, WritePrecondition.Exactly(first));
         var export = _behind.ExportAsync(null, pageBytes: 1000);
         await ReplaceAsync();
         gate.SetResult();
@@ -112,7 +112,7 @@ public sealed class BackedInstallTests
     [Fact]
     public async Task A_replica_whose_payloads_are_still_on_their_way_says_so()
     {
-        await _ahead.WriteAsync(1, Expectation.Absent, "first");
+        await _ahead.WriteAsync(1, WritePrecondition.Absent, "first");
         await Until.SpinAsync(() => !_behind.IsFetching);
         var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _backing.ReadGate = _ => gate.Task;
@@ -124,15 +124,15 @@ public sealed class BackedInstallTests
 
     // Its log is as long as the others', and who recovers from its directory sees nothing else.
     [Fact]
-    public async Task A_replica_whose_payloads_are_still_on_their_way_leaves_a_note_of_it_in_its_directory()
+    public async Task A_replica_whose_payloads_are_still_on_their_way_leaves_a_record_of_it_in_its_directory()
     {
-        var written = await _ahead.WriteAsync(1, Expectation.Absent, "first");
+        var written = await _ahead.WriteAsync(1, WritePrecondition.Absent, "first");
         var others = new SlowOthers(written.Record!.Value with { Payload = "first"u8.ToArray() });
         var behind = new BackedReplica(_backing, _store, others: others);
         await Until.SpinAsync(() => behind.IsWhole);
         await behind.InstallAsync(_ahead, generation: 2);
         await others.WasAsked.Task.WaitAsync(TimeSpan.FromSeconds(60));
-        Assert.Equal(WholeNote.Partial, _store.Get(2, StateKeys.OfLocal(WholeNote.Key)));
+        Assert.Equal(CompletenessRow.Partial, _store.Get(2, StateKeys.OfLocal(CompletenessRow.Key)));
         others.Answers.SetResult();
         await Until.SpinAsync(() => behind.IsWhole);
     }
@@ -141,7 +141,7 @@ public sealed class BackedInstallTests
     [Fact]
     public async Task A_payload_that_nobody_has_does_not_hold_up_those_that_a_snapshot_names()
     {
-        await _behind.WriteAsync(1, Expectation.Absent, "lost");
+        await _behind.WriteAsync(1, WritePrecondition.Absent, "lost");
         await Until.SpinAsync(() => _behind.IsWhole);
         _backing.Rows.Clear();
         var behind = new BackedReplica(_backing, _store, time: new FakeTimeProvider());
@@ -156,7 +156,7 @@ public sealed class BackedInstallTests
     {
         var time = new FakeTimeProvider();
         var behind = new BackedReplica(_backing, _store, time: time);
-        await _ahead.WriteAsync(1, Expectation.Absent, "first");
+        await _ahead.WriteAsync(1, WritePrecondition.Absent, "first");
         await Until.SpinAsync(() => !behind.IsFetching);
         var reads = 0;
         _backing.ReadGate = _ =>
@@ -184,7 +184,7 @@ public sealed class BackedInstallTests
     [Fact]
     public async Task A_replica_whose_storage_was_emptied_while_it_was_away_is_no_full_copy_until_the_payloads_are_back()
     {
-        var written = await _behind.WriteAsync(1, Expectation.Absent, "first");
+        var written = await _behind.WriteAsync(1, WritePrecondition.Absent, "first");
         await Until.SpinAsync(() => _behind.IsWhole);
         _backing.Rows.Clear();
 
@@ -203,8 +203,8 @@ public sealed class BackedInstallTests
     {
         var others = new SlowOthers(default);
         var replica = new BackedReplica(_backing, _store, others: others);
-        await replica.WriteAsync(1, Expectation.Absent, "first");
-        await replica.WriteAsync(2, Expectation.Absent, "other");
+        await replica.WriteAsync(1, WritePrecondition.Absent, "first");
+        await replica.WriteAsync(2, WritePrecondition.Absent, "other");
         await Until.SpinAsync(() => !replica.IsFetching);
         _backing.Rows.Clear();
         await Assert.ThrowsAsync<StateElsewhereException>(() => replica.ReadAsync(1));
@@ -217,7 +217,7 @@ public sealed class BackedInstallTests
     [Fact]
     public async Task What_is_fetched_for_rows_that_a_second_snapshot_has_replaced_does_not_stay_in_the_storage()
     {
-        var written = await _ahead.WriteAsync(1, Expectation.Absent, "first");
+        var written = await _ahead.WriteAsync(1, WritePrecondition.Absent, "first");
         var others = new SlowOthers(written.Record!.Value with { Payload = "first"u8.ToArray() });
         var behind = new BackedReplica(_backing, _store, others: others);
         await Until.SpinAsync(() => !behind.IsFetching);
@@ -239,8 +239,8 @@ public sealed class BackedInstallTests
 
     private async Task<RecordVersion> WriteOnBothAsync(string text)
     {
-        var version = (await _behind.WriteAsync(1, Expectation.Absent, text)).Record!.Value.Version;
-        Assert.Equal(version, (await _ahead.WriteAsync(1, Expectation.Absent, text)).Record!.Value.Version);
+        var version = (await _behind.WriteAsync(1, WritePrecondition.Absent, text)).Record!.Value.Version;
+        Assert.Equal(version, (await _ahead.WriteAsync(1, WritePrecondition.Absent, text)).Record!.Value.Version);
         return version;
     }
 

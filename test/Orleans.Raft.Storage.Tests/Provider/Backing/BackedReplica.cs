@@ -63,7 +63,7 @@ internal sealed class BackedReplica
             keepsPayloads,
             largest
         );
-        _state = ReplicaState.Of(machine, store, 1, new ReplicaHome(new Guid(home, 0, 0, new byte[8]), 1));
+        _state = ReplicaState.Of(machine, store, 1, new ReplicaStoreId(new Guid(home, 0, 0, new byte[8]), 1));
         _index = _state.Load(1).Position.Index;
 
         // If the search of a new replica ran late, it would put back rows that the test has taken away.
@@ -81,19 +81,19 @@ internal sealed class BackedReplica
     /// <summary>What it has noted: that all payloads are in the storage.</summary>
     public bool IsWhole =>
         _state.Place is { } place
-        && place.Rows.GetNote(WholeNote.Key) is { } note
-        && WholeNote.IsWhole(note, place.Home, place.Generation);
+        && place.Rows.GetMetadata(CompletenessRow.Key) is { } note
+        && CompletenessRow.IsWhole(note, place.Home, place.Generation);
 
     /// <summary>Operations that were sent; set, to send the same ones again.</summary>
     public ulong Operations { get; set; }
 
-    public Task<GrainAnswer> WriteAsync(int key, Expectation expectation, string text) =>
+    public Task<GrainAnswer> WriteAsync(int key, WritePrecondition expectation, string text) =>
         SendAsync(GrainCommandKind.Write, key, expectation, System.Text.Encoding.UTF8.GetBytes(text));
 
     public async Task<GrainAnswer> SendAsync(
         GrainCommandKind kind,
         int key,
-        Expectation expectation,
+        WritePrecondition expectation,
         byte[]? payload = null
     )
     {

@@ -26,7 +26,7 @@ public sealed class BackedStateMachineTests
     [Fact]
     public async Task The_engine_keeps_facts_and_the_backing_storage_payloads_and_a_read_needs_both()
     {
-        await _replica.WriteAsync(1, Expectation.Absent, "apples");
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "apples");
         Assert.Equal("apples", await _replica.ReadAsync(1));
         var row = Assert.Single(_backing.Rows);
         Assert.StartsWith("cart/", ((BackedPayload)row.Value.State).Grain, StringComparison.Ordinal);
@@ -38,21 +38,21 @@ public sealed class BackedStateMachineTests
     [Fact]
     public async Task A_state_whose_payload_is_in_the_storage_is_not_purged_with_the_cleared_ones()
     {
-        await _replica.WriteAsync(1, Expectation.Absent, "apples");
-        await _replica.SendAsync(GrainCommandKind.Clear, 2, Expectation.Absent, []);
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "apples");
+        await _replica.SendAsync(GrainCommandKind.Clear, 2, WritePrecondition.Absent, []);
         await _replica.DeleteTombstonesAsync();
         Assert.Equal("apples", await _replica.ReadAsync(1));
-        Assert.Equal(GrainVerdict.Fenced, (await _replica.WriteAsync(2, Expectation.Absent, "late")).Verdict);
+        Assert.Equal(GrainResult.Fenced, (await _replica.WriteAsync(2, WritePrecondition.Absent, "late")).Result);
     }
 
     [Fact]
     public async Task The_applied_index_moves_only_when_the_backing_storage_has_acknowledged()
     {
-        await _replica.WriteAsync(1, Expectation.Absent, "first");
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "first");
         var before = _store.GetApplied(1).Position.Index;
         var gate = new TaskCompletionSource();
         _backing.Gate = gate.Task;
-        var write = _replica.WriteAsync(2, Expectation.Absent, "second");
+        var write = _replica.WriteAsync(2, WritePrecondition.Absent, "second");
         Assert.False(write.IsCompleted);
         Assert.Equal(before, _store.GetApplied(1).Position.Index);
         gate.SetResult();
@@ -64,7 +64,7 @@ public sealed class BackedStateMachineTests
     public async Task A_storage_that_fails_is_tried_again_until_it_takes_the_row()
     {
         _backing.Failures = 3;
-        await _replica.WriteAsync(1, Expectation.Absent, "apples");
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "apples");
         Assert.Equal("apples", await _replica.ReadAsync(1));
     }
 
@@ -75,7 +75,7 @@ public sealed class BackedStateMachineTests
         var replica = new BackedReplica(_backing, new MemoryStateStore(), home: 2, callTime: time);
         await Until.SpinAsync(() => !replica.IsFetching);
         _backing.Gate = new TaskCompletionSource().Task;
-        var write = replica.WriteAsync(1, Expectation.Absent, "apples");
+        var write = replica.WriteAsync(1, WritePrecondition.Absent, "apples");
         await Until.SpinAsync(() => _backing.Asked == 1);
         _backing.Gate = Task.CompletedTask;
         await Until.SpinAsync(() =>
@@ -89,7 +89,7 @@ public sealed class BackedStateMachineTests
     [Fact]
     public async Task Who_no_longer_names_the_backing_storage_is_told_where_the_payloads_are()
     {
-        await _replica.WriteAsync(1, Expectation.Absent, "apples");
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "apples");
         var plain = ReplicaState.Of(new GrainStateMachine(LocalGroup.Single), _store, 1);
         plain.Load(1);
         var query = GrainQuery.Get(0, 1, BackedReplica.Key(1)).Encode();
@@ -100,8 +100,8 @@ public sealed class BackedStateMachineTests
     [Fact]
     public async Task A_state_that_is_removed_while_its_payload_is_fetched_leaves_nothing_in_the_storage()
     {
-        var first = await _replica.WriteAsync(1, Expectation.Absent, "apples");
-        await _replica.WriteAsync(2, Expectation.Absent, "other");
+        var first = await _replica.WriteAsync(1, WritePrecondition.Absent, "apples");
+        await _replica.WriteAsync(2, WritePrecondition.Absent, "other");
         _others.Add(1, first, "apples");
         var fetching = new TaskCompletionSource();
         var gate = new TaskCompletionSource();
@@ -113,7 +113,7 @@ public sealed class BackedStateMachineTests
         _backing.Rows.Clear();
         _replica = Start();
         await fetching.Task;
-        await _replica.SendAsync(GrainCommandKind.Delete, 1, Expectation.Exactly(first.Record!.Value.Version));
+        await _replica.SendAsync(GrainCommandKind.Delete, 1, WritePrecondition.Exactly(first.Record!.Value.Version));
         gate.SetResult();
         await Until.SpinAsync(() => !_replica.IsFetching);
         Assert.Empty(_backing.Rows);
@@ -123,9 +123,9 @@ public sealed class BackedStateMachineTests
     public async Task A_row_that_the_storage_does_not_take_is_named_until_it_is_taken()
     {
         _backing.MaxPayload = 5;
-        await _replica.WriteAsync(1, Expectation.Absent, "small");
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "small");
         Assert.Null(_replica.Refusal);
-        var write = _replica.WriteAsync(2, Expectation.Absent, "too large");
+        var write = _replica.WriteAsync(2, WritePrecondition.Absent, "too large");
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         while (_replica.Refusal is null)
         {
@@ -146,15 +146,15 @@ public sealed class BackedStateMachineTests
     [Fact]
     public async Task A_state_that_the_storage_never_takes_stays_in_the_engine_after_a_restart_with_a_limit_and_its_group_goes_on()
     {
-        var small = await _replica.WriteAsync(1, Expectation.Absent, "small");
-        var expected = Expectation.Exactly(small.Record!.Value.Version);
+        var small = await _replica.WriteAsync(1, WritePrecondition.Absent, "small");
+        var expected = WritePrecondition.Exactly(small.Record!.Value.Version);
         _backing.MaxPayload = 5;
         Assert.False(_replica.WriteAsync(1, expected, "too large").IsCompleted);
 
         _replica = new BackedReplica(_backing, _store, others: _others, largest: 5);
         var large = await _replica.WriteAsync(1, expected, "too large");
         Assert.Empty(_backing.Rows);
-        await _replica.WriteAsync(2, Expectation.Absent, "other");
+        await _replica.WriteAsync(2, WritePrecondition.Absent, "other");
         Assert.Equal("too large", await _replica.ReadAsync(1));
         Assert.Equal(
             "too large",
@@ -164,8 +164,8 @@ public sealed class BackedStateMachineTests
         // Whatever the limit is later.
         _replica = Start();
         Assert.Equal("too large", await _replica.ReadAsync(1));
-        await _replica.WriteAsync(1, Expectation.Exactly(large.Record!.Value.Version), "again");
-        await _replica.WriteAsync(3, Expectation.Absent, "other");
+        await _replica.WriteAsync(1, WritePrecondition.Exactly(large.Record!.Value.Version), "again");
+        await _replica.WriteAsync(3, WritePrecondition.Absent, "other");
         Assert.Equal("again", await _replica.ReadAsync(1));
         Assert.Equal(3, _backing.Rows.Count);
     }
@@ -175,8 +175,8 @@ public sealed class BackedStateMachineTests
     {
         var replica = new BackedReplica(_backing, new MemoryStateStore(), keepsPayloads: true, home: 2, largest: 5);
         await Until.SpinAsync(() => !replica.IsFetching);
-        await replica.WriteAsync(1, Expectation.Absent, "too large");
-        await replica.WriteAsync(2, Expectation.Absent, "other");
+        await replica.WriteAsync(1, WritePrecondition.Absent, "too large");
+        await replica.WriteAsync(2, WritePrecondition.Absent, "other");
         var reads = 0;
         _backing.ReadGate = _ => Task.FromResult(Interlocked.Increment(ref reads));
         Assert.Equal("too large", await replica.ReadAsync(1));
@@ -187,10 +187,10 @@ public sealed class BackedStateMachineTests
     public async Task Replicas_have_one_checksum_wherever_each_of_them_keeps_its_payloads()
     {
         var other = new BackedReplica(new FakeBacking(), new MemoryStateStore(), largest: 5);
-        await _replica.WriteAsync(1, Expectation.Absent, "too large");
-        await other.WriteAsync(1, Expectation.Absent, "too large");
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "too large");
+        await other.WriteAsync(1, WritePrecondition.Absent, "too large");
         Assert.Equal(await _replica.HashAsync(), await other.HashAsync());
-        await other.WriteAsync(2, Expectation.Absent, "more");
+        await other.WriteAsync(2, WritePrecondition.Absent, "more");
         Assert.NotEqual(await _replica.HashAsync(), await other.HashAsync());
     }
 
@@ -198,7 +198,7 @@ public sealed class BackedStateMachineTests
     public async Task A_storage_in_which_somebody_else_is_always_quicker_is_given_time_and_named()
     {
         _backing.IsBehind = true;
-        var write = _replica.WriteAsync(1, Expectation.Absent, "apples");
+        var write = _replica.WriteAsync(1, WritePrecondition.Absent, "apples");
         await Until.SpinAsync(() => _replica.Refusal is not null);
         _backing.IsBehind = false;
         await write;
@@ -208,26 +208,26 @@ public sealed class BackedStateMachineTests
     // A4: entry 2 was a conflict and entry 3 removed the record; applied again on top of what the backing storage holds
     // by then, both must be judged as before.
     [Fact]
-    public async Task A_crash_after_the_projection_and_before_the_batch_repeats_the_same_verdicts()
+    public async Task A_crash_after_the_projection_and_before_the_batch_repeats_the_same_results()
     {
-        var first = await _replica.WriteAsync(1, Expectation.Absent, "kept");
+        var first = await _replica.WriteAsync(1, WritePrecondition.Absent, "kept");
         var crashed = _store.Fork();
         var operations = _replica.Operations;
 
-        async Task<List<GrainVerdict>> Rest() =>
+        async Task<List<GrainResult>> Rest() =>
             [
-                (await _replica.WriteAsync(1, Expectation.Absent, "refused")).Verdict,
+                (await _replica.WriteAsync(1, WritePrecondition.Absent, "refused")).Result,
                 (
                     await _replica.SendAsync(
                         GrainCommandKind.Delete,
                         1,
-                        Expectation.Exactly(first.Record!.Value.Version)
+                        WritePrecondition.Exactly(first.Record!.Value.Version)
                     )
-                ).Verdict,
-                (await _replica.WriteAsync(1, Expectation.Absent, "written again")).Verdict,
+                ).Result,
+                (await _replica.WriteAsync(1, WritePrecondition.Absent, "written again")).Result,
             ];
         var verdicts = await Rest();
-        Assert.Equal([GrainVerdict.Conflict, GrainVerdict.Cleared, GrainVerdict.Written], verdicts);
+        Assert.Equal([GrainResult.Conflict, GrainResult.Cleared, GrainResult.Written], verdicts);
 
         _store = crashed;
         _replica = Start();
@@ -242,13 +242,13 @@ public sealed class BackedStateMachineTests
     public async Task A_write_is_not_lost_under_a_later_row_that_no_entry_brings_again()
     {
         var copy = _store.Fork();
-        await _replica.WriteAsync(2, Expectation.Absent, "other");
-        await _replica.WriteAsync(1, Expectation.Absent, "forgotten");
+        await _replica.WriteAsync(2, WritePrecondition.Absent, "other");
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "forgotten");
         _replica.Stop();
 
         _store = copy;
         _replica = Start();
-        await _replica.WriteAsync(1, Expectation.Absent, "acknowledged");
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "acknowledged");
         _replica = Start();
         Assert.Equal("acknowledged", await _replica.ReadAsync(1));
     }
@@ -261,13 +261,13 @@ public sealed class BackedStateMachineTests
         string what
     )
     {
-        var first = await _replica.WriteAsync(1, Expectation.Absent, "old");
+        var first = await _replica.WriteAsync(1, WritePrecondition.Absent, "old");
         var (key, old) = _backing.Rows.Single();
-        await _replica.WriteAsync(1, Expectation.Exactly(first.Record!.Value.Version), "new");
+        await _replica.WriteAsync(1, WritePrecondition.Exactly(first.Record!.Value.Version), "new");
         _others.Records = Machine();
 
         // What the last batch decided is answered without asking anybody; this must not be the last one.
-        await _replica.WriteAsync(2, Expectation.Absent, "other");
+        await _replica.WriteAsync(2, WritePrecondition.Absent, "other");
         switch (what)
         {
             case "deleted":
@@ -291,9 +291,9 @@ public sealed class BackedStateMachineTests
     [Fact]
     public async Task A_rebuild_that_meets_a_delete_under_way_leaves_alone_what_is_written_after_it()
     {
-        var old = await _replica.WriteAsync(1, Expectation.Absent, "old");
+        var old = await _replica.WriteAsync(1, WritePrecondition.Absent, "old");
         var key = _backing.Rows.Single().Key;
-        var other = await _replica.WriteAsync(2, Expectation.Absent, "other");
+        var other = await _replica.WriteAsync(2, WritePrecondition.Absent, "other");
         await Until.SpinAsync(IsWhole);
         _backing.Rows.TryRemove(key, out _);
 
@@ -321,7 +321,11 @@ public sealed class BackedStateMachineTests
         (await LookAsync()).SetResult();
         await Assert.ThrowsAsync<StateElsewhereException>(() => read);
         var rebuild = await LookAsync();
-        var delete = _replica.SendAsync(GrainCommandKind.Delete, 1, Expectation.Exactly(old.Record!.Value.Version));
+        var delete = _replica.SendAsync(
+            GrainCommandKind.Delete,
+            1,
+            WritePrecondition.Exactly(old.Record!.Value.Version)
+        );
         var deleting = await LookAsync();
         rebuild.SetResult();
         await Until.SpinAsync(() => !looks.IsEmpty || IsWhole());
@@ -329,12 +333,12 @@ public sealed class BackedStateMachineTests
         deleting.SetResult();
         await delete;
 
-        var write = _replica.WriteAsync(1, Expectation.Absent, "new");
+        var write = _replica.WriteAsync(1, WritePrecondition.Absent, "new");
         (await LookAsync()).SetResult();
         await write;
         late?.SetResult();
         await Until.SpinAsync(IsWhole);
-        await _replica.WriteAsync(2, Expectation.Exactly(other.Record!.Value.Version), "other");
+        await _replica.WriteAsync(2, WritePrecondition.Exactly(other.Record!.Value.Version), "other");
         _backing.ReadGate = _ => Task.CompletedTask;
         Assert.Equal("new", await _replica.ReadAsync(1));
     }
@@ -345,8 +349,8 @@ public sealed class BackedStateMachineTests
     {
         var time = new TimeWithPauses();
         var replica = new BackedReplica(_backing, _store, time: time);
-        await replica.WriteAsync(1, Expectation.Absent, "lost");
-        await replica.WriteAsync(2, Expectation.Absent, "other");
+        await replica.WriteAsync(1, WritePrecondition.Absent, "lost");
+        await replica.WriteAsync(2, WritePrecondition.Absent, "other");
         await Until.SpinAsync(() => !replica.IsFetching);
         _backing.Rows.Clear();
         _backing.ReadGate = _ =>
@@ -363,9 +367,9 @@ public sealed class BackedStateMachineTests
     [Fact]
     public async Task A_storage_that_is_emptied_while_it_is_waited_for_a_payload_that_is_lost_is_filled_again_once_somebody_reads()
     {
-        await _replica.WriteAsync(1, Expectation.Absent, "lost");
-        var kept = await _replica.WriteAsync(2, Expectation.Absent, "kept");
-        await _replica.WriteAsync(3, Expectation.Absent, "last");
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "lost");
+        var kept = await _replica.WriteAsync(2, WritePrecondition.Absent, "kept");
+        await _replica.WriteAsync(3, WritePrecondition.Absent, "last");
         await Until.SpinAsync(IsWhole);
         _backing.Rows.TryRemove(_backing.Rows.Single(row => TextOf(row.Value) == "lost").Key, out _);
         var time = new TimeWithPauses();
@@ -390,7 +394,7 @@ public sealed class BackedStateMachineTests
     [InlineData(false)]
     public async Task A_replica_that_lacks_payloads_is_no_full_copy_while_the_others_may_only_be_late(bool doTheyCome)
     {
-        _others.Add(1, await _replica.WriteAsync(1, Expectation.Absent, "apples"), "apples");
+        _others.Add(1, await _replica.WriteAsync(1, WritePrecondition.Absent, "apples"), "apples");
         await Until.SpinAsync(IsWhole);
         _backing.Rows.Clear();
         _others.AreAway = true;
@@ -417,7 +421,7 @@ public sealed class BackedStateMachineTests
     {
         for (var key = 0; key < 9; key++)
         {
-            await _replica.WriteAsync(key, Expectation.Absent, $"state {key}");
+            await _replica.WriteAsync(key, WritePrecondition.Absent, $"state {key}");
         }
 
         await Until.SpinAsync(() => !_replica.IsFetching);
@@ -447,7 +451,7 @@ public sealed class BackedStateMachineTests
     {
         for (var key = 0; key < 20; key++)
         {
-            await _replica.WriteAsync(key, Expectation.Absent, new string('x', 1000));
+            await _replica.WriteAsync(key, WritePrecondition.Absent, new string('x', 1000));
         }
 
         await Until.SpinAsync(() => !_replica.IsFetching);
@@ -468,11 +472,11 @@ public sealed class BackedStateMachineTests
     [Fact]
     public async Task Rows_of_another_life_are_never_met()
     {
-        await _replica.WriteAsync(1, Expectation.Absent, "former life");
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "former life");
         _store = new MemoryStateStore();
         _replica = Start(home: 2);
         Assert.Null(await _replica.ReadAsync(1));
-        await _replica.WriteAsync(1, Expectation.Absent, "this life");
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "this life");
         Assert.Equal("this life", await _replica.ReadAsync(1));
         Assert.Equal(2, _backing.Rows.Count);
     }
@@ -480,9 +484,9 @@ public sealed class BackedStateMachineTests
     [Fact]
     public async Task A_late_write_of_a_killed_process_does_not_land_on_top_of_a_newer_one()
     {
-        var first = await _replica.WriteAsync(1, Expectation.Absent, "old");
+        var first = await _replica.WriteAsync(1, WritePrecondition.Absent, "old");
         var (key, old) = _backing.Rows.Single();
-        await _replica.WriteAsync(1, Expectation.Exactly(first.Record!.Value.Version), "new");
+        await _replica.WriteAsync(1, WritePrecondition.Exactly(first.Record!.Value.Version), "new");
         var late = new GrainState<BackedPayload>((BackedPayload)old.State, old.ETag);
         await Assert.ThrowsAsync<Orleans.Storage.InconsistentStateException>(() =>
             _backing.WriteStateAsync("raft", key, late)
@@ -495,7 +499,7 @@ public sealed class BackedStateMachineTests
     {
         for (var key = 0; key < 300; key++)
         {
-            await _replica.WriteAsync(key, Expectation.Absent, "x");
+            await _replica.WriteAsync(key, WritePrecondition.Absent, "x");
         }
 
         Assert.Equal(300, _backing.Rows.Count);
@@ -509,7 +513,7 @@ public sealed class BackedStateMachineTests
     {
         var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _backing.Gate = gate.Task;
-        var underWay = _replica.WriteAsync(1, Expectation.Absent, "x");
+        var underWay = _replica.WriteAsync(1, WritePrecondition.Absent, "x");
         await Until.SpinAsync(() => _backing.Asked > 0);
         _replica.Stop();
         gate.SetResult();
@@ -522,10 +526,10 @@ public sealed class BackedStateMachineTests
     [Fact]
     public async Task A_storage_whose_reads_block_their_thread_does_not_hold_its_replica_up()
     {
-        await _replica.WriteAsync(1, Expectation.Absent, "x");
+        await _replica.WriteAsync(1, WritePrecondition.Absent, "x");
 
         // What was written last is answered without the storage.
-        await _replica.WriteAsync(2, Expectation.Absent, "y");
+        await _replica.WriteAsync(2, WritePrecondition.Absent, "y");
         using var isOver = new ManualResetEventSlim();
         _backing.ReadGate = _ =>
         {
@@ -558,7 +562,7 @@ public sealed class BackedStateMachineTests
         using var isOver = new ManualResetEventSlim();
         _backing.Gate = gate.Task;
         _backing.OnCancelled = isOver.Wait;
-        var underWay = _replica.WriteAsync(1, Expectation.Absent, "x");
+        var underWay = _replica.WriteAsync(1, WritePrecondition.Absent, "x");
         await Until.SpinAsync(() => _backing.Asked > 0);
         try
         {
@@ -576,7 +580,7 @@ public sealed class BackedStateMachineTests
     [Fact]
     public async Task What_was_being_fetched_when_its_replica_stopped_does_not_stay_in_the_storage()
     {
-        _others.Add(1, await _replica.WriteAsync(1, Expectation.Absent, "apples"), "apples");
+        _others.Add(1, await _replica.WriteAsync(1, WritePrecondition.Absent, "apples"), "apples");
         await Until.SpinAsync(IsWhole);
         _backing.Rows.Clear();
         var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

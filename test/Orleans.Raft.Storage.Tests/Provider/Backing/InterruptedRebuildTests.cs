@@ -20,7 +20,7 @@ public sealed class InterruptedRebuildTests
         var replica = new BackedReplica(backing, store, others: others);
         for (var key = 0; key <= Restored; key++)
         {
-            others.Add(key, await replica.WriteAsync(key, Expectation.Absent, $"text {key}"), $"text {key}");
+            others.Add(key, await replica.WriteAsync(key, WritePrecondition.Absent, $"text {key}"), $"text {key}");
         }
 
         await Until.SpinAsync(() => replica.IsWhole);

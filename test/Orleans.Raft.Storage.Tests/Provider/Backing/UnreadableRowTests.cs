@@ -22,7 +22,7 @@ public sealed class UnreadableRowTests
         var (replica, key, version) = await GarbleAsync();
         AssertNamed(key, (await Assert.ThrowsAsync<StateElsewhereException>(() => replica.ReadAsync(1))).Message);
 
-        var write = replica.WriteAsync(1, Expectation.Exactly(version), "pears");
+        var write = replica.WriteAsync(1, WritePrecondition.Exactly(version), "pears");
         await Until.SpinAsync(() => replica.Refusal is not null);
         AssertNamed(key, replica.Refusal);
         _backing.Rows.TryRemove(key, out _);
@@ -40,7 +40,7 @@ public sealed class UnreadableRowTests
         if (wasRebuilding)
         {
             var note = new StateBatch(_store, 1);
-            note.Put(StateKeys.OfLocal(WholeNote.Key), WholeNote.Partial);
+            note.Put(StateKeys.OfLocal(CompletenessRow.Key), CompletenessRow.Partial);
             await _store.WriteAsync(note);
         }
 
@@ -65,7 +65,7 @@ public sealed class UnreadableRowTests
     {
         var (replica, key, version) = await GarbleAsync();
         _backing.Rows[key] = _backing.Rows[key] with { State = null! };
-        var write = replica.WriteAsync(1, Expectation.Exactly(version), "pears");
+        var write = replica.WriteAsync(1, WritePrecondition.Exactly(version), "pears");
         await Until.SpinAsync(() => write.IsCompleted || replica.Refusal is not null);
         Assert.Null(replica.Refusal);
         Assert.Equal("pears"u8.ToArray(), ((BackedPayload)_backing.Rows[key].State).Payload);
@@ -81,12 +81,12 @@ public sealed class UnreadableRowTests
     {
         var replica = new BackedReplica(_backing, _store, others: _others);
         await Until.SpinAsync(() => replica.IsWhole);
-        var written = await replica.WriteAsync(1, Expectation.Absent, "apples");
+        var written = await replica.WriteAsync(1, WritePrecondition.Absent, "apples");
         _others.Add(1, written, "apples");
         var (key, row) = _backing.Rows.Single();
 
         // The last batch is answered from memory.
-        await replica.WriteAsync(2, Expectation.Absent, "other");
+        await replica.WriteAsync(2, WritePrecondition.Absent, "other");
         _backing.Rows[key] = row with { State = "no payload" };
         return (replica, key, written.Record!.Value.Version);
     }

@@ -56,7 +56,7 @@ public sealed class SplitScheduleTests
     }
 
     [Fact]
-    public void The_cursor_never_passes_the_round_in_which_changes_are_still_noted()
+    public void The_cursor_never_passes_the_round_in_which_changes_are_still_recorded()
     {
         var run = RecordSplit();
         var sending = Enumerable
@@ -68,7 +68,7 @@ public sealed class SplitScheduleTests
         Assert.NotEmpty(sending);
         Assert.All(sending, static source =>
         {
-            var open = Google.Protobuf.ByteString.CopyFrom(SplitPages.NoteOf(source.Status.Progress.Round, []));
+            var open = Google.Protobuf.ByteString.CopyFrom(SplitPages.ChangeRecordOf(source.Status.Progress.Round, []));
             var query = new SplitQuery
             {
                 Kind = SplitQuery.Types.Kind.Rows,
@@ -260,7 +260,7 @@ public sealed class SplitScheduleTests
     public void The_new_group_gives_no_ETag_that_a_row_has_had_in_the_source_at_the_same_index()
     {
         var run = RecordSplit();
-        var incarnations = ((int[])[0, 1]).Select(index => GroupFacts.Decode(run[index].Rows[0].Value).Incarnation);
+        var incarnations = ((int[])[0, 1]).Select(index => GroupConstants.Decode(run[index].Rows[0].Value).Incarnation);
         Assert.Distinct(incarnations);
     }
 
@@ -275,7 +275,7 @@ public sealed class SplitScheduleTests
         foreach (var (index, command) in run[1].Log.Index())
         {
             replica.Apply(new CommandPosition(1, index + 1, 0), command);
-            Assert.Equal(GrainVerdict.NotOwned, GrainAnswer.Decode(origin.Id, replica.Query(query)).Verdict);
+            Assert.Equal(GrainResult.NotOwned, GrainAnswer.Decode(origin.Id, replica.Query(query)).Result);
         }
 
         replica.Commit(run[1].Log.Count);
@@ -297,7 +297,7 @@ public sealed class SplitScheduleTests
         Assert.NotNull(GrainAnswer.Decode(origin.Id, replica.Query(query)).Record);
 
         store.BeforeNextRead = () => Apply(Keys, run[0].Log.Count);
-        Assert.Equal(GrainVerdict.NotOwned, GrainAnswer.Decode(origin.Id, replica.Query(query)).Verdict);
+        Assert.Equal(GrainResult.NotOwned, GrainAnswer.Decode(origin.Id, replica.Query(query)).Result);
 
         void Apply(int from, int to)
         {
@@ -333,11 +333,11 @@ public sealed class SplitScheduleTests
     }
 
     [Fact]
-    public void Both_groups_have_the_note_of_the_serializer_of_unmarked_states()
+    public void Both_groups_have_the_record_of_the_serializer_of_unmarked_states()
     {
         var model = new SplitModel(SplitModel.States, 1, seed: 1);
-        var place = new StateLocation(0, 0, FamilyNotes.UnmarkedKey, model[0]);
-        model[0].Apply(GrainCommand.Write(place, OperationIds.Next(), Expectation.Absent, new byte[4]).Encode());
+        var place = new StateLocation(0, 0, FamilyMetadata.UnmarkedKey, model[0]);
+        model[0].Apply(GrainCommand.Write(place, OperationIds.Next(), WritePrecondition.Absent, new byte[4]).Encode());
         model.Order.Run(() => model.DriveAsync(model.Plan(0)));
         Assert.All([0, 1], index => Assert.Single(model[index].Rows, static row => RecordRow.IsRecord(row.Key)));
     }

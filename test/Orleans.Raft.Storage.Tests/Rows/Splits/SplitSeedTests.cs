@@ -118,7 +118,7 @@ public sealed class SplitSeedTests
     private static int? KeyOf(ReadOnlyMemory<byte> key)
     {
         Assert.True(Records.RecordKey.TryParse(key.Span, out var grain, out _));
-        return FamilyNotes.IsNote(grain) ? null : Number(grain.Key.ToString());
+        return FamilyMetadata.IsMetadata(grain) ? null : Number(grain.Key.ToString());
     }
 
     // In pages of a few states, so that groups split between two of them.

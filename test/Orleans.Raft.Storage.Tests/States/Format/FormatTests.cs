@@ -17,7 +17,7 @@ public sealed class FormatTests
     [Fact]
     public void The_bytes_of_a_write_never_change()
     {
-        var expectation = Expectation.Exactly(Version).OrWrittenBy(Operation, deletes: true);
+        var expectation = WritePrecondition.Exactly(Version).OrWrittenBy(Operation, deletes: true);
         byte[] payload = [.. "hello"u8];
         var bytes = new GrainCommand(
             GrainCommandKind.Write,
@@ -62,7 +62,7 @@ public sealed class FormatTests
             535,
             0,
             Operation,
-            Expectation.Absent,
+            WritePrecondition.Absent,
             Key,
             GrainCommand.ChecksumOf("hello"u8),
             "hello"u8.ToArray()
@@ -82,8 +82,17 @@ public sealed class FormatTests
     [Fact]
     public void A_replica_stops_at_a_part_without_which_a_command_cannot_be_decided()
     {
-        var clear = new GrainCommand(GrainCommandKind.Clear, 0, 0, Operation, Expectation.Absent, Key, 0, default);
-        byte[] bytes = [.. clear.Encode(), CommandParts.KeepTerms + 1, 1, 0, 7];
+        var clear = new GrainCommand(
+            GrainCommandKind.Clear,
+            0,
+            0,
+            Operation,
+            WritePrecondition.Absent,
+            Key,
+            0,
+            default
+        );
+        byte[] bytes = [.. clear.Encode(), CommandParts.KeepIndexKeys + 1, 1, 0, 7];
         bytes[4] = 4;
         var machine = new LocalGroup(LocalGroup.Single);
         var error = Assert.Throws<NotSupportedException>(() => machine.Apply(new CommandPosition(1, 1, 0), bytes));
@@ -99,7 +108,7 @@ public sealed class FormatTests
             1,
             16,
             Operation,
-            Expectation.Absent,
+            WritePrecondition.Absent,
             Key,
             0,
             default
@@ -111,10 +120,10 @@ public sealed class FormatTests
         Assert.Equal("0101170210000004636172740001733432", Convert.ToHexString(GrainQuery.Get(535, 16, Key).Encode()));
         Assert.Equal("0102000400000004636172740001733432", Convert.ToHexString(GrainQuery.List(Key, 1024).Encode()));
         var record = new GrainRecord(Version, Operation, true, 5, new byte[] { 1, 2 });
-        Assert.Equal("0103001000", Convert.ToHexString(new GrainAnswer(GrainVerdict.Conflict, 16, null).Encode()));
+        Assert.Equal("0103001000", Convert.ToHexString(new GrainAnswer(GrainResult.Conflict, 16, null).Encode()));
         Assert.Equal(
             "01050310008877665544332211F401000000000000030000001100FFEEDDCCBBAA090000000000000005000000000000000102",
-            Convert.ToHexString(new GrainAnswer(GrainVerdict.Read, 16, record).Encode())
+            Convert.ToHexString(new GrainAnswer(GrainResult.Read, 16, record).Encode())
         );
         Assert.Equal(
             "010501010000000B00000000046361727400017334328877665544332211F401000000000000030000001100FFEEDDCCBBAA09000000000000000500000000000000020000000102",
@@ -145,7 +154,7 @@ public sealed class FormatTests
     public void The_bytes_of_rows_never_change()
     {
         Assert.Equal("010004636172740001733432", Convert.ToHexString(RecordRow.KeyOf(Key)));
-        Assert.Equal("00", Convert.ToHexString(GroupFacts.Key));
+        Assert.Equal("00", Convert.ToHexString(GroupConstants.Key));
         var record = new GrainRecord(Version, Operation, true, 5, new byte[] { 1, 2 });
         Assert.Equal(
             "01"
@@ -161,22 +170,22 @@ public sealed class FormatTests
         );
         var tombstone = record with { Exists = false, Payload = default };
         Assert.Equal("0100", Convert.ToHexString(RecordRow.Encode(tombstone, withPayload: false).AsSpan(0, 2)));
-        var facts = GroupFacts.Initial(LocalGroup.BirthOf(2, 3));
+        var facts = GroupConstants.Initial(LocalGroup.BirthOf(2, 3));
         Assert.Equal("01" + "82583D7968EFC8D6" + "0300" + "0100" + "AB0AFF0F", Convert.ToHexString(facts.Encode()));
-        Assert.Equal(facts.Encode(), GroupFacts.Decode(facts.Encode()).Encode());
+        Assert.Equal(facts.Encode(), GroupConstants.Decode(facts.Encode()).Encode());
         var byGrain = facts with { Rule = SlotRule.Grain };
         Assert.Equal(
             "02" + "82583D7968EFC8D6" + "0300" + "0100" + "AB0AFF0F" + "01",
             Convert.ToHexString(byGrain.Encode())
         );
-        Assert.Equal(SlotRule.Grain, GroupFacts.Decode(byGrain.Encode()).Rule);
+        Assert.Equal(SlotRule.Grain, GroupConstants.Decode(byGrain.Encode()).Rule);
     }
 
     [Fact]
     public void A_row_of_a_newer_format_is_refused_and_never_guessed_at()
     {
         Assert.Throws<NotSupportedException>(() => RecordRow.Decode(new byte[100]));
-        Assert.Throws<NotSupportedException>(() => GroupFacts.Decode([3, 0]));
+        Assert.Throws<NotSupportedException>(() => GroupConstants.Decode([3, 0]));
     }
 
     [Fact]
@@ -188,7 +197,7 @@ public sealed class FormatTests
             1,
             16,
             Operation,
-            Expectation.Exactly(Version),
+            WritePrecondition.Exactly(Version),
             Key,
             GrainCommand.ChecksumOf(payload),
             payload

@@ -44,7 +44,7 @@ public sealed class BaseRowTests : IAsyncLifetime
         Send(PatchPolicy.Pack(NextWrite(), null).Command);
         var kept = _text.Bytes;
         Assert.False(_machine.Accepts(NextPatch().Encode(), Row));
-        Assert.Equal(GrainVerdict.NoBase, Send(NextPatch()));
+        Assert.Equal(GrainResult.NoBase, Send(NextPatch()));
         Assert.Equal(kept, Open(Read()));
     }
 
@@ -62,7 +62,7 @@ public sealed class BaseRowTests : IAsyncLifetime
 
     [Fact]
     public void A_base_that_is_longer_than_its_command_is_malformed() =>
-        Assert.Equal(GrainVerdict.Malformed, Send(NextWrite() with { Base = new(true, 1, int.MaxValue, 0) }));
+        Assert.Equal(GrainResult.Malformed, Send(NextWrite() with { Base = new(true, 1, int.MaxValue, 0) }));
 
     [Fact]
     public void A_read_gets_a_whole_state_if_the_base_is_replaced_between_its_two_rows()
@@ -129,10 +129,10 @@ public sealed class BaseRowTests : IAsyncLifetime
 
     private ReadOnlyMemory<byte> Apply(byte[] command) => _group.ApplyAlone(new(1, ++_index, 0), command);
 
-    private GrainVerdict Send(GrainCommand command)
+    private GrainResult Send(GrainCommand command)
     {
         var answer = GrainAnswer.Decode(Id, Apply(command.Encode()));
         _stored = answer.Record ?? _stored;
-        return answer.Verdict;
+        return answer.Result;
     }
 }

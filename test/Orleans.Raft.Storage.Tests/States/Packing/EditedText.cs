@@ -24,8 +24,8 @@ internal sealed class EditedText
     public static GrainCommand WriteOf(byte[] bytes, GrainRecord? stored = null) =>
         GrainCommand.Write(
             new(0, 0, BackedReplica.Key(1), null!),
-            OperationIds.Next(SerializerMark.Binary),
-            Expectation.Of(stored),
+            OperationIds.Next(SerializerId.Binary),
+            WritePrecondition.Of(stored),
             bytes
         );
 

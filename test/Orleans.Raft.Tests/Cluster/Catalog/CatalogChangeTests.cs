@@ -60,7 +60,7 @@ public sealed class CatalogChangeTests
     [Fact]
     public void The_older_command_still_spreads_a_family_over_all_silos_in_service_since_logs_are_replayed()
     {
-        _scene.Start("web", HolderClaim.Declines);
+        _scene.Start("web", HolderSetting.Declines);
         Assert.Null(_scene.Apply(new MetaCommand.Create(new CatalogFamily("orders", 4, 3, 0, []))));
         Assert.Equal(["db-0", "db-1", "db-2", "web"], _scene.Catalog.Families[0].Silos.AsEnumerable());
     }
@@ -69,16 +69,16 @@ public sealed class CatalogChangeTests
     public void A_late_declaration_of_a_former_process_is_ignored()
     {
         var former = _scene["db-0"].Process;
-        _scene.Start("db-0", HolderClaim.Declines);
-        _scene.Do(new CatalogStep.Declare("db-0", former, HolderClaim.Holds));
-        Assert.Equal(HolderClaim.Declines, _scene["db-0"].Claim);
+        _scene.Start("db-0", HolderSetting.Declines);
+        _scene.Do(new CatalogStep.Declare("db-0", former, HolderSetting.Holds));
+        Assert.Equal(HolderSetting.Declines, _scene["db-0"].HolderSetting);
     }
 
     [Fact]
     public void A_saved_catalog_keeps_its_holders_and_has_a_group_name_that_older_binaries_cannot_read()
     {
         _scene.Start("extra");
-        _scene.Start("db-7", HolderClaim.Holds);
+        _scene.Start("db-7", HolderSetting.Holds);
         _scene.Do(new CatalogStep.Admit("extra"), new CatalogStep.SetControlFactor(5));
         var saved = Save(_scene.Machine);
         var name = Assert.Single(Schema.Catalog.Parser.ParseFrom(saved).Placements).Group;
@@ -115,7 +115,7 @@ public sealed class CatalogChangeTests
         var change = new CatalogChange(
             7,
             [
-                new CatalogStep.Declare("a", default, HolderClaim.Holds),
+                new CatalogStep.Declare("a", default, HolderSetting.Holds),
                 new CatalogStep.Create(new CatalogFamily("f", 2, 1, 0, ["a"])),
                 new CatalogStep.Move(new PlacementChange(new RaftGroupId("f", 0), ["b"], ["a"])),
                 new CatalogStep.Admit("b"),

@@ -55,7 +55,7 @@ public sealed class CatalogDeltasTests
     private static Catalog Change(Catalog catalog, Random random, bool undoes)
     {
         var group = new RaftGroupId("orders", random.Next(6));
-        var next = catalog with { Version = catalog.Version + 1, BackupNotes = $"{random.Next()}" };
+        var next = catalog with { Version = catalog.Version + 1, BackupMetadata = $"{random.Next()}" };
         var value = undoes ? random.Next(2) : next.Version;
         return random.Next(undoes ? 10 : 8) switch
         {

@@ -61,10 +61,10 @@ public sealed class LeaderBalancerTests
 
         Pass(TimeSpan.FromSeconds(20), new Random(1));
 
-        var claim = Assert.Single(_silos[0].Open);
-        claim.Answer.SetResult(new("given up"));
+        var leadershipRequest = Assert.Single(_silos[0].Open);
+        leadershipRequest.Answer.SetResult(new("given up"));
         Assert.True(SpinWait.SpinUntil(() => _silos[0].Open.Count == 2, TimeSpan.FromSeconds(10)));
-        Assert.NotEqual(claim.Group, _silos[0].Open[1].Group);
+        Assert.NotEqual(leadershipRequest.Group, _silos[0].Open[1].Group);
     }
 
     [Theory]
@@ -229,7 +229,7 @@ public sealed class LeaderBalancerTests
 
         public Dictionary<RaftGroupId, long> GivenAway { get; } = [];
 
-        public List<(RaftGroupId Group, TaskCompletionSource<ClaimOutcome> Answer)> Open { get; } = [];
+        public List<(RaftGroupId Group, TaskCompletionSource<LeadershipRequestOutcome> Answer)> Open { get; } = [];
 
         object? ILeaderBalancingPort.Plan => IsUp ? Groups : null;
 
@@ -258,20 +258,23 @@ public sealed class LeaderBalancerTests
                 )),
             ];
 
-        Task<ClaimOutcome> ILeaderBalancingPort.ClaimAsync(RaftGroupId group, CancellationToken cancellationToken)
+        Task<LeadershipRequestOutcome> ILeaderBalancingPort.RequestLeadershipAsync(
+            RaftGroupId group,
+            CancellationToken cancellationToken
+        )
         {
             if (IsSlow)
             {
-                var answer = new TaskCompletionSource<ClaimOutcome>();
+                var answer = new TaskCompletionSource<LeadershipRequestOutcome>();
                 Open.Add((group, answer));
                 return answer.Task;
             }
 
             _test._leaders[group] = Name;
             _test._moves[group] = _test._moves.GetValueOrDefault(group) + 1;
-            return Task.FromResult(new ClaimOutcome());
+            return Task.FromResult(new LeadershipRequestOutcome());
         }
 
-        void ILeaderBalancingPort.Claimed(RaftGroupId group, string? failure) { }
+        void ILeaderBalancingPort.OnRequested(RaftGroupId group, string? failure) { }
     }
 }

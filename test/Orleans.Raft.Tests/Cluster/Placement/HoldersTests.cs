@@ -39,7 +39,7 @@ public sealed class HoldersTests
             HasConfiguredDirectory = hasDirectory,
             Voters = [voter],
         };
-        _scene.Start(silo, Holders.ClaimOf(settings, _scene.Genesis));
+        _scene.Start(silo, Holders.SettingOf(settings, _scene.Genesis));
         Assert.Equal(isHolder, Holders.Includes(_scene[silo]));
     }
 
@@ -47,7 +47,7 @@ public sealed class HoldersTests
     public void A_voter_is_no_holder_where_other_silos_are_the_initial_ones()
     {
         var settings = Fakes.Silo("arbiter") with { Voters = ["arbiter"], InitialSilos = Founders.Split(' ') };
-        Assert.Equal(HolderClaim.None, Holders.ClaimOf(settings, _scene.Genesis));
+        Assert.Equal(HolderSetting.None, Holders.SettingOf(settings, _scene.Genesis));
     }
 
     [Fact]
@@ -58,10 +58,10 @@ public sealed class HoldersTests
         _scene.Start("extra");
         Assert.True(Holders.Includes(_scene["extra"]));
         Retire("extra");
-        _scene.Start("extra", HolderClaim.Holds);
+        _scene.Start("extra", HolderSetting.Holds);
         Assert.False(Holders.Includes(_scene["extra"]));
 
-        _scene.Start("web", HolderClaim.Declines);
+        _scene.Start("web", HolderSetting.Declines);
         Assert.Contains(
             "HoldsReplicas is false",
             Assert.Throws<RaftException>(() => Admit("web")).Message,
@@ -73,7 +73,7 @@ public sealed class HoldersTests
     public void A_new_family_is_placed_on_holders_only_and_also_on_one_that_is_dead()
     {
         _scene.Start("web-a");
-        _scene.Start("db-3", HolderClaim.Holds);
+        _scene.Start("db-3", HolderSetting.Holds);
         Assert.Equal("db-0 db-1 db-2 db-3", PlanFamily(knows: static silo => silo is not ("db-1" or "web-a")));
     }
 
@@ -81,8 +81,8 @@ public sealed class HoldersTests
     public void A_new_family_waits_for_absent_holders_without_replicas_and_then_goes_without_them()
     {
         _scene = new CatalogScene("db-0");
-        _scene.Start("db-1", HolderClaim.Holds);
-        _scene.Start("db-2", HolderClaim.Holds);
+        _scene.Start("db-1", HolderSetting.Holds);
+        _scene.Start("db-2", HolderSetting.Holds);
         Assert.StartsWith(
             "db-1, db-2 may only be restarting",
             PlanFamily([(_scene["db-1"], true), (_scene["db-2"], false)]),
@@ -126,7 +126,7 @@ public sealed class HoldersTests
     [Fact]
     public void The_replicas_of_a_removed_silo_go_to_a_holder_although_workers_have_fewer()
     {
-        _scene.Start("db-3", HolderClaim.Holds);
+        _scene.Start("db-3", HolderSetting.Holds);
         _scene.Create("orders", 8, 3, $"{Founders} db-3");
         _scene.Start("web-a");
         Retire("db-0");
@@ -136,7 +136,7 @@ public sealed class HoldersTests
     [Fact]
     public void A_removal_waits_for_a_holder_that_is_away_instead_of_using_a_worker()
     {
-        _scene.Start("db-3", HolderClaim.Holds);
+        _scene.Start("db-3", HolderSetting.Holds);
         _scene.Start("web-a");
         Assert.Throws<RaftBusyException>(() => Retire("db-0", away: "db-3"));
     }
@@ -147,7 +147,7 @@ public sealed class HoldersTests
         _scene.Create("orders", 8, 3, Founders);
         _scene.Start("web-a");
         _scene.Start("new-a");
-        _scene.Start("web-b", HolderClaim.Declines);
+        _scene.Start("web-b", HolderSetting.Declines);
         Retire("db-0");
         Assert.Equal(["db-1", "db-2", "new-a"], CatalogGroups.Occupied(_scene.Catalog).Order());
 
@@ -191,7 +191,7 @@ public sealed class HoldersTests
         _scene.Create("orders", 1, 3, Founders);
         _scene.Start("web-a");
         _scene.Start("web-b");
-        _scene.Start("web-c", HolderClaim.Declines);
+        _scene.Start("web-c", HolderSetting.Declines);
         Assert.Throws<RaftException>(() => Place("web-c", "db-0"));
         Place("web-a", "db-0");
         Assert.Throws<RaftException>(() => Place("web-b", "db-1"));
@@ -224,8 +224,8 @@ public sealed class HoldersTests
     public void The_control_group_follows_a_family_with_five_copies_once_and_only_onto_holders_that_run()
     {
         _scene.Start("web-a");
-        _scene.Start("db-3", HolderClaim.Holds);
-        _scene.Start("db-4", HolderClaim.Holds);
+        _scene.Start("db-3", HolderSetting.Holds);
+        _scene.Start("db-4", HolderSetting.Holds);
         _scene.Create("carts", 2, 3, $"{Founders} db-3 db-4");
         Assert.Empty(ClusterPlanner.GrowControlGroup(_scene.Catalog, static _ => true));
 
@@ -242,14 +242,14 @@ public sealed class HoldersTests
     public void Five_thousand_workers_come_and_go_and_leave_nothing_in_the_catalog()
     {
         _scene.Create("orders", 8, 3, Founders);
-        _scene.Start("db-3", HolderClaim.Holds);
-        _scene.Start("db-4", HolderClaim.Holds);
+        _scene.Start("db-3", HolderSetting.Holds);
+        _scene.Start("db-4", HolderSetting.Holds);
         Retire("db-4");
         for (var i = 0; i < 5_000; i++)
         {
             _scene.Start(
                 $"web-{i}",
-                i % 2 == 0 ? HolderClaim.None : HolderClaim.Declines,
+                i % 2 == 0 ? HolderSetting.None : HolderSetting.Declines,
                 level: 5 + (i % 3 == 0 ? 0 : 1)
             );
             _scene.Do(

@@ -79,9 +79,9 @@ internal sealed class ModelCluster
     public ModelSilo this[string silo] => _silos[silo];
 
     /// <summary>Starts a further silo.</summary>
-    public ModelSilo Add(string zone = "", HolderClaim claim = HolderClaim.Holds, string? name = null)
+    public ModelSilo Add(string zone = "", HolderSetting holderSetting = HolderSetting.Holds, string? name = null)
     {
-        var silo = new ModelSilo(name ?? $"s{_silos.Count}") { Zone = zone, Claim = claim };
+        var silo = new ModelSilo(name ?? $"s{_silos.Count}") { Zone = zone, HolderSetting = holderSetting };
         foreach (var (family, factor) in _factors)
         {
             silo.Factors[family] = factor;
@@ -123,7 +123,7 @@ internal sealed class ModelCluster
             Assert.Null(Scene.Apply(new MetaCommand.Announce(binding, Scene[name].Store)));
         }
 
-        Scene.Start(name, silo.Claim, silo.Level);
+        Scene.Start(name, silo.HolderSetting, silo.Level);
         if (Catalog.FeatureLevel >= FeatureLevels.Autopilot)
         {
             Scene.Do(new CatalogStep.Locate(name, silo.Zone));
@@ -140,8 +140,8 @@ internal sealed class ModelCluster
 
     public void Drain(string name)
     {
-        _silos[name].Claim = HolderClaim.Declines;
-        Scene.Do(new CatalogStep.Declare(name, Scene[name].Process, HolderClaim.Declines));
+        _silos[name].HolderSetting = HolderSetting.Declines;
+        Scene.Do(new CatalogStep.Declare(name, Scene[name].Process, HolderSetting.Declines));
     }
 
     /// <summary>A replica faults, because it can't read its log or its state.</summary>
@@ -162,7 +162,7 @@ internal sealed class ModelCluster
 
     /// <summary>A group as the planner would see it now.</summary>
     public PlannedGroup Picture(RaftGroupId group) =>
-        new ClusterPicture(Catalog, Observe()).Groups.Single(one => one.Id == group);
+        new ObservedCluster(Catalog, Observe()).Groups.Single(one => one.Id == group);
 
     public void Run(TimeSpan time)
     {
@@ -304,7 +304,7 @@ internal sealed class ModelCluster
             .ToDictionary();
         foreach (
             var zone in Silos
-                .Where(static silo => silo is { Works: true, Claim: HolderClaim.Holds })
+                .Where(static silo => silo is { Works: true, HolderSetting: HolderSetting.Holds })
                 .GroupBy(silo => byZone ? silo.Zone : "")
         )
         {
@@ -371,7 +371,7 @@ internal sealed class ModelCluster
         IsThere(replica) && !_unreadable.Contains((placement.Group, replica.Replica));
 
     private bool IsMarked(GroupPlacement placement, PlacedReplica replica) =>
-        Catalog.Audits.GetValueOrDefault(placement.Group)?.Marks(replica.Replica, placement) is true;
+        Catalog.Audits.GetValueOrDefault(placement.Group)?.ShowsDamage(replica.Replica, placement) is true;
 
     private bool IsIntact(GroupPlacement placement, PlacedReplica replica) =>
         Runs(placement, replica) && !IsMarked(placement, replica);
@@ -437,7 +437,7 @@ internal sealed class ModelCluster
             foreach (var target in step.Change.Add.Select(silo => _silos[silo]))
             {
                 Assert.True(
-                    target is { Works: true, Claim: HolderClaim.Holds } && Now - target.Since >= SettleTime,
+                    target is { Works: true, HolderSetting: HolderSetting.Holds } && Now - target.Since >= SettleTime,
                     $"{step}, which is no settled holder"
                 );
                 Assert.InRange(

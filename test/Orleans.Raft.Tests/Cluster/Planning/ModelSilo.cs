@@ -10,7 +10,7 @@ internal sealed class ModelSilo(string name)
 
     public string Zone { get; set; } = "";
 
-    public HolderClaim Claim { get; set; } = HolderClaim.Holds;
+    public HolderSetting HolderSetting { get; set; } = HolderSetting.Holds;
 
     public AutopilotMode Mode { get; set; } = AutopilotMode.On;
 

@@ -592,7 +592,7 @@ public sealed class PlannerScheduleTests
             Voters = { "s0", "s1", "s2" },
             IsWorking = true,
         };
-        Assert.Empty(Departures.WhyNotStop(cluster.Catalog, seen, "s0", static _ => false));
+        Assert.Empty(DepartureRules.WhyNotStop(cluster.Catalog, seen, "s0", static _ => false));
     }
 
     [Fact]
@@ -615,13 +615,13 @@ public sealed class PlannerScheduleTests
                     IsWorking = voters.Contains(silo),
                 });
         bool MayGetVote() =>
-            Departures
+            DepartureRules
                 .WhyNotRemove(cluster.Catalog, seen, "s1")
                 .Any(static why => why.Contains("a vote", StringComparison.Ordinal));
 
         Report(["s0", "s1", "s2"], ["s0"], count: 1);
-        Assert.NotEmpty(Departures.WhyNotStop(cluster.Catalog, seen, "s0", static _ => false));
-        Assert.Empty(Departures.WhyNotStop(cluster.Catalog, seen, "s1", static _ => false));
+        Assert.NotEmpty(DepartureRules.WhyNotStop(cluster.Catalog, seen, "s0", static _ => false));
+        Assert.Empty(DepartureRules.WhyNotStop(cluster.Catalog, seen, "s1", static _ => false));
         Report(["s0"], ["s0"], count: 1);
         Assert.False(MayGetVote());
         Report(["s0"], ["s0"], count: 3);
@@ -652,11 +652,11 @@ public sealed class PlannerScheduleTests
         cluster.Drain("s0");
         cluster.Drain("s1");
         cluster.Settle();
-        Assert.Empty(Departures.WhyNotRemove(cluster.Catalog, cluster.Observe(), "s0"));
-        Assert.Empty(Departures.WhyNotRemove(cluster.Catalog, cluster.Observe(), "s1"));
+        Assert.Empty(DepartureRules.WhyNotRemove(cluster.Catalog, cluster.Observe(), "s0"));
+        Assert.Empty(DepartureRules.WhyNotRemove(cluster.Catalog, cluster.Observe(), "s1"));
         cluster.Drain("s2");
         cluster.Settle();
-        Assert.Equal(["it has 17 replicas"], Departures.WhyNotRemove(cluster.Catalog, cluster.Observe(), "s2"));
+        Assert.Equal(["it has 17 replicas"], DepartureRules.WhyNotRemove(cluster.Catalog, cluster.Observe(), "s2"));
         Assert.Contains("Start another holder", cluster.Obstacles, StringComparison.Ordinal);
     }
 
@@ -713,12 +713,12 @@ public sealed class PlannerScheduleTests
                 };
             }
 
-            return Departures.WhyNotStop(cluster.Catalog, seen, silo, static _ => false);
+            return DepartureRules.WhyNotStop(cluster.Catalog, seen, silo, static _ => false);
         }
     }
 
     [Fact]
-    public void The_catalog_keeps_the_last_events_and_a_saved_one_has_all_that_the_planner_noted()
+    public void The_catalog_keeps_the_last_events_and_a_saved_one_has_all_that_the_planner_recorded()
     {
         var cluster = Resting(3, "abc", groups: 512);
         cluster.MovesPerSilo = 32;

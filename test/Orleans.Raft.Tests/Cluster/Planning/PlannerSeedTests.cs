@@ -54,7 +54,7 @@ public sealed class PlannerSeedTests(ITestOutputHelper output)
         cluster.AssertWhole("$meta", factor);
         cluster.AssertEven("orders", byZone: true);
         cluster.AssertEven("carts", byZone: true);
-        Assert.All(cluster.Silos.Where(static silo => silo.Claim != HolderClaim.Holds), silo =>
+        Assert.All(cluster.Silos.Where(static silo => silo.HolderSetting != HolderSetting.Holds), silo =>
             Assert.Equal(0, cluster.LoadOf(silo.Name))
         );
         if (zones.Length > 0)
@@ -68,7 +68,7 @@ public sealed class PlannerSeedTests(ITestOutputHelper output)
     // Replicas of a few groups, the control group among them, are found to differ or can't be read.
     private static void Damage(ModelCluster cluster)
     {
-        var groups = new ClusterPicture(cluster.Catalog, cluster.Observe()).Groups;
+        var groups = new ObservedCluster(cluster.Catalog, cluster.Observe()).Groups;
         foreach (var group in cluster.Random.GetItems(groups, 3).Distinct())
         {
             var silo = group.Staying[cluster.Random.Next(group.Staying.Length)].Name;
@@ -92,9 +92,13 @@ public sealed class PlannerSeedTests(ITestOutputHelper output)
     // has a successor in its zone.
     private static void Disturb(ModelCluster cluster, ref int factor)
     {
-        var holders = cluster.Silos.Where(static silo => silo is { Works: true, Claim: HolderClaim.Holds }).ToArray();
+        var holders = cluster
+            .Silos.Where(static silo => silo is { Works: true, HolderSetting: HolderSetting.Holds })
+            .ToArray();
         var silo = holders[cluster.Random.Next(holders.Length)];
-        var canStop = !Departures.WhyNotStop(cluster.Catalog, cluster.Observe(), silo.Name, static _ => false).Any();
+        var canStop = !DepartureRules
+            .WhyNotStop(cluster.Catalog, cluster.Observe(), silo.Name, static _ => false)
+            .Any();
         switch (cluster.Random.Next(8))
         {
             case 0:

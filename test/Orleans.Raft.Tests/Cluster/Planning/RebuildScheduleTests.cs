@@ -229,7 +229,7 @@ public sealed class RebuildScheduleTests
         Assert.StartsWith("without it, orders/0 would", Assert.Single(WhyNotStop("s1")));
 
         IEnumerable<string> WhyNotStop(string silo) =>
-            Departures.WhyNotStop(cluster.Catalog, seen, silo, static _ => false);
+            DepartureRules.WhyNotStop(cluster.Catalog, seen, silo, static _ => false);
     }
 
     private static RenewalObstacle? JudgeRenewal(ModelCluster cluster, string silo) =>

@@ -17,7 +17,10 @@ public sealed class SiloPlannerTests
     public SiloPlannerTests()
     {
         Apply(new MetaCommand.Create(new CatalogFamily("orders", 8, 3, 0, [])));
-        var holder = new SiloBinding(default, "s4", Guid.NewGuid(), 1, Guid.NewGuid()) { Claim = HolderClaim.Holds };
+        var holder = new SiloBinding(default, "s4", Guid.NewGuid(), 1, Guid.NewGuid())
+        {
+            HolderSetting = HolderSetting.Holds,
+        };
         _meta.Change(_meta.Catalog with { Silos = _meta.Catalog.Silos.Add(holder) });
     }
 

@@ -59,7 +59,7 @@ public sealed class SplitRuleTests
         Assert.Empty(Family.Splits);
         _cluster.Scene.Do([.. Request(1).Step!.Steps]);
         Assert.Equal(SlotRange.Of(3072, 4095), Assert.Single(Family.Splits).Slots);
-        var again = SplitRule.Request(new ClusterPicture(_cluster.Catalog, _cluster.Leader.Seen), new(Orders, 1));
+        var again = SplitRule.Request(new ObservedCluster(_cluster.Catalog, _cluster.Leader.Seen), new(Orders, 1));
         Assert.Contains("under way", again.Obstacle, StringComparison.Ordinal);
     }
 
@@ -69,7 +69,7 @@ public sealed class SplitRuleTests
         Create(1, configured: 1);
         _cluster.Settle();
         _cluster.Scene.Do([.. Request(0).Step!.Steps]);
-        var picture = new ClusterPicture(_cluster.Catalog, _cluster.Leader.Seen);
+        var picture = new ObservedCluster(_cluster.Catalog, _cluster.Leader.Seen);
         var source = picture.Groups.Single(static group => group.Id == new RaftGroupId(Orders, 0));
         Assert.NotEqual(0, source.Bytes);
         Assert.All(source.Staying, silo => Assert.Equal(source.Bytes / 2, silo.PendingBytes));
@@ -122,7 +122,7 @@ public sealed class SplitRuleTests
     }
 
     private (PlannedStep? Step, string? Obstacle, bool IsLasting) Request(int index) =>
-        SplitRule.Request(new ClusterPicture(_cluster.Catalog, _cluster.Observe()), new(Orders, index));
+        SplitRule.Request(new ObservedCluster(_cluster.Catalog, _cluster.Observe()), new(Orders, index));
 
     private void Create(int groups, int configured)
     {

@@ -8,7 +8,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>A group with five replicas, numbered 1 to 5 on db-0 to db-4.</summary>
-public sealed class RecoveryPlannerTests : IFrameOutlet
+public sealed class RecoveryPlannerTests : IFrameSender
 {
     private static readonly RaftGroupId Orders = new("orders", 0);
     private readonly CatalogScene _scene = new("db-0 db-1 db-2 db-3 db-4 db-5");
@@ -129,7 +129,7 @@ public sealed class RecoveryPlannerTests : IFrameOutlet
         await Assert.ThrowsAsync<OutcomeUnknownException>(() => before);
     }
 
-    bool IFrameOutlet.TrySend(string silo, in ChannelFrame frame)
+    bool IFrameSender.TrySend(string silo, in ChannelFrame frame)
     {
         _sent.Add(frame.Item);
         return true;

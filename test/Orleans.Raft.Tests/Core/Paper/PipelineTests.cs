@@ -79,7 +79,7 @@ public sealed class PipelineTests
             network.Propose(1, $"{i}");
         }
 
-        Assert.Equal(network[1].Terms, network[2].Terms);
+        Assert.Equal(network[1].IndexKeys, network[2].IndexKeys);
     }
 
     [Fact]
@@ -101,7 +101,7 @@ public sealed class PipelineTests
         );
         network.Loses = _ => false;
         network.Tick(3, 1);
-        Assert.Equal(network[1].Terms, network[2].Terms);
+        Assert.Equal(network[1].IndexKeys, network[2].IndexKeys);
     }
 
     [Fact]
@@ -117,7 +117,7 @@ public sealed class PipelineTests
         network.Heal();
         network.Forget();
         network.Tick(5, 1);
-        Assert.Equal(network[1].Terms, network[3].Terms);
+        Assert.Equal(network[1].IndexKeys, network[3].IndexKeys);
         Assert.All(network.SentOf(MessageType.MsgApp), message => Assert.InRange(message.Entries.Count, 0, 1));
     }
 

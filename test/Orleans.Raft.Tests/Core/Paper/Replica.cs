@@ -44,7 +44,7 @@ internal sealed class Replica
     public long LastIndex => Storage.LastIndex;
 
     /// <summary>The stored log as terms: "1 1 4".</summary>
-    public string Terms => string.Join(' ', Log().Select(entry => entry.Term));
+    public string IndexKeys => string.Join(' ', Log().Select(entry => entry.Term));
 
     /// <summary>Applied commands as text, empty entries left out.</summary>
     public string AppliedText =>

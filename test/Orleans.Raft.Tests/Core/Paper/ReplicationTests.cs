@@ -62,7 +62,7 @@ public sealed class ReplicationTests
         var network = new Network(leader, Replica.WithLog(2, Three, [1]), Replica.WithLog(3, Three, []));
         network.Elect(1);
         Assert.Equal(3, leader.Node.Committed);
-        Assert.All(network.Replicas, replica => Assert.Equal("1 2 3", replica.Terms));
+        Assert.All(network.Replicas, replica => Assert.Equal("1 2 3", replica.IndexKeys));
         Assert.Equal([1, 2, 3], leader.Applied.Select(entry => entry.Index));
     }
 
@@ -95,7 +95,7 @@ public sealed class ReplicationTests
         var replica = Replica.WithLog(1, Three, [1, 2], term: 2);
         var entries = terms.Select((entryTerm, i) => Replica.Entry(entryTerm, index + 1 + i)).ToArray();
         var answer = Assert.Single(replica.Receive(AppendEntries(2, 1, 4, new EntryId(term, index), 0, entries)));
-        Assert.Equal(expected, replica.Terms);
+        Assert.Equal(expected, replica.IndexKeys);
         Assert.Equal((false, index + terms.Length), (answer.Reject, answer.Index));
     }
 
@@ -141,8 +141,8 @@ public sealed class ReplicationTests
         var network = new Network(leader, follower, Replica.WithLog(3, Three, [], term: 7));
         network.Elect(1);
         network.Propose(1, "new");
-        Assert.Equal("1 1 1 4 4 5 5 6 6 6 8 8", leader.Terms);
-        Assert.Equal(leader.Terms, follower.Terms);
+        Assert.Equal("1 1 1 4 4 5 5 6 6 6 8 8", leader.IndexKeys);
+        Assert.Equal(leader.IndexKeys, follower.IndexKeys);
         Assert.Equal("new", leader.AppliedText.Split(' ')[^1]);
     }
 
@@ -183,7 +183,7 @@ public sealed class ReplicationTests
         network.Post(network[1].Campaign());
         network.Deliver();
         var probes = network.SentOf(MessageType.MsgAppResp).Count(message => message.From.Value == 2 && message.Reject);
-        Assert.Equal(network[1].Terms, network[2].Terms);
+        Assert.Equal(network[1].IndexKeys, network[2].IndexKeys);
         Assert.InRange(probes, 1, 2);
     }
 
@@ -223,7 +223,7 @@ public sealed class ReplicationTests
         var first = Assert.Single(replica.Receive(append));
         var second = Assert.Single(replica.Receive(append));
         Assert.Equal((first.Index, false), (second.Index, second.Reject));
-        Assert.Equal("1 1", replica.Terms);
+        Assert.Equal("1 1", replica.IndexKeys);
         Assert.Equal(2, replica.Applied.Count);
     }
 
@@ -233,7 +233,7 @@ public sealed class ReplicationTests
         var replica = Replica.WithLog(1, Three, []);
         replica.Receive(AppendEntries(2, 1, 1, default, 0, Replica.Entry(1, 1), Replica.Entry(1, 2)));
         replica.Receive(AppendEntries(2, 1, 1, default, 0, Replica.Entry(1, 1)));
-        Assert.Equal("1 1", replica.Terms);
+        Assert.Equal("1 1", replica.IndexKeys);
     }
 
     [Fact]

@@ -87,7 +87,7 @@ public sealed class SafetyTests
         network.Deliver();
         network[3].Receive(AppendEntries(1, 3, 5, new EntryId(1, 1), 0, Replica.Entry(2, 2)));
         network[1].Receive(AppendAnswer(3, 1, 5, 2));
-        Assert.Equal("1 2", network[3].Terms);
+        Assert.Equal("1 2", network[3].IndexKeys);
         Assert.Equal(0, network[1].Node.Committed);
 
         // (d): 5 overwrites it everywhere.
@@ -97,7 +97,7 @@ public sealed class SafetyTests
         network.Post(network[5].Campaign());
         network.Deliver();
         network.Elect(5);
-        Assert.StartsWith("1 3", network[3].Terms, StringComparison.Ordinal);
+        Assert.StartsWith("1 3", network[3].IndexKeys, StringComparison.Ordinal);
         Assert.DoesNotContain(network.Replicas, replica => replica.Applied.Any(entry => entry.Id == new EntryId(2, 2)));
     }
 

@@ -33,7 +33,7 @@ public sealed class SnapshotTests
     {
         var replica = Replica.WithLog(1, Three, [1], term: 5);
         replica.Receive(InstallSnapshot(2, 1, 4, new Snapshot(new EntryId(4, 10), Voters, default)));
-        Assert.Equal("1", replica.Terms);
+        Assert.Equal("1", replica.IndexKeys);
         Assert.Equal(0, replica.Node.Committed);
     }
 
@@ -55,7 +55,7 @@ public sealed class SnapshotTests
     {
         var replica = Replica.WithLog(1, Three, [1, 1, 1]);
         replica.Receive(InstallSnapshot(2, 1, 1, new Snapshot(new EntryId(1, 2), Voters, default)));
-        Assert.Equal("1 1 1", replica.Terms);
+        Assert.Equal("1 1 1", replica.IndexKeys);
         Assert.Equal(2, replica.Node.Committed);
     }
 
@@ -69,7 +69,7 @@ public sealed class SnapshotTests
             )
         );
         Assert.Equal((MessageType.MsgAppResp, 0), (answer.Type, answer.Index));
-        Assert.Equal("1", replica.Terms);
+        Assert.Equal("1", replica.IndexKeys);
     }
 
     [Theory]
@@ -111,7 +111,7 @@ public sealed class SnapshotTests
             replica.Receive(InstallSnapshot(2, 1, 1, new Snapshot(new EntryId(1, 2), Voters, default)))
         );
         Assert.Equal((MessageType.MsgAppResp, 3), (answer.Type, answer.Index));
-        Assert.Equal("1 1 1", replica.Terms);
+        Assert.Equal("1 1 1", replica.IndexKeys);
     }
 
     [Fact]
@@ -125,7 +125,7 @@ public sealed class SnapshotTests
         Assert.False(
             Assert.Single(replica.Receive(AppendEntries(2, 1, 4, new EntryId(3, 10), 0, Replica.Entry(4, 11)))).Reject
         );
-        Assert.Equal("4", replica.Terms);
+        Assert.Equal("4", replica.IndexKeys);
     }
 
     [Fact]

@@ -59,7 +59,7 @@ public sealed class TermTests
     {
         var replica = Replica.WithLog(1, Three, [1, 2], term: 3);
         var sent = replica.Receive(AppendEntries(2, 1, 2, new EntryId(2, 2), 2, Replica.Entry(2, 3)));
-        Assert.Equal("1 2", replica.Terms);
+        Assert.Equal("1 2", replica.IndexKeys);
         Assert.Equal(0, replica.Node.Committed);
         Assert.True(replica.Node.Leader.IsNone);
         Assert.DoesNotContain(sent, message => message is { Type: MessageType.MsgAppResp, Reject: false, Index: > 0 });
@@ -143,7 +143,7 @@ public sealed class TermTests
         replica.Receive(AppendEntries(2, 1, 4, default, 1, Replica.Entry(4, 1)));
         replica.Restart();
         Assert.Equal(4, replica.Node.Term);
-        Assert.Equal("4", replica.Terms);
+        Assert.Equal("4", replica.IndexKeys);
         Assert.True(Assert.Single(replica.Receive(RequestVote(3, 1, 4, new EntryId(4, 9)))).Reject);
     }
 

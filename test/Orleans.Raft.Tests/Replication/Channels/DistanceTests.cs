@@ -18,10 +18,10 @@ public sealed class DistanceTests
     [Fact]
     public void A_near_silo_that_answers_late_while_it_is_busy_stays_near()
     {
-        Assert.Equal(0, _flow.Distance.Places);
+        Assert.Equal(0, _flow.NetworkDelay.Places);
         Answer(milliseconds: 0.2, times: 1);
         Answer(milliseconds: 20, times: 25);
-        Assert.Equal(0, _flow.Distance.Places);
+        Assert.Equal(0, _flow.NetworkDelay.Places);
     }
 
     [Fact]
@@ -29,19 +29,19 @@ public sealed class DistanceTests
     {
         Answer(milliseconds: 0.2, times: 1);
         Answer(milliseconds: 2, times: 60);
-        Assert.Equal(4, _flow.Distance.Places);
+        Assert.Equal(4, _flow.NetworkDelay.Places);
 
         _flow.OnAnswer(_now, _now + TimeSpan.FromMilliseconds(0.3), bytes: 100, isAlone: false);
-        Assert.Equal(0, _flow.Distance.Places);
+        Assert.Equal(0, _flow.NetworkDelay.Places);
     }
 
     [Fact]
     public void The_further_places_are_bounded_and_a_burst_cannot_take_them()
     {
-        var far = new Distance(TimeSpan.FromMilliseconds(70));
+        var far = new NetworkDelay(TimeSpan.FromMilliseconds(70));
         Assert.False(far.Admits(beyond: 0, TimeSpan.FromMilliseconds(9)));
-        Assert.True(far.Admits(Distance.MostPlaces - 1, TimeSpan.FromMilliseconds(10)));
-        Assert.False(far.Admits(Distance.MostPlaces, TimeSpan.FromSeconds(1)));
+        Assert.True(far.Admits(NetworkDelay.MostPlaces - 1, TimeSpan.FromMilliseconds(10)));
+        Assert.False(far.Admits(NetworkDelay.MostPlaces, TimeSpan.FromSeconds(1)));
     }
 
     private void Answer(double milliseconds, int times)

@@ -12,9 +12,9 @@ public sealed class SessionTableTests
     public void A_command_is_new_once_and_then_a_repeat_with_the_same_answer()
     {
         _sessions.Register(10, Guid.NewGuid(), "s1");
-        Assert.Equal(CommandVerdict.New, _sessions.Judge(10, 1, out _));
+        Assert.Equal(SessionCommandState.New, _sessions.Judge(10, 1, out _));
         _sessions.Answer(10, 1, new byte[] { 7 });
-        Assert.Equal(CommandVerdict.Repeat, _sessions.Judge(10, 1, out var answer));
+        Assert.Equal(SessionCommandState.Repeat, _sessions.Judge(10, 1, out var answer));
         Assert.Equal([7], answer.ToArray());
     }
 
@@ -25,10 +25,10 @@ public sealed class SessionTableTests
         _sessions.Answer(10, 1, default);
         _sessions.Answer(10, 3, default);
         _sessions.Advance(10, 3, 11);
-        Assert.Equal(CommandVerdict.Expired, _sessions.Judge(10, 1, out _));
-        Assert.Equal(CommandVerdict.Expired, _sessions.Judge(10, 2, out _));
-        Assert.Equal(CommandVerdict.Repeat, _sessions.Judge(10, 3, out _));
-        Assert.Equal(CommandVerdict.New, _sessions.Judge(10, 4, out _));
+        Assert.Equal(SessionCommandState.Expired, _sessions.Judge(10, 1, out _));
+        Assert.Equal(SessionCommandState.Expired, _sessions.Judge(10, 2, out _));
+        Assert.Equal(SessionCommandState.Repeat, _sessions.Judge(10, 3, out _));
+        Assert.Equal(SessionCommandState.New, _sessions.Judge(10, 4, out _));
     }
 
     [Fact]
@@ -37,12 +37,12 @@ public sealed class SessionTableTests
         _sessions.Register(10, Guid.NewGuid(), "s1");
         _sessions.Advance(10, 1_000_000_000, 11);
         _sessions.Advance(10, 5, 12);
-        Assert.Equal(CommandVerdict.Expired, _sessions.Judge(10, 999_999_999, out _));
+        Assert.Equal(SessionCommandState.Expired, _sessions.Judge(10, 999_999_999, out _));
     }
 
     [Fact]
     public void An_unknown_session_is_expired_and_never_taken_for_a_new_one() =>
-        Assert.Equal(CommandVerdict.Expired, _sessions.Judge(99, 1, out _));
+        Assert.Equal(SessionCommandState.Expired, _sessions.Judge(99, 1, out _));
 
     [Theory]
     [InlineData(false)]
@@ -61,7 +61,7 @@ public sealed class SessionTableTests
 
         var loaded = ReplicaState.Of(machine, store, 1);
         loaded.Load(1);
-        Assert.Equal(CommandVerdict.Repeat, loaded.Sessions.Judge(5, 1, out var answer));
+        Assert.Equal(SessionCommandState.Repeat, loaded.Sessions.Judge(5, 1, out var answer));
         Assert.Equal([7], answer.ToArray());
     }
 
@@ -76,7 +76,7 @@ public sealed class SessionTableTests
         _sessions.Advance(1, 2, 5_000);
         _sessions.Register(6_000, Guid.NewGuid(), "s");
         Assert.Equal(SessionTable.MaxSessions, _sessions.Count);
-        Assert.Equal(CommandVerdict.New, _sessions.Judge(1, 2, out _));
-        Assert.Equal(CommandVerdict.Expired, _sessions.Judge(2, 1, out _));
+        Assert.Equal(SessionCommandState.New, _sessions.Judge(1, 2, out _));
+        Assert.Equal(SessionCommandState.Expired, _sessions.Judge(2, 1, out _));
     }
 }

@@ -127,7 +127,7 @@ public sealed class LagTests
         }.MaxReads;
         for (var count = 1; count <= limit + 100; count++)
         {
-            var body = ClientCodec.Encode(new QueryBody(count, default));
+            var body = ClientCodec.Encode(new QueryMessage(count, default));
             _cluster.Receive((_heldUp % 3) + 1, _heldUp, read with { To = new ReplicaId(_heldUp), Body = body });
             if (count % 100 == 0)
             {

@@ -31,7 +31,7 @@ public sealed class QuarantineTests
     }
 
     [Fact]
-    public void Its_own_silo_waits_for_the_verdict_of_the_leader()
+    public void Its_own_silo_waits_for_the_result_of_the_leader()
     {
         var damaged = Damage((Leader % 3) + 1);
         _cluster.Finish(_cluster.AddAsync(damaged, 0));
@@ -52,7 +52,7 @@ public sealed class QuarantineTests
     }
 
     [Fact]
-    public void It_offers_no_snapshot_until_the_mark_is_lifted()
+    public void It_offers_no_snapshot_until_the_damage_flag_is_lifted()
     {
         var damaged = Damage((Leader % 3) + 1);
         _cluster.Compact(damaged);
@@ -62,17 +62,17 @@ public sealed class QuarantineTests
     }
 
     [Fact]
-    public void A_replica_that_gets_a_snapshot_past_the_mark_or_replays_the_mark_has_no_digest()
+    public void A_replica_that_gets_a_snapshot_past_the_checksum_entry_or_replays_the_checksum_entry_has_no_digest()
     {
-        var (leader, behind, mark) = (Leader, (Leader % 3) + 1, StateMarks.NewExpectedMark());
+        var (leader, behind, mark) = (Leader, (Leader % 3) + 1, ChecksumEntries.NewExpectedId());
         var looks = new List<(int Silo, long Index)>();
         foreach (var silo in (int[])[1, 2, 3])
         {
-            ReplicaOn(silo).ExpectMark(mark, (_, index) => looks.Add((silo, index)));
+            ReplicaOn(silo).ExpectChecksumEntry(mark, (_, index) => looks.Add((silo, index)));
         }
 
         _cluster.Cut(behind);
-        Assert.True(_cluster.Finish(ReplicaOn(leader).MarkAsync(mark)).IsAccepted);
+        Assert.True(_cluster.Finish(ReplicaOn(leader).ProposeChecksumAsync(mark)).IsAccepted);
         for (var i = 0; i < 10; i++)
         {
             _cluster.Finish(_cluster.AddAsync(leader, 1));

@@ -240,7 +240,7 @@ public sealed class SkippingTests
     }
 
     // Two are added, then comes the command that makes all three replicas throw.
-    private static (MiniCluster Cluster, CommandPlace Place, byte[] Entry) Poisoned()
+    private static (MiniCluster Cluster, CommandLogPosition Place, byte[] Entry) Poisoned()
     {
         var cluster = new MiniCluster();
         cluster.Finish(cluster.AddAsync(1, 2));
@@ -261,11 +261,15 @@ public sealed class SkippingTests
         cluster.Passes = (_, _, _) => true;
 
         // The last one may not have heard that it is committed.
-        var places = cluster.Silos.Skip(1).Select(silo => silo.Replica!.StoppedAt).OfType<CommandPlace>().Distinct();
+        var places = cluster
+            .Silos.Skip(1)
+            .Select(silo => silo.Replica!.StoppedAt)
+            .OfType<CommandLogPosition>()
+            .Distinct();
         return (cluster, Assert.Single(places), entry);
     }
 
-    private static SkippedCommand Decided(CommandPlace place) =>
+    private static SkippedCommand Decided(CommandLogPosition place) =>
         new(new RaftGroupId("sum", 0), place.Entry, place.Offset) { RequestIndex = 1, IsDecided = true };
 
     private static void Restart(MiniCluster cluster)

@@ -9,7 +9,7 @@ public sealed class ChecksumTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Every_replica_looks_at_its_state_at_the_mark_whatever_follows_in_the_same_batch(bool isStored)
+    public void Every_replica_looks_at_its_state_at_the_checksum_entry_whatever_follows_in_the_same_batch(bool isStored)
     {
         var cluster = new MiniCluster(isStored);
         cluster.Finish(cluster.AddAsync(1, 5));
@@ -81,7 +81,7 @@ public sealed class ChecksumTests
 
     private static void Mark(MiniCluster cluster, int leader, Guid mark)
     {
-        var marking = cluster.Silos[leader].Replica!.MarkAsync(mark);
+        var marking = cluster.Silos[leader].Replica!.ProposeChecksumAsync(mark);
         cluster.Settle();
         Assert.True(marking.IsCompletedSuccessfully && marking.Result.IsAccepted);
     }

@@ -10,7 +10,7 @@ public sealed class RememberedRowsTests
     private const byte Steady = 1;
     private const byte Busy = 2;
 
-    private readonly LateStateStore _store = new(new MemoryStateStore()) { Heads = new HeadTable(capacity: 64) };
+    private readonly LateStateStore _store = new(new MemoryStateStore()) { Heads = new RowPrefixCache(capacity: 64) };
     private readonly StoredReplicaState _state;
     private long _index;
 
@@ -68,7 +68,7 @@ public sealed class RememberedRowsTests
     [InlineData(2)]
     public void A_full_table_has_the_latest_head_of_a_key_or_none(int seed)
     {
-        var (random, table, found) = (new Random(seed), new HeadTable(capacity: 16), 0);
+        var (random, table, found) = (new Random(seed), new RowPrefixCache(capacity: 16), 0);
         long[] owners = [table.NewOwner(), table.NewOwner()];
         var latest = new Dictionary<(long, string), byte[]>();
         for (var step = 0; step < 5000; step++)
@@ -83,7 +83,7 @@ public sealed class RememberedRowsTests
 
             var next = random.GetItems<byte>(
                 [0, 1, 2],
-                random.GetItems([0, 1, 2, 3, HeadTable.MaxHeadBytes + 1], 1)[0]
+                random.GetItems([0, 1, 2, 3, RowPrefixCache.MaxHeadBytes + 1], 1)[0]
             );
             table.Set(owner, key, latest[(owner, Convert.ToHexString(key))] = next, next.Length + 7);
         }
@@ -130,6 +130,6 @@ public sealed class RememberedRowsTests
 
         public bool IsSteady(ReadOnlySpan<byte> key) => key is [Steady];
 
-        public QueryReach ReachOf(ReadOnlyMemory<byte> query) => QueryReach.Row;
+        public QueryScope ReachOf(ReadOnlyMemory<byte> query) => QueryScope.Row;
     }
 }

@@ -87,7 +87,7 @@ internal sealed class BackupChain
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        using var seen = Links.Count == 1 ? null : new SeenKeys(scratch);
+        using var seen = Links.Count == 1 ? null : new SeenRecordKeys(scratch);
         foreach (
             var (link, own) in PartsOf(part).Where(static one => one.Link.Increment is null || one.Part.Records > 0)
         )
@@ -100,7 +100,7 @@ internal sealed class BackupChain
                     // A payload is a slice of its block, most of which later links may have replaced.
                     yield return seen is null
                         ? record
-                        : new(record.GrainId, record.StateName, record.Mark, record.Payload.ToArray());
+                        : new(record.GrainId, record.StateName, record.SerializerId, record.Payload.ToArray());
                 }
             }
         }

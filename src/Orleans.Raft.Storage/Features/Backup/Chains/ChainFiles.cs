@@ -54,7 +54,7 @@ internal sealed class ChainFiles
     /// gone.</param>
     /// <param name="known">Its manifest, if that has been read before.</param>
     /// <param name="cancellationToken">Ends the reading.</param>
-    public async Task<LinkState> ExamineAsync(
+    public async Task<ChainLinkState> ExamineAsync(
         string name,
         IReadOnlyList<RaftBackupPart> parts,
         RaftBackup? known,
@@ -74,7 +74,7 @@ internal sealed class ChainFiles
         }
     }
 
-    private async Task<LinkState> LookAsync(
+    private async Task<ChainLinkState> LookAsync(
         string name,
         IReadOnlyList<RaftBackupPart> parts,
         RaftBackup? known,
@@ -174,7 +174,7 @@ internal sealed class ChainFiles
 /// </summary>
 /// <param name="Manifest">Its manifest, if that is there and readable.</param>
 /// <param name="Problem">Why it cannot be restored, although it was completed.</param>
-internal sealed record LinkState(RaftBackup? Manifest, string? Problem)
+internal sealed record ChainLinkState(RaftBackup? Manifest, string? Problem)
 {
     /// <summary>What an incomplete link was to become.</summary>
     public RaftBackup? Plan { get; init; }

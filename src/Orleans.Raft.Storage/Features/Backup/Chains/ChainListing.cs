@@ -25,9 +25,10 @@ internal sealed class ChainListing
     /// The names that may be those of full backups, including the ones that only increments are left of.
     /// </summary>
     public IEnumerable<string> Bases =>
-        _names.Where(static name => ClusterRecord.Parse(name) is null).Select(IncrementName.BaseOf).Distinct();
+        _names.Where(static name => ClusterLineageFile.Parse(name) is null).Select(IncrementName.BaseOf).Distinct();
 
-    public IEnumerable<ClusterRecord> Records => _names.Select(ClusterRecord.Parse).OfType<ClusterRecord>();
+    public IEnumerable<ClusterLineageFile> Records =>
+        _names.Select(ClusterLineageFile.Parse).OfType<ClusterLineageFile>();
 
     public static async Task<ChainListing> ReadAsync(IRaftBackupSink sink, CancellationToken cancellationToken) =>
         new(sink, [.. (await sink.ListAsync(cancellationToken)).Where(BackupNames.IsValid)]);
@@ -61,7 +62,7 @@ internal sealed class ChainListing
             {
                 // Only the name tells how far the chain reaches.
                 var newest = Increments[name].First();
-                var problem = MarkTexts.Unread(name, exception.Message);
+                var problem = RestorePointTexts.Unread(name, exception.Message);
                 var chain = new RaftBackupChain
                 {
                     Increments = newest.Number,

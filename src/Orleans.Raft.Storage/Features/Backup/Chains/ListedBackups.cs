@@ -9,11 +9,11 @@ internal static class ListedBackups
     /// <summary>
     /// A backup's manifest with the increments that can be restored, and with what checks have found.
     /// </summary>
-    public static JsonNode Describe(RaftBackup backup, BackupNotes notes, JsonSerializerOptions options)
+    public static JsonNode Describe(RaftBackup backup, BackupMetadata metadata, JsonSerializerOptions options)
     {
-        var node = JsonSerializer.SerializeToNode(MarkSpan.Restorable(backup, notes), options)!;
-        var kept = notes.Check?.Find(backup.Name);
-        var fault = notes.FaultOf(backup.Name);
+        var node = JsonSerializer.SerializeToNode(RestorePointSpan.Restorable(backup, metadata), options)!;
+        var kept = metadata.Check?.Find(backup.Name);
+        var fault = metadata.FaultOf(backup.Name);
         node["isDamaged"] = fault?.Number == 0;
         node["damagedIncrement"] = fault?.Number > 0 ? fault.Name : null;
         node["damage"] = fault?.Problem;
@@ -21,7 +21,7 @@ internal static class ListedBackups
             (kept?.Keys ?? backup.Encryption?.Key)?.Split(',') ?? [],
             options
         );
-        node["verified"] = kept?.Verified ?? (backup.Problem is null ? KeptBackup.Of(backup).Verified : null);
+        node["verified"] = kept?.Verified ?? (backup.Problem is null ? RetainedBackup.Of(backup).Verified : null);
         return node;
     }
 }

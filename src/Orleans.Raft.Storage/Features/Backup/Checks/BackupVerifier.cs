@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// <param name="silo">This silo.</param>
 /// <param name="verify">Verifies a backup as for an operator, and notes the result.</param>
 internal sealed class BackupVerifier(
-    BackupSilo silo,
+    BackupContext silo,
     Func<IRaftBackupSink, string, BackupKeys?, CancellationToken, Task> verify
 )
 {
@@ -39,12 +39,12 @@ internal sealed class BackupVerifier(
 
         foreach (
             var name in silo
-                .Ledger.Known.CheckOrNone.Kept.OrderBy(static one => one.Verified)
+                .MetadataStore.Known.CheckOrNone.Kept.OrderBy(static one => one.Verified)
                 .Select(static one => one.Name)
         )
         {
-            var notes = silo.Ledger.Known;
-            if (notes.Check?.Claim?.Silo != silo.Name || notes.Check.Find(name) is not { } kept || !IsDue(kept))
+            var metadata = silo.MetadataStore.Known;
+            if (metadata.Check?.Lease?.Silo != silo.Name || metadata.Check.Find(name) is not { } kept || !IsDue(kept))
             {
                 continue;
             }
@@ -67,7 +67,7 @@ internal sealed class BackupVerifier(
     }
 
     // A backup that has failed a verification is read again too, since it may have been repaired.
-    private bool IsDue(KeptBackup kept) =>
+    private bool IsDue(RetainedBackup kept) =>
         kept is { Fault: null, Refusal: null, Retired: not Retirement.All }
         && kept.Silo == silo.Name
         && !_failed.ContainsKey(kept.Name)

@@ -25,10 +25,10 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
     /// <param name="failed">The number of a link that has failed a verification, and so is not intact.</param>
     /// <param name="cancellationToken">Ends the inspection.</param>
     /// <exception cref="IOException">The sink does not give a file, which may be intact.</exception>
-    public async Task<KeptBackup?> InspectAsync(
+    public async Task<RetainedBackup?> InspectAsync(
         string name,
         IEnumerable<IncrementName> increments,
-        KeptBackup? known,
+        RetainedBackup? known,
         int? failed,
         CancellationToken cancellationToken
     )
@@ -71,12 +71,12 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
     }
 
     /// <summary>Examines some increments, several at a time.</summary>
-    public static async Task<List<(IncrementName Name, LinkState State)>> ExamineAllAsync(
+    public static async Task<List<(IncrementName Name, ChainLinkState State)>> ExamineAllAsync(
         IEnumerable<IncrementName> increments,
-        Func<IncrementName, Task<LinkState>> examine
+        Func<IncrementName, Task<ChainLinkState>> examine
     )
     {
-        var links = new List<(IncrementName Name, LinkState State)>();
+        var links = new List<(IncrementName Name, ChainLinkState State)>();
         foreach (var some in increments.Chunk(LinksAtOnce))
         {
             links.AddRange(await Task.WhenAll(some.Select(async one => (one, await examine(one)))));
@@ -99,7 +99,7 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
         }
     }
 
-    private async Task<KeptBackup> InspectLinksAsync(
+    private async Task<RetainedBackup> InspectLinksAsync(
         ChainFiles files,
         (string Name, RaftBackup Manifest, string? Problem) first,
         IncrementName[] present,
@@ -142,7 +142,7 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
         }
 
         var needed = KeysWith(links);
-        return KeptBackup.Of(full) with
+        return RetainedBackup.Of(full) with
         {
             Increments = completed,
             Intact = ChainListing.WithChain(full, last).Chain,
@@ -153,7 +153,7 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
         long DigestUpTo(int end) =>
             files.DigestOf(present.Where(one => one.Number <= end).Select(static one => one.Text).Append(name));
 
-        string[] KeysWith(List<(IncrementName Name, LinkState State)> more) =>
+        string[] KeysWith(List<(IncrementName Name, ChainLinkState State)> more) =>
             [.. start.Keys.Union(more.Select(static link => link.State.Manifest?.Encryption?.Key)).OfType<string>()];
     }
 
@@ -161,7 +161,7 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
     private static (RaftBackup Last, BackupFault? Fault) Follow(
         RaftBackup full,
         IntactLinks start,
-        ILookup<int, (IncrementName Name, LinkState State)> links,
+        ILookup<int, (IncrementName Name, ChainLinkState State)> links,
         int completed
     )
     {
@@ -180,7 +180,7 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
             );
             if (next.Length == 0)
             {
-                var missing = MarkTexts.Link(full.Name, number);
+                var missing = RestorePointTexts.Link(full.Name, number);
                 return (
                     reached.MaxBy(static link => link.Time)!,
                     links[number].FirstOrDefault(static link => link.State.Problem is not null)
@@ -202,7 +202,7 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
         return (reached.MaxBy(static link => link.Time)!, null);
     }
 
-    private async Task<LinkState> ExamineAsync(
+    private async Task<ChainLinkState> ExamineAsync(
         ChainFiles files,
         string name,
         IReadOnlyList<RaftBackupPart> parts,

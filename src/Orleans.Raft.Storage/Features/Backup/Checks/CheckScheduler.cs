@@ -5,10 +5,10 @@ namespace Orleans.Raft.Storage.Backup;
 /// <summary>
 /// Looks at the cluster's kept backups every few minutes (docs/internals/safety.md#checking-backups). One silo at a
 /// time lets a <see cref="ChainInspector"/> go through them, compares the result with what was there before, and stores
-/// it in the <see cref="CheckNotes"/>, from which every silo reports it. The same listing shows whether another cluster
+/// it in the <see cref="BackupCheckState"/>, from which every silo reports it. The same listing shows whether another cluster
 /// writes to the place.
 /// </summary>
-internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : ClaimScheduler(silo, peers)
+internal sealed class CheckScheduler(BackupContext silo, BackupPeers peers) : LeasedScheduler(silo, peers)
 {
     private const int IncrementsPerCheck = 5;
 
@@ -21,7 +21,7 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
     private readonly ChainInspector _inspector = new(silo.RequireSink(), silo.Keys);
 
     // The latest claim and since when this silo has known it, and the duration of its own last check.
-    private (BackupClaim? Claim, long Since) _known = (null, silo.Time.GetTimestamp());
+    private (BackupLease? Lease, long Since) _known = (null, silo.Time.GetTimestamp());
     private TimeSpan _took;
 
     protected override TimeSpan Interval => IntervalOf(Silo.Options);
@@ -38,41 +38,41 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
             .Min()!
             .Value;
 
-    protected override BackupClaim? ClaimOf(BackupNotes notes) => notes.Check?.Claim;
+    protected override BackupLease? LeaseOf(BackupMetadata metadata) => metadata.Check?.Lease;
 
-    protected override DateTimeOffset? LastMarkOf(BackupNotes notes) => null;
+    protected override DateTimeOffset? LastRestorePointOf(BackupMetadata metadata) => null;
 
-    protected override BackupNotes WithClaim(BackupNotes notes, BackupClaim own) =>
-        notes.Of(Silo.Cluster, own.Period) with
+    protected override BackupMetadata WithHolderSetting(BackupMetadata metadata, BackupLease own) =>
+        metadata.Of(Silo.Cluster, own.Period) with
         {
-            Check = notes.CheckOrNone with { Claim = own, Since = notes.Check?.Since ?? own.Period },
+            Check = metadata.CheckOrNone with { Lease = own, Since = metadata.Check?.Since ?? own.Period },
         };
 
     // The writer of the last backup goes first, because only it may have that in its directory.
-    protected override bool IsDue(BackupNotes notes, DateTimeOffset now)
+    protected override bool IsDue(BackupMetadata metadata, DateTimeOffset now)
     {
-        var last = ClaimOf(notes);
-        _known = last == _known.Claim ? _known : (last, Silo.Time.GetTimestamp());
+        var last = LeaseOf(metadata);
+        _known = last == _known.Lease ? _known : (last, Silo.Time.GetTimestamp());
         var intervals =
-            (notes.Chain?.Last?.Silo ?? notes.LastGood?.Silo) == Silo.Name ? 1
+            (metadata.Chain?.Last?.Silo ?? metadata.LastGood?.Silo) == Silo.Name ? 1
             : last?.Silo == Silo.Name ? 2
             : 3;
         var waited = Silo.Time.GetElapsedTime(_known.Since);
-        return (notes.LastGood is not null || notes.Check is not null)
+        return (metadata.LastGood is not null || metadata.Check is not null)
             && waited >= intervals * Interval
-            && waited >= Spacing.After(_took);
+            && waited >= WorkPause.After(_took);
     }
 
-    protected override BackupClaim After(BackupClaim? last, DateTimeOffset now) =>
+    protected override BackupLease After(BackupLease? last, DateTimeOffset now) =>
         new(now, Silo.Name, Platform.Current.NewGuid(), Ended: null, last?.Failure) { Failures = last?.Failures ?? 0 };
 
-    protected override async Task TakeAsync(BackupClaim own, CancellationToken stopping)
+    protected override async Task TakeAsync(BackupLease own, CancellationToken stopping)
     {
         using var limit = new CancellationTokenSource(CheckLimit, Silo.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stopping, limit.Token);
         var began = Silo.Time.GetTimestamp();
-        var before = Silo.Ledger.Known;
-        var change = default(Func<BackupNotes, BackupNotes>);
+        var before = Silo.MetadataStore.Known;
+        var change = default(Func<BackupMetadata, BackupMetadata>);
         var failure = default(string);
         try
         {
@@ -86,14 +86,14 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
         }
 
         var ended = own.End(Silo.Time.GetUtcNow(), failure);
-        var (after, _) = await Silo.Ledger.ChangeAsync(
-            notes =>
-                notes.Check?.Claim == own && (change?.Invoke(notes) ?? notes) is var changed
+        var (after, _) = await Silo.MetadataStore.ChangeAsync(
+            metadata =>
+                metadata.Check?.Lease == own && (change?.Invoke(metadata) ?? metadata) is var changed
                     ? changed with
                     {
-                        Check = changed.CheckOrNone with { Claim = ended },
+                        Check = changed.CheckOrNone with { Lease = ended },
                     }
-                    : notes,
+                    : metadata,
             stopping
         );
         foreach (var fault in after.Faults.Except(before.Faults))
@@ -102,8 +102,8 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
         }
     }
 
-    private async Task<(Func<BackupNotes, BackupNotes>, string? Failure)> CheckAsync(
-        BackupNotes before,
+    private async Task<(Func<BackupMetadata, BackupMetadata>, string? Failure)> CheckAsync(
+        BackupMetadata before,
         CancellationToken cancellationToken
     )
     {
@@ -113,9 +113,9 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
 
         // The schedule notes its backups itself. Until it has, one with a manifest may still fail, and be deleted.
         RaftBackup[] own = [.. all.Where(one => one.Cluster == Silo.Cluster && one.Problem is null)];
-        var settled = own.Where(one => !one.IsScheduled || one.Time <= before.Claim?.Ended)
+        var settled = own.Where(one => !one.IsScheduled || one.Time <= before.Lease?.Ended)
             .Select(static one => one.Name);
-        var results = new Dictionary<string, KeptBackup?>();
+        var results = new Dictionary<string, RetainedBackup?>();
         var failure = default(string);
         foreach (
             var name in before
@@ -135,7 +135,7 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
                 failure ??= name == (before.Chain?.Last?.Base ?? before.LastGood?.Name) ? Shorten(exception) : null;
                 if (listed is { Problem: null })
                 {
-                    var known = before.CheckOrNone.Find(name) ?? KeptBackup.Of(listed);
+                    var known = before.CheckOrNone.Find(name) ?? RetainedBackup.Of(listed);
                     results[name] = known with { Refusal = Shorten(exception) };
                 }
             }
@@ -144,9 +144,9 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
         var rivals = await FindRivalsAsync(listing, all, before, cancellationToken);
         var now = Silo.Time.GetUtcNow();
         return (
-            notes =>
-                notes.AfterCheck(
-                    notes.CheckOrNone.After(before.CheckOrNone, results) with
+            metadata =>
+                metadata.AfterCheck(
+                    metadata.CheckOrNone.After(before.CheckOrNone, results) with
                     {
                         Rivals = rivals,
                     },
@@ -157,18 +157,19 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
         );
     }
 
-    private async Task<KeptBackup?> CheckAsync(
+    private async Task<RetainedBackup?> CheckAsync(
         string name,
         RaftBackup? listed,
         ChainListing listing,
-        BackupNotes before,
+        BackupMetadata before,
         CancellationToken cancellationToken
     )
     {
         // The name of a backup by hand may have been used again.
         var known =
-            before.CheckOrNone.Find(name) is { } noted && !(listed is { Problem: null } && listed.Time != noted.Time)
-                ? noted
+            before.CheckOrNone.Find(name) is { } recorded
+            && !(listed is { Problem: null } && listed.Time != recorded.Time)
+                ? recorded
                 : null;
         if (known?.Retired is Retirement.All)
         {
@@ -201,7 +202,7 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
 
     // A backup by hand may be moved away, and a silo with a directory of its own does not see those of the others.
     // Nothing is left to repair or to delete, so the loss is reported for one interval of the schedule.
-    private KeptBackup? WhenGone(KeptBackup? known)
+    private RetainedBackup? WhenGone(RetainedBackup? known)
     {
         if (known is null || (Silo.Sink is RaftBackupDirectory && known.Silo != Silo.Name))
         {
@@ -223,28 +224,28 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
     private async Task<string?> FindRivalsAsync(
         ChainListing listing,
         IReadOnlyList<RaftBackup> all,
-        BackupNotes notes,
+        BackupMetadata metadata,
         CancellationToken cancellationToken
     )
     {
-        var traces = await ClusterRecord.ReadAllAsync(
+        var traces = await ClusterLineageFile.ReadAllAsync(
             Silo.RequireSink(),
             listing.Records,
             DateTimeOffset.MaxValue,
             cancellationToken
         );
-        traces.AddRange(all.Where(static one => one.Cluster != Guid.Empty).Select(BackupTrace.Of));
+        traces.AddRange(all.Where(static one => one.Cluster != Guid.Empty).Select(RestorePointSearchResult.Of));
         var clusters = Lineage.AllOf(traces, DateTimeOffset.MaxValue);
         var now = Silo.Time.GetUtcNow();
         var own = Array.Find(clusters, one => one.Cluster == Silo.Cluster);
         var others = Array.FindAll(clusters, one => one != own && one.LastWrite <= now + Interval);
-        var origin = notes.OriginOf(Silo.Cluster) ?? own?.Origin;
+        var origin = metadata.OriginOf(Silo.Cluster) ?? own?.Origin;
         if (origin != own?.Origin || Array.Exists(others, one => !(one.LastWrite <= own?.LastWrite)))
         {
             await ReplaceRecordAsync(origin, listing, cancellationToken);
         }
 
-        var since = origin?.Since ?? notes.Check?.Since;
+        var since = origin?.Since ?? metadata.Check?.Since;
         string[] rivals =
         [
             .. others
@@ -252,7 +253,7 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
                 .Take(3)
                 .Select(one =>
                     $"The cluster {Lineage.Show(one.Cluster)} of the service '{one.ServiceId}' writes to {Silo.Sink} too, "
-                    + $"last at {MarkTime.Show(one.LastWrite)}."
+                    + $"last at {RestorePointTime.Show(one.LastWrite)}."
                 ),
         ];
         return rivals.Length == 0
@@ -268,7 +269,7 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
     {
         try
         {
-            await ClusterRecord.WriteAsync(Silo, origin, cancellationToken);
+            await ClusterLineageFile.WriteAsync(Silo, origin, cancellationToken);
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {
@@ -281,7 +282,7 @@ internal sealed class CheckScheduler(BackupSilo silo, BackupPeers peers) : Claim
         {
             try
             {
-                await Silo.RequireSink().DeleteAsync(former.Name, ClusterRecord.File, cancellationToken);
+                await Silo.RequireSink().DeleteAsync(former.Name, ClusterLineageFile.File, cancellationToken);
             }
             catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
             {

@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// Makes the <see cref="BackupTrace"/> of one chain. It lists the chain's files, and usually reads only the manifests
+/// Makes the <see cref="RestorePointSearchResult"/> of one chain. It lists the chain's files, and usually reads only the manifests
 /// near the time.
 /// <para>
 /// An increment counts as completed if it has a manifest, if it has parts but is not marked as incomplete, or if one
@@ -24,7 +24,7 @@ internal sealed class ChainSearch(
     /// <param name="time">The time that is asked for.</param>
     /// <param name="readsAll">Whether it reads all manifests up to the time, to find a file that is cut off.</param>
     /// <param name="cancellationToken">Ends the search.</param>
-    public static async Task<BackupTrace?> RunAsync(
+    public static async Task<RestorePointSearchResult?> RunAsync(
         IRaftBackupSink sink,
         string name,
         IEnumerable<IncrementName> increments,
@@ -49,7 +49,7 @@ internal sealed class ChainSearch(
             ).RunAsync(cancellationToken);
     }
 
-    private async Task<BackupTrace?> RunAsync(CancellationToken cancellationToken)
+    private async Task<RestorePointSearchResult?> RunAsync(CancellationToken cancellationToken)
     {
         var full = files.MayHave(name)
             ? await files.ExamineAsync(name, [], known: null, cancellationToken)
@@ -65,11 +65,15 @@ internal sealed class ChainSearch(
         return full.Manifest?.Increment is not null ? null : await DescribeBrokenAsync(full, cancellationToken);
     }
 
-    private async Task<BackupTrace> FollowAsync(BackupTrace trace, RaftBackup full, CancellationToken cancellationToken)
+    private async Task<RestorePointSearchResult> FollowAsync(
+        RestorePointSearchResult trace,
+        RaftBackup full,
+        CancellationToken cancellationToken
+    )
     {
         var gap = FindGap(full);
-        var mark = full;
-        var lost = default(LostMark);
+        var restorePoint = full;
+        var lost = default(LostRestorePoint);
         gap = readsAll ? Math.Min(gap, await FindDamageAsync(full, cancellationToken)) : gap;
         IncrementName? found = null;
         foreach (var increment in increments.Where(one => one.Begun <= time))
@@ -93,7 +97,7 @@ internal sealed class ChainSearch(
 
             if (link.Problem is null && increment.Number < gap)
             {
-                mark = found is null || link.Manifest!.Time > mark.Time ? link.Manifest! : mark;
+                restorePoint = found is null || link.Manifest!.Time > restorePoint.Time ? link.Manifest! : restorePoint;
                 found = increment;
                 continue;
             }
@@ -101,21 +105,27 @@ internal sealed class ChainSearch(
             lost ??= new(
                 link.Manifest?.Time ?? increment.Begun,
                 link.Problem
-                    ?? $"The increment '{increment.Text}' builds on {MarkTexts.Link(name, gap)}, which is missing or damaged."
+                    ?? $"The increment '{increment.Text}' builds on {RestorePointTexts.Link(name, gap)}, which is missing or damaged."
             );
         }
 
         // Without a name, nothing tells how long after its predecessor it was taken.
-        if (gap == (mark.Increment?.Number ?? 0) + 1 && !increments.Any(one => one.Number == gap && one.Begun > time))
+        if (
+            gap == (restorePoint.Increment?.Number ?? 0) + 1
+            && !increments.Any(one => one.Number == gap && one.Begun > time)
+        )
         {
-            lost ??= new(mark.Time, $"The next mark, {MarkTexts.Link(name, gap)}, is missing or incomplete.");
+            lost ??= new(
+                restorePoint.Time,
+                $"The next mark, {RestorePointTexts.Link(name, gap)}, is missing or incomplete."
+            );
         }
 
         // The time in a name is cut to seconds.
         return trace with
         {
-            Mark = mark,
-            Lost = lost?.Time <= mark.Time ? lost with { Time = mark.Time.AddTicks(1) } : lost,
+            RestorePoint = restorePoint,
+            Lost = lost?.Time <= restorePoint.Time ? lost with { Time = restorePoint.Time.AddTicks(1) } : lost,
         };
     }
 
@@ -150,7 +160,10 @@ internal sealed class ChainSearch(
 
     // No mark of the chain can be restored. The newest increment up to the time tells how much that loses, and whose it
     // is.
-    private async Task<BackupTrace?> DescribeBrokenAsync(LinkState full, CancellationToken cancellationToken)
+    private async Task<RestorePointSearchResult?> DescribeBrokenAsync(
+        ChainLinkState full,
+        CancellationToken cancellationToken
+    )
     {
         var known = full.Manifest ?? full.Plan;
         var newest = default(DateTimeOffset?);
@@ -169,7 +182,7 @@ internal sealed class ChainSearch(
             ?? (full.WasCompleted ? full.Manifest?.Time ?? IncrementName.TimeOf(name) ?? LatestPossible() : null);
         var lost =
             moment <= time
-                ? new LostMark(
+                ? new LostRestorePoint(
                     moment.Value,
                     full.Problem ?? $"The backup '{name}' is missing, so its increments can't be restored."
                 )
@@ -183,8 +196,8 @@ internal sealed class ChainSearch(
     private DateTimeOffset LatestPossible() =>
         files.Find(name, BackupManifest.Complete)?.Written is { } written && written < time ? written : time;
 
-    private BackupTrace TraceOf(RaftBackup link) =>
-        BackupTrace.Of(link) with
+    private RestorePointSearchResult TraceOf(RaftBackup link) =>
+        RestorePointSearchResult.Of(link) with
         {
             LastWrite = increments.Select(static one => one.Begun).Append(link.Time).Max(),
         };

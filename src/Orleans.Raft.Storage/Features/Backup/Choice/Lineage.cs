@@ -1,12 +1,12 @@
 namespace Orleans.Raft.Storage.Backup;
 
-/// <summary>One cluster, as all its <see cref="BackupTrace"/>s together show it at a time.</summary>
+/// <summary>One cluster, as all its <see cref="RestorePointSearchResult"/>s together show it at a time.</summary>
 internal sealed class Lineage
 {
     // As many characters of an identity as listings show.
     private const int ShortLength = 8;
 
-    private Lineage(Guid cluster, BackupTrace[] traces, DateTimeOffset time)
+    private Lineage(Guid cluster, RestorePointSearchResult[] traces, DateTimeOffset time)
     {
         Cluster = cluster;
         ServiceId = traces.Select(static one => one.ServiceId).OfType<string>().FirstOrDefault();
@@ -17,19 +17,19 @@ internal sealed class Lineage
 
         // What the cluster had before a restore is not its data any more.
         var restored = Begun is { Mark: not null } ? Begun.Since : DateTimeOffset.MinValue;
-        RaftBackup[] marks =
+        RaftBackup[] restorePoints =
         [
             .. traces
-                .Select(static one => one.Mark)
+                .Select(static one => one.RestorePoint)
                 .OfType<RaftBackup>()
-                .Where(mark => mark.Time >= restored || mark.Origin == Begun),
+                .Where(restorePoint => restorePoint.Time >= restored || restorePoint.Origin == Begun),
         ];
-        Mark = marks.MaxBy(static mark => mark.Time);
+        RestorePoint = restorePoints.MaxBy(static restorePoint => restorePoint.Time);
         Lost = traces.Select(static one => one.Lost).MaxBy(static lost => lost?.Time);
         IsEmpty =
             Begun is null
-            && !(Lost?.Time > (Mark?.Time ?? DateTimeOffset.MinValue))
-            && !Array.Exists(marks, HasRecords);
+            && !(Lost?.Time > (RestorePoint?.Time ?? DateTimeOffset.MinValue))
+            && !Array.Exists(restorePoints, HasRecords);
     }
 
     public Guid Cluster { get; }
@@ -48,18 +48,18 @@ internal sealed class Lineage
     public RaftBackupOrigin? Begun { get; }
 
     /// <summary>Its newest mark that can be restored.</summary>
-    public RaftBackup? Mark { get; }
+    public RaftBackup? RestorePoint { get; }
 
     /// <summary>Its newest mark that cannot.</summary>
-    public LostMark? Lost { get; }
+    public LostRestorePoint? Lost { get; }
 
     /// <summary>Whether it never had data, as far as the place shows.</summary>
     public bool IsEmpty { get; }
 
     /// <summary>Whether the place shows it at or before the time.</summary>
-    public bool Exists => Mark is not null || Lost is not null || Begun is not null;
+    public bool Exists => RestorePoint is not null || Lost is not null || Begun is not null;
 
-    public static Lineage[] AllOf(IEnumerable<BackupTrace> traces, DateTimeOffset time) =>
+    public static Lineage[] AllOf(IEnumerable<RestorePointSearchResult> traces, DateTimeOffset time) =>
         [
             .. traces
                 .Where(static one => one.Cluster is not null)
@@ -81,6 +81,6 @@ internal sealed class Lineage
     public bool IsReplacedBy(Lineage other) =>
         other != this && other.Begun is { } origin && origin.Cluster == Cluster && LastWrite <= origin.Since;
 
-    private static bool HasRecords(RaftBackup mark) =>
-        mark.Increment?.RecordsBefore > 0 || mark.Parts.Any(static part => part.Records > 0);
+    private static bool HasRecords(RaftBackup restorePoint) =>
+        restorePoint.Increment?.RecordsBefore > 0 || restorePoint.Parts.Any(static part => part.Records > 0);
 }

@@ -49,10 +49,10 @@ public static class RaftBackupSinkExtensions
     {
         ArgumentNullException.ThrowIfNull(sink);
         ArgumentNullException.ThrowIfNull(query);
-        var choice = await MarkChoice.FindAsync(query, own: null, time =>
-            BackupTrace.ReadAllAsync(sink, time, query.AcceptOlder, cancellationToken)
+        var choice = await RestorePointChoice.FindAsync(query, own: null, time =>
+            RestorePointSearchResult.ReadAllAsync(sink, time, query.AcceptOlder, cancellationToken)
         );
-        return choice.Mark;
+        return choice.RestorePoint;
     }
 
     /// <summary>
@@ -183,7 +183,7 @@ public static class RaftBackupSinkExtensions
         CancellationToken cancellationToken
     )
     {
-        // The manifest twice, because the writer may store it meanwhile (docs/internals/safety.md#backup-claim).
+        // The manifest twice, because the writer may store it meanwhile (docs/internals/safety.md#backup-lease).
         string[] files =
         [
             BackupManifest.Complete,

@@ -11,8 +11,8 @@ namespace Orleans.Raft.Storage.Backup;
 /// </summary>
 /// <param name="silo">This silo.</param>
 /// <param name="previous">The increment's predecessor; null for a full backup.</param>
-/// <param name="claim">The claim in which the backup is taken.</param>
-internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupClaim claim)
+/// <param name="lease">The claim in which the backup is taken.</param>
+internal sealed class ChainStep(BackupContext silo, ChainLink? previous, BackupLease lease)
 {
     // A full backup is worth more than its increments, so it then goes on without beginning a chain.
     private const int MaxFailures = 3;
@@ -61,7 +61,7 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupClai
 
     /// <summary>Looks at the views of a mark. Returns why the attempt must be repeated, or null.</summary>
     /// <exception cref="ChainEndedException">No increment can follow the predecessor any more.</exception>
-    public async Task<string?> CheckAsync(MarkedGroup[] groups, CancellationToken cancellationToken)
+    public async Task<string?> CheckAsync(BarrierView[] groups, CancellationToken cancellationToken)
     {
         if (_history is null)
         {
@@ -71,7 +71,7 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupClai
         var rounds = new ChangeRounds[groups.Length];
         await ForAllAsync(groups.Length, cancellationToken, async (index, stopping) =>
         {
-            var query = ChangeCodec.Encode(new ChangeQuery { View = groups[index].Mark.ToBytes() });
+            var query = ChangeCodec.Encode(new ChangeQuery { View = groups[index].BarrierId.ToBytes() });
             rounds[index] = ChangeCodec.ReadAnswer(await groups[index].ReadAsync(query, stopping)).Rounds;
         });
         var least = rounds.Min(static one => one.Round);
@@ -85,7 +85,7 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupClai
         if (previous is not null)
         {
             // Read after the mark, so that it shows every recovery that the views reflect.
-            await silo.Ledger.ReadAsync(cancellationToken);
+            await silo.MetadataStore.ReadAsync(cancellationToken);
             _history = HistoryNow();
             if (_history.WhyNotAfter(previous.History) is { } reason)
             {
@@ -122,15 +122,15 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupClai
     private async Task<string?> RaiseAsync(RaftGroupId[] groups, CancellationToken cancellationToken)
     {
         var stallLimit = IncrementSchedule.StallLimitOf(silo.Options);
-        var (notes, _) = await silo.Ledger.ChangeAsync(
-            now => previous is null && now.Claim == claim ? now with { Chain = now.ChainOrNone.Pin(stallLimit) } : now,
+        var (metadata, _) = await silo.MetadataStore.ChangeAsync(
+            now => previous is null && now.Lease == lease ? now with { Chain = now.ChainOrNone.Pin(stallLimit) } : now,
             cancellationToken
         );
 
         // Read before the mark, so that a recovery after the mark changes it.
-        var chain = notes.ChainOrNone;
+        var chain = metadata.ChainOrNone;
         var history = HistoryNow();
-        if (!chain.IsNoting)
+        if (!chain.IsRecording)
         {
             return previous is null
                 ? "another silo has taken over the claim"
@@ -157,7 +157,7 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupClai
         // A recovery of the catalog may have taken it back to earlier rounds than the groups have.
         if (previous is null && kept.Max() is var ahead && ahead > chain.Round)
         {
-            await silo.Ledger.ChangeAsync(
+            await silo.MetadataStore.ChangeAsync(
                 now => now.ChainOrNone.Round < ahead ? now with { Chain = now.ChainOrNone.End(ahead) } : now,
                 cancellationToken
             );

@@ -27,7 +27,7 @@ internal static class IncrementSchedule
         now.AddTicks(-((now - DateTimeOffset.UnixEpoch).Ticks % interval.Ticks));
 
     /// <summary>Whether a silo should claim an increment, provided that no silo is taking one.</summary>
-    public static bool IsDue(ChainNotes chain, string silo, DateTimeOffset now, TimeSpan interval)
+    public static bool IsDue(ChainState chain, string silo, DateTimeOffset now, TimeSpan interval)
     {
         if (chain.Last is not { } link)
         {
@@ -38,7 +38,7 @@ internal static class IncrementSchedule
         // the others go first, since the cause may be its own.
         var pause = Shorter(interval / 2, MaxPause);
         var period = PeriodOf(now, interval);
-        return chain.Claim switch
+        return chain.Lease switch
         {
             { Ended: { } ended } when ended > now + interval + pause => true,
             { Ended: { } ended, Failure: not null } last => now - ended
@@ -57,8 +57,8 @@ internal static class IncrementSchedule
     /// Whether a full backup is due before its time, because increments have nothing to build on. Each further one in a
     /// period waits twice as long, so a cause that persists can't fill the sink.
     /// </summary>
-    public static bool NeedsBase(BackupNotes notes, string silo, DateTimeOffset now, TimeSpan interval) =>
-        notes is { Chain: null or { Last: null }, Claim: { Ended: { } ended, Failure: null } last }
+    public static bool NeedsBase(BackupMetadata metadata, string silo, DateTimeOffset now, TimeSpan interval) =>
+        metadata is { Chain: null or { Last: null }, Lease: { Ended: { } ended, Failure: null } last }
         && (now - ended).Duration()
             >= new Backoff(Shorter(interval, MaxPause) * (last.Silo == silo ? 1 : 1.5), TimeSpan.MaxValue).After(
                 last.Extras
@@ -69,15 +69,15 @@ internal static class IncrementSchedule
     /// one of its marks (docs/internals/safety.md#backup-retention). A note of damage does not end the promise, since a
     /// volume that was away for a moment causes one too.
     /// </summary>
-    public static bool IsPromised(RaftBackup full, BackupNotes notes, DateTimeOffset now, TimeSpan? keep) =>
-        full.Name == notes.Chain?.Last?.Base
+    public static bool IsPromised(RaftBackup full, BackupMetadata metadata, DateTimeOffset now, TimeSpan? keep) =>
+        full.Name == metadata.Chain?.Last?.Base
         || (full is { Problem: null, IsScheduled: true } && now - (full.Chain?.Until ?? full.Time) <= keep)
         || (ChainListing.IsLost(full) && now - full.Time <= keep);
 
     /// <summary>Why increments are overdue, as sentences; null if they are not.</summary>
-    public static string? WhyOverdue(ChainNotes chain, DateTimeOffset now, TimeSpan uptime, TimeSpan interval)
+    public static string? WhyOverdue(ChainState chain, DateTimeOffset now, TimeSpan uptime, TimeSpan interval)
     {
-        var failure = chain.Claim?.Failure is { } reason ? $" The last one failed: {reason}" : "";
+        var failure = chain.Lease?.Failure is { } reason ? $" The last one failed: {reason}" : "";
         if (chain.Reached is not { } reached)
         {
             // The first full backup may take hours.

@@ -1,36 +1,40 @@
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>Takes the increments. It has a claim of its own, so that they continue while a full backup is being written.</summary>
-internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, TimeSpan interval, ChainTally tally)
-    : ClaimScheduler(silo, peers)
+internal sealed class IncrementScheduler(
+    BackupContext silo,
+    BackupPeers peers,
+    TimeSpan interval,
+    ChainRecordCounter tally
+) : LeasedScheduler(silo, peers)
 {
     // Whether the claim before this silo's may have left files.
     private bool _followsFailure;
 
     protected override TimeSpan Interval => interval;
 
-    protected override BackupClaim? ClaimOf(BackupNotes notes) => notes.Chain?.Claim;
+    protected override BackupLease? LeaseOf(BackupMetadata metadata) => metadata.Chain?.Lease;
 
-    protected override DateTimeOffset? LastMarkOf(BackupNotes notes) => notes.Chain?.Last?.Time;
+    protected override DateTimeOffset? LastRestorePointOf(BackupMetadata metadata) => metadata.Chain?.Last?.Time;
 
-    protected override BackupNotes WithClaim(BackupNotes notes, BackupClaim own) =>
-        notes with
+    protected override BackupMetadata WithHolderSetting(BackupMetadata metadata, BackupLease own) =>
+        metadata with
         {
-            Chain = notes.ChainOrNone with { Claim = own },
+            Chain = metadata.ChainOrNone with { Lease = own },
         };
 
-    protected override bool IsDue(BackupNotes notes, DateTimeOffset now)
+    protected override bool IsDue(BackupMetadata metadata, DateTimeOffset now)
     {
         // The silo that wrote the last increment goes first, so this one may not count again for long.
-        if (notes.Chain?.Last is { Number: > 0 } last && last.Silo != Silo.Name)
+        if (metadata.Chain?.Last is { Number: > 0 } last && last.Silo != Silo.Name)
         {
             tally.Release();
         }
 
-        return IncrementSchedule.IsDue(notes.ChainOrNone, Silo.Name, now, interval);
+        return IncrementSchedule.IsDue(metadata.ChainOrNone, Silo.Name, now, interval);
     }
 
-    protected override BackupClaim After(BackupClaim? last, DateTimeOffset now)
+    protected override BackupLease After(BackupLease? last, DateTimeOffset now)
     {
         _followsFailure = last is { Ended: null } or { Failure: not null };
         return new(
@@ -42,26 +46,26 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
         );
     }
 
-    protected override async Task TakeAsync(BackupClaim own, CancellationToken stopping)
+    protected override async Task TakeAsync(BackupLease own, CancellationToken stopping)
     {
-        var previous = Silo.Ledger.Known.Chain?.Last;
+        var previous = Silo.MetadataStore.Known.Chain?.Last;
         var (change, failure) = previous is null ? (null, own.Failure) : await TryAsync(previous, own, stopping);
         var ended = own with { Ended = Silo.Time.GetUtcNow(), Failure = failure };
-        await Silo.Ledger.ChangeAsync(
-            notes =>
-                notes.Chain is { } chain && chain.Claim == own
-                    ? notes with
+        await Silo.MetadataStore.ChangeAsync(
+            metadata =>
+                metadata.Chain is { } chain && chain.Lease == own
+                    ? metadata with
                     {
-                        Chain = (change?.Invoke(chain) ?? chain) with { Claim = ended },
+                        Chain = (change?.Invoke(chain) ?? chain) with { Lease = ended },
                     }
-                    : notes,
+                    : metadata,
             stopping
         );
     }
 
-    private async Task<(Func<ChainNotes, ChainNotes>? Change, string? Failure)> TryAsync(
+    private async Task<(Func<ChainState, ChainState>? Change, string? Failure)> TryAsync(
         ChainLink previous,
-        BackupClaim own,
+        BackupLease own,
         CancellationToken stopping
     )
     {
@@ -98,7 +102,7 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
     private async Task<ChainLink> WriteAsync(
         string name,
         ChainLink previous,
-        BackupClaim own,
+        BackupLease own,
         CancellationToken cancellationToken
     )
     {
@@ -159,7 +163,7 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
     private async Task DeleteRemainsAsync(
         IRaftBackupSink sink,
         RaftBackup full,
-        BackupClaim own,
+        BackupLease own,
         CancellationToken cancellationToken
     )
     {
@@ -167,8 +171,8 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
 
         // If this silo has lost its claim, the listing may have the increment that its successor is writing.
         if (
-            (await Silo.Ledger.ReadAsync(cancellationToken)).Chain is not { Last: { } last } chain
-            || chain.Claim != own
+            (await Silo.MetadataStore.ReadAsync(cancellationToken)).Chain is not { Last: { } last } chain
+            || chain.Lease != own
         )
         {
             return;

@@ -117,11 +117,11 @@ internal sealed class BackupReader(Stream source, bool isIncrement = false)
         while (!reader.IsAtEnd)
         {
             var key = reader.Bytes();
-            var (mark, payload) = areDeleted ? default : ((uint)reader.Int32(), reader.Bytes());
+            var (serializerId, payload) = areDeleted ? default : ((uint)reader.Int32(), reader.Bytes());
             yield return !reader.IsBroken && RecordKey.TryParse(key.Span, out var grain, out var state)
                 ? areDeleted
                     ? RaftStateRecord.Deletion(grain, state)
-                    : new RaftStateRecord(grain, state, new SerializerMark(mark), payload)
+                    : new RaftStateRecord(grain, state, new SerializerId(serializerId), payload)
                 : throw Wrong(
                     "the block before has states that this release can't read; restore with the one that wrote it"
                 );

@@ -224,7 +224,7 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         writer.Bytes(key);
         if (!record.IsDeleted)
         {
-            writer.Int32((int)record.Mark.Value);
+            writer.Int32((int)record.SerializerId.Value);
             writer.Bytes(record.Payload.Span);
         }
 

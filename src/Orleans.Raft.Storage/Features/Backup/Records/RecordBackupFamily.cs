@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>A page of a group's view: its records, the view's log index, and whether more follow.</summary>
-internal sealed record MarkedPage(IReadOnlyList<RaftStateRecord> Records, long Index, bool IsLast);
+internal sealed record BarrierViewPage(IReadOnlyList<RaftStateRecord> Records, long Index, bool IsLast);
 
 /// <summary>
 /// A family whose part of a cluster's backup is a file of <see cref="BackupFormat"/>, which the family's catalog can also
@@ -38,7 +38,7 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     /// <inheritdoc/>
     public async Task<(long Records, int Largest)> WriteAsync(
         Stream destination,
-        IReadOnlyList<MarkedGroup> groups,
+        IReadOnlyList<BarrierView> groups,
         Action<int, double> onProgress,
         CancellationToken cancellationToken
     )
@@ -56,7 +56,7 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         )
         {
             var done = before.Progress;
-            var pages = new AlternatingPages(groups, PagesOf);
+            var pages = new RoundRobinPageReader(groups, PagesOf);
             await foreach (var page in pages.ReadAsync(stopping))
             {
                 largest = page.Records.Aggregate(largest, (most, one) => Math.Max(most, SizeOf(one)));
@@ -140,11 +140,14 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     protected virtual int SizeOf(RaftStateRecord record) => record.Payload.Length;
 
     /// <summary>The pages of a group's view, at least one.</summary>
-    protected abstract IAsyncEnumerable<MarkedPage> ReadAsync(MarkedGroup group, CancellationToken cancellationToken);
+    protected abstract IAsyncEnumerable<BarrierViewPage> ReadAsync(
+        BarrierView group,
+        CancellationToken cancellationToken
+    );
 
     /// <summary>The records of a group's view that have changed from a round on, each once, in at least one page.</summary>
-    protected abstract IAsyncEnumerable<MarkedPage> ReadChangesAsync(
-        MarkedGroup group,
+    protected abstract IAsyncEnumerable<BarrierViewPage> ReadChangesAsync(
+        BarrierView group,
         uint since,
         CancellationToken cancellationToken
     );
@@ -214,8 +217,8 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         }
     }
 
-    private IAsyncEnumerable<MarkedPage> PagesOf(MarkedGroup group, CancellationToken cancellationToken) =>
-        group.IsElsewhere ? AsyncEnumerable.Repeat(new MarkedPage([], 0, IsLast: true), 1)
+    private IAsyncEnumerable<BarrierViewPage> PagesOf(BarrierView group, CancellationToken cancellationToken) =>
+        group.IsElsewhere ? AsyncEnumerable.Repeat(new BarrierViewPage([], 0, IsLast: true), 1)
         : group.Since is { } since ? ReadChangesAsync(group, since, cancellationToken)
         : ReadAsync(group, cancellationToken);
 }

@@ -23,7 +23,7 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
 
     /// <summary>
     /// Whether this is an expiry that counts from the last write. Its selectors yield nothing: the writer supplies
-    /// <see cref="Term.OfInstant"/>.
+    /// <see cref="IndexKey.OfInstant"/>.
     /// </summary>
     public bool CountsFromLastWrite => declaration.CountsFromLastWrite;
 
@@ -32,7 +32,7 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
     /// <summary>The distinct terms of a state, in ascending order. A null state has none.</summary>
     /// <exception cref="RaftException">A selector threw, or a limit of one index is exceeded. The caller checks
     /// <see cref="IndexLimits.MaxEntries"/> for all indexes together.</exception>
-    public byte[][] TermsOf(GrainId grainId, object? state)
+    public byte[][] IndexKeysOf(GrainId grainId, object? state)
     {
         if (grainId.Key.AsSpan().Length is > IndexLimits.MaxGrainKeyBytes and var length)
         {
@@ -45,7 +45,7 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
 
         try
         {
-            return state is null ? [] : declaration.TermsOf(state);
+            return state is null ? [] : declaration.IndexKeysOf(state);
         }
         catch (Exception exception)
         {
@@ -56,7 +56,7 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
 
     /// <summary>The terms of a stored state.</summary>
     /// <exception cref="RaftException">As for a state in memory, or the payload cannot be read.</exception>
-    public byte[][] TermsOf(RaftStateRecord record) => TermsOf(record.GrainId, StateOf(record));
+    public byte[][] IndexKeysOf(RaftStateRecord record) => IndexKeysOf(record.GrainId, StateOf(record));
 
     /// <summary>
     /// Whether a state or record whose terms could be computed has a value that needs the level of long values. After a
@@ -83,14 +83,14 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
 
     /// <summary>Whether a state has an entry with a term, and that entry's whole values pass a check.</summary>
     /// <exception cref="RaftException">A selector threw.</exception>
-    public bool HasEntry(GrainId grainId, object? state, ReadOnlyMemory<byte> term, Func<object?[], bool> check)
+    public bool HasEntry(GrainId grainId, object? state, ReadOnlyMemory<byte> indexKey, Func<object?[], bool> check)
     {
         try
         {
             return state is not null
                 && declaration
                     .ValuesOf(state)
-                    .Any(values => check(values) && term.Span.SequenceEqual(Term.Encode(Columns, values)));
+                    .Any(values => check(values) && indexKey.Span.SequenceEqual(IndexKey.Encode(Columns, values)));
         }
         catch (Exception exception)
         {

@@ -36,15 +36,15 @@ internal enum IndexResult
 /// <summary>A range of one version of an index.</summary>
 /// <param name="Index">The index's name.</param>
 /// <param name="Version">Its version.</param>
-/// <param name="Terms">The range. It may be empty.</param>
+/// <param name="IndexKeys">The range. It may be empty.</param>
 /// <param name="SkipsFailed">Whether states that cannot be read, or whose terms cannot be computed, are left out,
 /// instead of failing the query.</param>
-internal readonly record struct IndexQuery(string Index, int Version, TermRange Terms, bool SkipsFailed)
+internal readonly record struct IndexQuery(string Index, int Version, IndexKeyRange IndexKeys, bool SkipsFailed)
 {
     /// <summary>The parts of the range that match, in ascending order; null if all of it does.</summary>
-    public TermRange[]? Parts { get; init; }
+    public IndexKeyRange[]? Parts { get; init; }
 
-    /// <inheritdoc cref="TermFilter.Check"/>
+    /// <inheritdoc cref="IndexKeyFilter.Check"/>
     public Func<object?[], bool>? Check { get; init; }
 
     /// <summary>The caller's condition on the state; null for none. This silo must declare the index.</summary>
@@ -57,12 +57,12 @@ internal readonly record struct IndexQuery(string Index, int Version, TermRange 
     public bool NeedsPayloads => Result is not IndexResult.Id || Filter is not null || Check is not null;
 
     /// <summary>The query with other conditions on the columns.</summary>
-    public IndexQuery With(TermFilter filter)
+    public IndexQuery With(IndexKeyFilter filter)
     {
         var ranges = filter.Ranges;
         return this with
         {
-            Terms = ranges.Length == 0 ? default : new TermRange(ranges[0].From, ranges[^1].To),
+            IndexKeys = ranges.Length == 0 ? default : new IndexKeyRange(ranges[0].From, ranges[^1].To),
             Parts = ranges.Length > 1 ? ranges : null,
             Check = filter.Check,
         };
@@ -70,7 +70,7 @@ internal readonly record struct IndexQuery(string Index, int Version, TermRange 
 }
 
 /// <summary>An entry, with the version of the state that it belongs to.</summary>
-internal readonly record struct IndexHit(ReadOnlyMemory<byte> Term, RaftStateRecord Record, object? State = null);
+internal readonly record struct IndexHit(ReadOnlyMemory<byte> IndexKey, RaftStateRecord Record, object? State = null);
 
 /// <summary>A page of entries. The token is null on the last page.</summary>
 internal sealed record IndexHits(IReadOnlyList<IndexHit> Hits, string? NextToken);

@@ -18,12 +18,12 @@ internal static class IndexLimits
     /// <summary>
     /// A term up to this length has its values in full. A longer one needs the feature level of long values.
     /// </summary>
-    public const int PlainTermBytes = 512;
+    public const int PlainIndexKeyBytes = 512;
 
     /// <summary>
-    /// No term is longer, so the <see cref="MaxEntries"/> terms of an index fit one <see cref="TermList"/>.
+    /// No term is longer, so the <see cref="MaxEntries"/> terms of an index fit one <see cref="IndexKeyList"/>.
     /// </summary>
-    public const int MaxTermBytes = 1000;
+    public const int MaxIndexKeyBytes = 1000;
 
     /// <summary>The combinations of values that a query can ask for. Each is a seek in every group.</summary>
     public const int MaxRanges = 256;

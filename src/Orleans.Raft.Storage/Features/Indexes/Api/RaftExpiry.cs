@@ -45,8 +45,8 @@ public sealed class RaftExpiry : RaftIndex
     internal override bool HasNewValues(object state) => IsNew(PlainTime?.Invoke(state));
 
     // A member that was never set has the default value, and must not make its state two thousand years overdue.
-    internal override byte[][] TermsOf(object state) =>
-        _selector?.Invoke(state) is { UtcTicks: > 0 } time ? [Term.OfInstant(time)] : [];
+    internal override byte[][] IndexKeysOf(object state) =>
+        _selector?.Invoke(state) is { UtcTicks: > 0 } time ? [IndexKey.OfInstant(time)] : [];
 
     internal override object? StateOf(RaftStateRecord record) => _read(record);
 }

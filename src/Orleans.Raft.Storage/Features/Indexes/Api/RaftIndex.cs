@@ -81,7 +81,7 @@ public abstract class RaftIndex
         $"{(GivenName is null ? "expiry" : $"index '{GivenName}'")} (version {VersionNumber}) of {Target}";
 
     /// <summary>Runs the selectors, and returns the distinct terms in ascending order.</summary>
-    internal abstract byte[][] TermsOf(object state);
+    internal abstract byte[][] IndexKeysOf(object state);
 
     /// <summary>Runs the selectors of an index, and returns the values of each entry. They share one array.</summary>
     internal virtual IEnumerable<object?[]> ValuesOf(object state) => [];

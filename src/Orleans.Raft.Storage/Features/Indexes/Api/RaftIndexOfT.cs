@@ -83,12 +83,12 @@ public sealed class RaftIndex<TState> : RaftIndex
         return new(Target, Name, version, Columns, _selectors);
     }
 
-    internal override byte[][] TermsOf(object state)
+    internal override byte[][] IndexKeysOf(object state)
     {
-        var terms = new SortedSet<byte[]>(Term.Order);
+        var indexKeys = new SortedSet<byte[]>(IndexKey.Order);
         foreach (var values in ValuesOf(state))
         {
-            if (terms.Add(Term.Encode(Columns, values)) && terms.Count > IndexLimits.MaxEntries)
+            if (indexKeys.Add(IndexKey.Encode(Columns, values)) && indexKeys.Count > IndexLimits.MaxEntries)
             {
                 throw new ArgumentException(
                     $"Column {Columns.First(static column => column.IsCollection).Name} has more than "
@@ -97,7 +97,7 @@ public sealed class RaftIndex<TState> : RaftIndex
             }
         }
 
-        return [.. terms];
+        return [.. indexKeys];
     }
 
     internal override IEnumerable<object?[]> ValuesOf(object state)

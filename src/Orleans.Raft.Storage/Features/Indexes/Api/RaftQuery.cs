@@ -19,17 +19,17 @@ public sealed class RaftQuery<TState>
     private const int StreamPageSize = 256;
 
     private readonly IIndexReader _reader;
-    private readonly TermFilter _filter;
+    private readonly IndexKeyFilter _filter;
     private readonly IndexQuery _query;
 
     internal RaftQuery(IIndexReader reader, RaftIndex<TState> index)
         : this(
             reader,
             new(index.Name, index.Columns),
-            new(index.Name, index.VersionNumber, TermRange.All, SkipsFailed: false)
+            new(index.Name, index.VersionNumber, IndexKeyRange.All, SkipsFailed: false)
         ) { }
 
-    private RaftQuery(IIndexReader reader, TermFilter filter, IndexQuery query)
+    private RaftQuery(IIndexReader reader, IndexKeyFilter filter, IndexQuery query)
     {
         _reader = reader;
         _filter = filter;
@@ -199,7 +199,7 @@ public sealed class RaftQuery<TState>
         } while (token is not null);
     }
 
-    private RaftQuery<TState> With(TermFilter filter) => new(_reader, filter, _query.With(filter));
+    private RaftQuery<TState> With(IndexKeyFilter filter) => new(_reader, filter, _query.With(filter));
 
     private RaftQuery<TState> With(IndexQuery query) => new(_reader, _filter, query);
 }

@@ -16,12 +16,19 @@ internal sealed class IndexAnnotator(LocalIndexes local, GroupRouter router, Sta
         }
 
         object? selectable = state is GrainState<SerializedState> { State: { } bytes }
-            ? new RaftStateRecord(id.GrainId, id.StateName, bytes.Mark, bytes.Payload.ToMemory(), "", serializers)
+            ? new RaftStateRecord(
+                id.GrainId,
+                id.StateName,
+                bytes.SerializerId,
+                bytes.Payload.ToMemory(),
+                "",
+                serializers
+            )
             : state.State;
         return new Annotation(local, router, indexes, id.GrainId)
         {
-            Terms = LocalIndexes.TermsOf(indexes, id.GrainId, selectable),
-            WithNewValues = router.TakesLongTerms ? null : FindNewValues(indexes, selectable),
+            IndexKeys = LocalIndexes.IndexKeysOf(indexes, id.GrainId, selectable),
+            WithNewValues = router.TakesLongIndexKeys ? null : FindNewValues(indexes, selectable),
         };
     }
 
@@ -31,20 +38,20 @@ internal sealed class IndexAnnotator(LocalIndexes local, GroupRouter router, Sta
     private sealed class Annotation(LocalIndexes local, GroupRouter router, LocalIndex[] indexes, GrainId grain)
         : IWriteAnnotation
     {
-        public ReadOnlyMemory<byte> Terms { get; init; }
+        public ReadOnlyMemory<byte> IndexKeys { get; init; }
 
         /// <summary>An index with a value that silos of 0.3.0 reject, while such silos may run.</summary>
         public DeclaredIndex? WithNewValues { get; init; }
 
         public async ValueTask<GrainCommand> AddToAsync(GrainCommand command, CancellationToken cancellationToken)
         {
-            if (!router.TakesTerms)
+            if (!router.TakesIndexKeys)
             {
                 return command;
             }
 
-            LocalIndexes.RequireShort(router.TakesLongTerms ? [] : indexes, grain, Terms);
-            if (WithNewValues is { } index && !router.TakesLongTerms)
+            LocalIndexes.RequireShort(router.TakesLongIndexKeys ? [] : indexes, grain, IndexKeys);
+            if (WithNewValues is { } index && !router.TakesLongIndexKeys)
             {
                 const string Kinds = "NaN, a time that is not UTC or half a surrogate pair";
                 throw index.Failed(grain, $"{Kinds} {IndexGroups.NeedsLongValues}. Nothing was written.", cause: null);
@@ -52,7 +59,7 @@ internal sealed class IndexAnnotator(LocalIndexes local, GroupRouter router, Sta
 
             return command with
             {
-                Terms = await local.WithWriteTimeAsync(indexes, Terms, cancellationToken),
+                IndexKeys = await local.WithWriteTimeAsync(indexes, IndexKeys, cancellationToken),
             };
         }
     }

@@ -15,7 +15,7 @@ namespace Orleans.Raft.Storage.Indexes;
 /// other group until it has once found no work there, and again when one of its queries finds some.
 /// </para>
 /// <para>
-/// A <see cref="GroupBuilder"/> decides whether the work is this silo's, and does it in steps, under the
+/// A <see cref="GroupIndexBuilder"/> decides whether the work is this silo's, and does it in steps, under the
 /// <see cref="Pacer"/>. But queries pay for each pending state, and fail if there are too many. So a query that meets
 /// many makes this silo work on them at once, and without rests.
 /// </para>
@@ -34,7 +34,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
     private readonly SortedDictionary<int, Visited> _visited = [];
     private readonly ConcurrentDictionary<int, bool> _watched = new();
     private readonly ConcurrentDictionary<(int Group, ulong Index), Deadline> _hurried = new();
-    private readonly ConcurrentDictionary<GroupBuilder, bool> _sampled = new();
+    private readonly ConcurrentDictionary<GroupIndexBuilder, bool> _sampled = new();
     private volatile TaskCompletionSource _wake = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _working;
 
@@ -56,7 +56,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
         Watch(group);
     }
 
-    private bool IsHurried(RaftGroupId group, GroupBuilder builder) =>
+    private bool IsHurried(RaftGroupId group, GroupIndexBuilder builder) =>
         _hurried.TryGetValue((group.Index, builder.Index.Id), out var until) && !until.HasPassed;
 
     private async Task RunAsync()
@@ -106,7 +106,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
                 if (!_visited.TryGetValue(group.Id.Index, out var visited))
                 {
                     visited = new Visited([
-                        .. indexes.All.Select(index => new GroupBuilder(groups, indexes, index, group)),
+                        .. indexes.All.Select(index => new GroupIndexBuilder(groups, indexes, index, group)),
                     ]);
                     _visited[group.Id.Index] = visited;
                     _watched[group.Id.Index] = true;
@@ -128,7 +128,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
     private async Task VisitAsync(
         IRaftGroup group,
         Replica? replica,
-        GroupBuilder[] builders,
+        GroupIndexBuilder[] builders,
         CancellationToken stopping
     )
     {
@@ -140,12 +140,12 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
                     PeekAsync,
                     replica is { IsLeader: true } || IsHurried(group.Id, builder)
                 );
-                if (duty is BuilderDuty.Own)
+                if (duty is IndexBuilderRole.Own)
                 {
                     await WorkAsync(group.Id, builder, stopping);
                 }
 
-                if (duty is not BuilderDuty.None)
+                if (duty is not IndexBuilderRole.None)
                 {
                     Watch(group.Id);
                 }
@@ -190,10 +190,10 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
         foreach (var (key, record, _) in page.Records.Where(static one => one.Record.Damage is null))
         {
             if (
-                StateTerms.Find(record.Terms, index.Id) is { IsPending: false } stored
+                StateIndexKeys.Find(record.IndexKeys, index.Id) is { IsPending: false } stored
                 && index.Evaluate(await groups.StateOfAsync(group, index.Stored, key, record, stopping))
-                    is (var terms, null)
-                && !stored.Is(terms)
+                    is (var indexKeys, null)
+                && !stored.Is(indexKeys)
             )
             {
                 LogChangedSelector(groups.Provider, index.Stored.Name);
@@ -202,7 +202,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
         }
     }
 
-    private async Task WorkAsync(RaftGroupId group, GroupBuilder builder, CancellationToken stopping)
+    private async Task WorkAsync(RaftGroupId group, GroupIndexBuilder builder, CancellationToken stopping)
     {
         try
         {
@@ -265,9 +265,9 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
     private partial void LogOpenGeneric(string name, string index, GrainType grainType);
 
     /// <summary>What the rounds keep of one group.</summary>
-    private sealed class Visited(GroupBuilder[] builders)
+    private sealed class Visited(GroupIndexBuilder[] builders)
     {
-        public GroupBuilder[] Builders => builders;
+        public GroupIndexBuilder[] Builders => builders;
 
         public Task Visit { get; set; } = Task.CompletedTask;
     }

@@ -95,7 +95,7 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
             {
                 var group = await owners.FindFirstAsync(slot, cancellationToken);
                 var page = await ask(group);
-                if (page.Verdict is IndexVerdict.NotOwned || page.Slots.Last > slots.Last)
+                if (page.Result is IndexReadResult.NotOwned || page.Slots.Last > slots.Last)
                 {
                     await (wait ??= owners.BeginWait()).PauseAsync(group.Id, slot, cancellationToken);
                     continue;
@@ -133,10 +133,10 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
     public static string WhyNotReady(RaftGroupId group, IndexPage page) =>
         page switch
         {
-            { Verdict: IndexVerdict.TooManyPending } =>
+            { Result: IndexReadResult.TooManyPending } =>
                 $"too many states of group {group} lack their entries. They were imported, or written by silos that do "
                     + "not declare the index, or a selector fails on them",
-            { Verdict: IndexVerdict.Damaged } =>
+            { Result: IndexReadResult.Damaged } =>
                 $"group {group} has an entry that its state does not have. Run 'orleans-raft index rebuild'",
             { Index: null } => $"its build has not begun in group {group}",
             { Index.Stage: IndexStage.Dropping } => "it is being dropped",

@@ -19,7 +19,7 @@ internal sealed class IndexManagement(
 
     /// <inheritdoc/>
     public async Task<IReadOnlyList<RaftIndexStatus>> ListAsync(CancellationToken cancellationToken = default) =>
-        await new IndexSurvey(groups, indexes).ListAsync(cancellationToken);
+        await new IndexProgressReader(groups, indexes).ListAsync(cancellationToken);
 
     /// <inheritdoc/>
     public async Task<RaftIndexVerification> VerifyAsync(
@@ -174,8 +174,8 @@ internal sealed class IndexManagement(
     {
         try
         {
-            var terms = StateTerms.Find(LocalIndexes.Compute(all, state.GrainId, state), all[0].Id) ?? default;
-            return groups.KnowLongValues ? null : all[0].WhyTooLong(state.GrainId, terms)?.Message;
+            var indexKeys = StateIndexKeys.Find(LocalIndexes.Compute(all, state.GrainId, state), all[0].Id) ?? default;
+            return groups.KnowLongValues ? null : all[0].WhyTooLong(state.GrainId, indexKeys)?.Message;
         }
         catch (RaftException failure)
         {
@@ -191,7 +191,7 @@ internal sealed class IndexManagement(
             owners,
             from => read.From(from).Encode(),
             (group, bytes) =>
-                IndexPage.Decode(group, bytes) is var page && page.Verdict is IndexVerdict.Done
+                IndexPage.Decode(group, bytes) is var page && page.Result is IndexReadResult.Done
                     ? new(page.Records, page.Next, page.Next.IsEmpty)
                     : throw NotReady(index, IndexGroups.WhyNotReady(group, page)),
             static state => state.Position
@@ -205,7 +205,7 @@ internal sealed class IndexManagement(
         CancellationToken cancellationToken
     )
     {
-        if (state.IsUnconfirmed || StateTerms.Find(state.Record.Terms, index.Id) is not { } stored)
+        if (state.IsUnconfirmed || StateIndexKeys.Find(state.Record.IndexKeys, index.Id) is not { } stored)
         {
             return "An entry of the state is missing.";
         }
@@ -222,11 +222,11 @@ internal sealed class IndexManagement(
         }
 
         var record = await groups.StateOfAsync(group, index.Stored, state.Position, state.Record, cancellationToken);
-        var (terms, failure) = index.Evaluate(record);
+        var (indexKeys, failure) = index.Evaluate(record);
 
         // Queries compute the terms of a pending state themselves.
         return failure is not null ? failure.Message
-            : stored.IsPending || stored.Is(terms) ? null
+            : stored.IsPending || stored.Is(indexKeys) ? null
             : "The index has other values than the selectors give. If a selector was changed, raise the index's version.";
     }
 

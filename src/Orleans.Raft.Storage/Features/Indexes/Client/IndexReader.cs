@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 
@@ -8,8 +8,9 @@ namespace Orleans.Raft.Storage.Indexes;
 /// <summary>Answers the queries of one provider: cuts an <see cref="IndexScan"/> into pages, and waits for short builds.</summary>
 /// <param name="groups">The provider's groups.</param>
 /// <param name="indexes">What this silo declares.</param>
-/// <param name="ledger">Keeps queries away during a restore; null where there is no catalog.</param>
-internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, ClusterLedger? ledger) : IIndexReader
+/// <param name="metadataStore">Keeps queries away during a restore; null where there is no catalog.</param>
+internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, ClusterMetadataStore? metadataStore)
+    : IIndexReader
 {
     // A page of large states ends early.
     private const int MaxPageBytes = 16 << 20;
@@ -23,10 +24,10 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     private readonly ConcurrentDictionary<ulong, Deadline> _waits = new();
 
     /// <summary>Is told how queries end; null where there is no cluster.</summary>
-    public IndexWatch? Watch { get; init; }
+    public IndexMonitor? Watch { get; init; }
 
     /// <inheritdoc cref="IndexScan.Silos"/>
-    public SiloPages? Silos { get; init; }
+    public BatchedPageReader? Silos { get; init; }
 
     /// <inheritdoc cref="IndexScan.Builder"/>
     public IndexBuilder? Builder { get; init; }
@@ -68,16 +69,19 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                     break;
                 }
 
-                var grainKey = IndexKeys.GrainKeyOf(position);
+                var grainKey = IndexRowKeys.GrainKeyOf(position);
                 var state = query.NeedsPayloads
                     ? await groups.StateOfAsync(group, index, grainKey, record, cancellationToken)
                     : new RaftStateRecord(
                         IndexGroups.GrainOf(index, grainKey.Span),
                         "",
-                        mark: default,
+                        serializerId: default,
                         payload: default
                     );
-                if (Select(query, local?.Declared, new IndexHit(IndexKeys.TermOf(position)[1..], state)) is { } hit)
+                if (
+                    Select(query, local?.Declared, new IndexHit(IndexRowKeys.IndexKeyOf(position)[1..], state)) is
+                    { } hit
+                )
                 {
                     hits.Add(hit);
                 }
@@ -116,7 +120,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     /// <inheritdoc/>
     public async ValueTask<long> CountFailedAsync(LocalIndex index, CancellationToken cancellationToken)
     {
-        var failed = IndexKeys.Between(TermKind.Failed, TermKind.Failed);
+        var failed = IndexRowKeys.Between(IndexKeyKind.Failed, IndexKeyKind.Failed);
         var read = new IndexRead(IndexReadKind.Count, index.Id, failed, CountedRows);
         return await WhenReadyAsync(
             index.Stored,
@@ -131,14 +135,17 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     {
         flags |= query.SkipsFailed ? IndexReadFlags.SkipFailed : IndexReadFlags.None;
         flags |= query.IsReversed ? IndexReadFlags.Reversed : IndexReadFlags.None;
-        return new IndexRead(kind, index.Id, PositionsOf(query.Terms), Flags: flags | IndexReadFlags.Complete)
+        return new IndexRead(kind, index.Id, PositionsOf(query.IndexKeys), Flags: flags | IndexReadFlags.Complete)
         {
             Parts = query.Parts is { } parts ? Array.ConvertAll(parts, PositionsOf) : null,
         };
     }
 
-    private static KeyRange PositionsOf(TermRange terms) =>
-        new((byte[])[(byte)TermKind.Value, .. terms.From.Span], (byte[])[(byte)TermKind.Value, .. terms.To.Span]);
+    private static KeyRange PositionsOf(IndexKeyRange indexKeys) =>
+        new(
+            (byte[])[(byte)IndexKeyKind.Value, .. indexKeys.From.Span],
+            (byte[])[(byte)IndexKeyKind.Value, .. indexKeys.To.Span]
+        );
 
     // The hit with its state if the query needs that; null if it is to be left out.
     private static IndexHit? Select(IndexQuery query, DeclaredIndex? index, IndexHit hit)
@@ -152,7 +159,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
         try
         {
             state = index!.StateOf(hit.Record);
-            if (query.Check is { } check && !index.HasEntry(hit.Record.GrainId, state, hit.Term, check))
+            if (query.Check is { } check && !index.HasEntry(hit.Record.GrainId, state, hit.IndexKey, check))
             {
                 return null;
             }
@@ -215,7 +222,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             var reason = IndexGroups.NeedsUpgrade;
             try
             {
-                ledger?.RequireOpen();
+                metadataStore?.RequireOpen();
                 if (groups.KnowIndexes)
                 {
                     RequireKnown(index, read);
@@ -224,7 +231,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                     );
 
                     // A restore may have begun during the query.
-                    ledger?.RequireOpen();
+                    metadataStore?.RequireOpen();
                     _waits.TryRemove(index.Id, out _);
                     Watch?.OnDone(index);
                     return result;

@@ -13,7 +13,7 @@ namespace Orleans.Raft.Storage.Indexes;
 /// </para>
 /// <para>
 /// A <b>cursor</b> stands for some slots, and for the position from which they are unread. An entry is returned once it
-/// lies before all cursors. Cursors at the same position are read together, by <see cref="SiloPages"/> as far as it
+/// lies before all cursors. Cursors at the same position are read together, by <see cref="BatchedPageReader"/> as far as it
 /// can. If a page covers only a part of a cursor's slots, the group has been split, and new cursors continue the rest.
 /// </para>
 /// </remarks>
@@ -44,7 +44,7 @@ internal sealed class IndexScan(
     );
 
     /// <summary>Null if each group is to be asked by itself.</summary>
-    public SiloPages? Silos { get; init; }
+    public BatchedPageReader? Silos { get; init; }
 
     /// <summary>Null if this silo has none.</summary>
     public IndexBuilder? Builder { get; init; }
@@ -173,16 +173,16 @@ internal sealed class IndexScan(
     private async Task TakeAsync(Cursor cursor, IndexPage page, CancellationToken cancellationToken)
     {
         var group = cursor.Group.Id;
-        if (page.Verdict is IndexVerdict.TooManyPending || page.Pending.Count > ManyPending)
+        if (page.Result is IndexReadResult.TooManyPending || page.Pending.Count > ManyPending)
         {
             Builder?.Hurry(group, index);
         }
-        else if (page.Verdict is not IndexVerdict.Done || page.Pending.Count > 0)
+        else if (page.Result is not IndexReadResult.Done || page.Pending.Count > 0)
         {
             Builder?.Watch(group);
         }
 
-        if (page.Verdict is not IndexVerdict.Done)
+        if (page.Result is not IndexReadResult.Done)
         {
             throw new IndexIncompleteException(IndexGroups.WhyNotReady(group, page));
         }
@@ -210,8 +210,8 @@ internal sealed class IndexScan(
         var group = cursor.Group.Id;
         foreach (var one in page.Records)
         {
-            var term = IndexKeys.TermOf(one.Position);
-            if (!one.IsUnconfirmed || (await EvaluateAsync(group, one, cancellationToken)).Contains(term.Span))
+            var indexKey = IndexRowKeys.IndexKeyOf(one.Position);
+            if (!one.IsUnconfirmed || (await EvaluateAsync(group, one, cancellationToken)).Contains(indexKey.Span))
             {
                 _entries.Enqueue((group, one), one.Position);
             }
@@ -220,11 +220,11 @@ internal sealed class IndexScan(
         var ranges = page.Pending.Count > 0 ? RestOf(cursor).Ranges() : [];
         foreach (var pending in page.Pending)
         {
-            foreach (var term in await EvaluateAsync(group, pending, cancellationToken))
+            foreach (var indexKey in await EvaluateAsync(group, pending, cancellationToken))
             {
-                var position = IndexKeys.WithTerm(pending.Position, term.Span);
+                var position = IndexRowKeys.WithIndexKey(pending.Position, indexKey.Span);
                 var isInPage = page.Next.IsEmpty || read.Order.Compare(position, page.Next) < 0;
-                if (isInPage && ranges.Exists(range => new TermRange(range.From, range.To).Contains(position)))
+                if (isInPage && ranges.Exists(range => new IndexKeyRange(range.From, range.To).Contains(position)))
                 {
                     _entries.Enqueue((group, pending with { Position = position }), position);
                 }
@@ -232,14 +232,14 @@ internal sealed class IndexScan(
         }
     }
 
-    private async ValueTask<TermList> EvaluateAsync(
+    private async ValueTask<IndexKeyList> EvaluateAsync(
         RaftGroupId group,
         IndexedRecord one,
         CancellationToken cancellationToken
     )
     {
         // A backing storage has given a newer version, whose record may tell.
-        if (one.IsUnconfirmed && StateTerms.Find(one.Record.Terms, index.Id) is { IsPending: false } stored)
+        if (one.IsUnconfirmed && StateIndexKeys.Find(one.Record.IndexKeys, index.Id) is { IsPending: false } stored)
         {
             return stored;
         }
@@ -251,10 +251,10 @@ internal sealed class IndexScan(
             );
         }
 
-        var grainKey = IndexKeys.GrainKeyOf(one.Position);
+        var grainKey = IndexRowKeys.GrainKeyOf(one.Position);
         var state = await groups.StateOfAsync(group, index, grainKey, one.Record, cancellationToken);
-        var (terms, failure) = local.Evaluate(state);
-        return failure is null ? terms
+        var (indexKeys, failure) = local.Evaluate(state);
+        return failure is null ? indexKeys
             : read.Wants(IndexReadFlags.SkipFailed) ? default
             : throw new RaftIndexNotReadyException(
                 $"{failure.Message.TrimEnd('.')}. So the query could miss that state. Write or clear the state, or "
@@ -268,7 +268,7 @@ internal sealed class IndexScan(
     {
         /// <summary>False if the replica is from before a split that this silo knows of, as after a recovery.</summary>
         public bool Takes(IndexPage? page) =>
-            page is { Verdict: not IndexVerdict.NotOwned } && page.Slots.Last <= Slots.Last;
+            page is { Result: not IndexReadResult.NotOwned } && page.Slots.Last <= Slots.Last;
     }
 }
 

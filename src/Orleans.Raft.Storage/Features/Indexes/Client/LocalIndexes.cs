@@ -27,32 +27,35 @@ internal sealed class LocalIndex(DeclaredIndex declared)
     /// <param name="record">The state.</param>
     /// <param name="takesLongValues">False if the terms are to be stored below the feature level of long
     /// values.</param>
-    /// <returns>Its terms, or <see cref="TermList.Failed"/> and the reason.</returns>
-    public (TermList Terms, RaftException? Failure) Evaluate(RaftStateRecord record, bool takesLongValues = true)
+    /// <returns>Its terms, or <see cref="IndexKeyList.Failed"/> and the reason.</returns>
+    public (IndexKeyList IndexKeys, RaftException? Failure) Evaluate(
+        RaftStateRecord record,
+        bool takesLongValues = true
+    )
     {
         try
         {
-            var terms = TermList.Of(declared.TermsOf(record));
-            return !takesLongValues && WhyTooLong(record.GrainId, terms) is { } failure
-                ? (TermList.Failed, failure)
-                : (terms, null);
+            var indexKeys = IndexKeyList.Of(declared.IndexKeysOf(record));
+            return !takesLongValues && WhyTooLong(record.GrainId, indexKeys) is { } failure
+                ? (IndexKeyList.Failed, failure)
+                : (indexKeys, null);
         }
         catch (RaftException exception)
         {
-            return (TermList.Failed, exception);
+            return (IndexKeyList.Failed, exception);
         }
     }
 
     /// <summary>Why a state's terms can't be stored below the feature level of long values; null if they can.</summary>
-    public RaftException? WhyTooLong(GrainId grainId, TermList terms)
+    public RaftException? WhyTooLong(GrainId grainId, IndexKeyList indexKeys)
     {
-        foreach (var term in terms)
+        foreach (var indexKey in indexKeys)
         {
-            if (term.Length > 1 + IndexLimits.PlainTermBytes)
+            if (indexKey.Length > 1 + IndexLimits.PlainIndexKeyBytes)
             {
                 return declared.Failed(
                     grainId,
-                    $"The values of an entry exceed {IndexLimits.PlainTermBytes} bytes, which "
+                    $"The values of an entry exceed {IndexLimits.PlainIndexKeyBytes} bytes, which "
                         + $"{IndexGroups.NeedsLongValues}.",
                     cause: null
                 );
@@ -102,12 +105,12 @@ internal sealed class LocalIndexes
     public LocalIndex? Find(string name, int version) =>
         All.FirstOrDefault(index => index.Stored.Version == version && index.Stored.Name == name);
 
-    /// <summary>The <see cref="StateTerms"/> of a state, without those of <see cref="WithWriteTimeAsync"/>.</summary>
+    /// <summary>The <see cref="StateIndexKeys"/> of a state, without those of <see cref="WithWriteTimeAsync"/>.</summary>
     /// <param name="indexes">The state's indexes.</param>
     /// <param name="grainId">Its grain.</param>
     /// <param name="state">The state, or a <see cref="RaftStateRecord"/> that has it serialized.</param>
     /// <exception cref="RaftException">A selector threw, or a limit is exceeded.</exception>
-    public static ReadOnlyMemory<byte> TermsOf(LocalIndex[] indexes, GrainId grainId, object? state)
+    public static ReadOnlyMemory<byte> IndexKeysOf(LocalIndex[] indexes, GrainId grainId, object? state)
     {
         try
         {
@@ -123,15 +126,15 @@ internal sealed class LocalIndexes
     public static ReadOnlyMemory<byte> Compute(LocalIndex[] indexes, GrainId grainId, object? state)
     {
         // The entries of the names before, and of the largest version of this name.
-        var terms = ReadOnlyMemory<byte>.Empty;
+        var indexKeys = ReadOnlyMemory<byte>.Empty;
         var before = 0;
         var most = 0;
         var name = "";
         foreach (var index in indexes)
         {
             var values = state is RaftStateRecord record
-                ? index.Declared.TermsOf(record)
-                : index.Declared.TermsOf(grainId, state);
+                ? index.Declared.IndexKeysOf(record)
+                : index.Declared.IndexKeysOf(grainId, state);
             (before, most) = index.Stored.Name == name ? (before, most) : (before + most, 0);
             most = Math.Max(most, index.Stored.IsOfWriteTime ? 1 : values.Length);
             name = index.Stored.Name;
@@ -144,23 +147,23 @@ internal sealed class LocalIndexes
             }
 
             // If several versions have more than a command can carry, the state becomes pending in the later ones.
-            var list = TermList.Of(values);
-            if (!index.Stored.IsOfWriteTime && terms.Length + StateTerms.SizeOf(list) <= MaxCommandBytes)
+            var list = IndexKeyList.Of(values);
+            if (!index.Stored.IsOfWriteTime && indexKeys.Length + StateIndexKeys.SizeOf(list) <= MaxCommandBytes)
             {
-                terms = StateTerms.With(terms, index.Id, list);
+                indexKeys = StateIndexKeys.With(indexKeys, index.Id, list);
             }
         }
 
-        return terms;
+        return indexKeys;
     }
 
     /// <summary>Refuses a write whose terms need the feature level of long values.</summary>
     /// <exception cref="RaftException">They do.</exception>
-    public static void RequireShort(LocalIndex[] indexes, GrainId grainId, ReadOnlyMemory<byte> terms)
+    public static void RequireShort(LocalIndex[] indexes, GrainId grainId, ReadOnlyMemory<byte> indexKeys)
     {
         foreach (var index in indexes)
         {
-            if (index.WhyTooLong(grainId, StateTerms.Find(terms, index.Id) ?? default) is { } failure)
+            if (index.WhyTooLong(grainId, StateIndexKeys.Find(indexKeys, index.Id) ?? default) is { } failure)
             {
                 throw NotWritten(failure);
             }
@@ -170,16 +173,16 @@ internal sealed class LocalIndexes
     /// <summary>Adds the term of an index on the time of the write, if the state has one.</summary>
     public async ValueTask<ReadOnlyMemory<byte>> WithWriteTimeAsync(
         LocalIndex[] indexes,
-        ReadOnlyMemory<byte> terms,
+        ReadOnlyMemory<byte> indexKeys,
         CancellationToken cancellationToken
     ) =>
         Array.Find(indexes, static index => index.Stored.IsOfWriteTime) is { } timed
-            ? StateTerms.With(terms, timed.Id, await WriteTimeAsync(cancellationToken))
-            : terms;
+            ? StateIndexKeys.With(indexKeys, timed.Id, await WriteTimeAsync(cancellationToken))
+            : indexKeys;
 
     /// <summary>The terms of a state that is written now, in an index on that time.</summary>
-    public async ValueTask<TermList> WriteTimeAsync(CancellationToken cancellationToken) =>
-        TermList.Of([Term.OfInstant(await _stamp(cancellationToken))]);
+    public async ValueTask<IndexKeyList> WriteTimeAsync(CancellationToken cancellationToken) =>
+        IndexKeyList.Of([IndexKey.OfInstant(await _stamp(cancellationToken))]);
 
     private static RaftException NotWritten(RaftException failure) =>
         new($"{failure.Message.TrimEnd('.')}. Nothing was written.", failure.InnerException);

@@ -19,7 +19,7 @@ internal static class PageToken
     public static string Encode(string provider, IndexRead query, ReadOnlySpan<byte> last)
     {
         // The end of a range is left out, and its beginning is not.
-        var next = query.Wants(IndexReadFlags.Reversed) ? last.ToArray() : IndexKeys.After(last);
+        var next = query.Wants(IndexReadFlags.Reversed) ? last.ToArray() : IndexRowKeys.After(last);
         var writer = new ByteWriter();
         writer.Byte(Format);
         writer.UInt64(HashOf(provider, query));

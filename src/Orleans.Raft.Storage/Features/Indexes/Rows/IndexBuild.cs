@@ -28,11 +28,11 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
 
     /// <summary>Applies a command.</summary>
     /// <exception cref="NotSupportedException">Only a later release knows it.</exception>
-    public IndexPage Apply(IScannedRows rows, GroupFacts facts, ReadOnlyMemory<byte> bytes)
+    public IndexPage Apply(IScannedRows rows, GroupConstants facts, ReadOnlyMemory<byte> bytes)
     {
         if (IndexCommand.TryDecode(bytes) is not { } command)
         {
-            return new IndexPage(IndexVerdict.Malformed);
+            return new IndexPage(IndexReadResult.Malformed);
         }
 
         if (!Enum.IsDefined(command.Kind))
@@ -45,7 +45,7 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
 
         if (facts.Slots is not [var owned])
         {
-            return new IndexPage(IndexVerdict.NotOwned);
+            return new IndexPage(IndexReadResult.NotOwned);
         }
 
         var index = indexes.Find(rows, facts, command.Index);
@@ -53,7 +53,7 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
         {
             if (StoredIndex.TryDecode(command.Body) is not { } defined || defined.Id != command.Index)
             {
-                return new IndexPage(IndexVerdict.Malformed);
+                return new IndexPage(IndexReadResult.Malformed);
             }
 
             index = (index ?? defined.Begin(IndexStage.Clearing, owned)) with { Columns = defined.Columns };
@@ -65,7 +65,7 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
             Change(rows, index, owned, command);
         }
 
-        return new IndexPage(IndexVerdict.Done, owned)
+        return new IndexPage(IndexReadResult.Done, owned)
         {
             Indexes = indexes.Find(rows, facts, command.Index) is { } now ? [now] : [],
         };
@@ -103,8 +103,8 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
 
     private void Clear(IScannedRows rows, StoredIndex index, SlotRange owned)
     {
-        var from = IndexKeys.At(index.Id, index.Cursor.Span);
-        var to = IndexKeys.At(index.Id, IndexKeys.All.To.Span);
+        var from = IndexRowKeys.At(index.Id, index.Cursor.Span);
+        var to = IndexRowKeys.At(index.Id, IndexRowKeys.All.To.Span);
         var entries = rows.Scan(from, to, MaxCleared, long.MaxValue);
 
         // The target of a split may not have copied the other slots yet.
@@ -115,7 +115,7 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
 
         if (entries.Count == MaxCleared)
         {
-            var next = IndexKeys.After(entries[^1].Key.AsSpan(IndexKeys.HeaderSize));
+            var next = IndexRowKeys.After(entries[^1].Key.AsSpan(IndexRowKeys.HeaderSize));
             indexes.Store(rows, index with { Cursor = next, Covered = owned });
         }
         else if (index.Stage is IndexStage.Dropping)
@@ -136,7 +136,7 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
             return;
         }
 
-        var computed = new Dictionary<byte[], ComputedTerms>(KeyComparer.Instance);
+        var computed = new Dictionary<byte[], ComputedIndexKeys>(KeyComparer.Instance);
         foreach (var state in command.States)
         {
             computed[index.RowOf(state.GrainKey.Span)] = state;
@@ -152,13 +152,13 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
             if (record.Exists && owned.Contains(slot))
             {
                 var isCurrent = computed.TryGetValue(row.Key, out var state) && state.Version == record.Version;
-                Index(rows, index, row, (ushort)slot, isCurrent ? state.Terms : TermList.Waiting);
+                Index(rows, index, row, (ushort)slot, isCurrent ? state.IndexKeys : IndexKeyList.Waiting);
                 walked++;
             }
 
             if (++seen == MaxWalked)
             {
-                next = IndexKeys.After(index.GrainKeyOf(row.Key).Span);
+                next = IndexRowKeys.After(index.GrainKeyOf(row.Key).Span);
                 break;
             }
         }
@@ -176,7 +176,7 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
         );
     }
 
-    private void Resolve(IScannedRows rows, StoredIndex index, SlotRange owned, IReadOnlyList<ComputedTerms> states)
+    private void Resolve(IScannedRows rows, StoredIndex index, SlotRange owned, IReadOnlyList<ComputedIndexKeys> states)
     {
         foreach (var state in states)
         {
@@ -187,11 +187,11 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
                 && rows.Get(key) is { } row
                 && RecordRow.Decode(row) is var record
                 && record.Version == state.Version
-                && StateTerms.Find(record.Terms, index.Id) is { } terms
-                && (terms.IsPending || index.IsOfWriteTime)
+                && StateIndexKeys.Find(record.IndexKeys, index.Id) is { } indexKeys
+                && (indexKeys.IsPending || index.IsOfWriteTime)
             )
             {
-                Index(rows, index, new StateRow(key, row), (ushort)slot, state.Terms);
+                Index(rows, index, new StateRow(key, row), (ushort)slot, state.IndexKeys);
             }
         }
     }
@@ -199,36 +199,36 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
     // The entries of slots that were given up count too, because the target of that split may get this definition.
     private void Settle(IScannedRows rows, StoredIndex index)
     {
-        var (from, to) = IndexKeys.Pending;
-        if (rows.Scan(IndexKeys.At(index.Id, from.Span), IndexKeys.At(index.Id, to.Span), 1, long.MaxValue) is [])
+        var (from, to) = IndexRowKeys.Pending;
+        if (rows.Scan(IndexRowKeys.At(index.Id, from.Span), IndexRowKeys.At(index.Id, to.Span), 1, long.MaxValue) is [])
         {
             indexes.Store(rows, index with { IsResolved = true });
         }
     }
 
-    private static ReadOnlySpan<byte> FirstOf(TermList terms) =>
-        terms.GetEnumerator() is var all && all.MoveNext() ? all.Current.Span : [];
+    private static ReadOnlySpan<byte> FirstOf(IndexKeyList indexKeys) =>
+        indexKeys.GetEnumerator() is var all && all.MoveNext() ? all.Current.Span : [];
 
     // The record may list terms from before the index was cleared, so all entries are added, and not only new ones.
-    private void Index(IScannedRows rows, StoredIndex index, StateRow row, ushort slot, TermList terms)
+    private void Index(IScannedRows rows, StoredIndex index, StateRow row, ushort slot, IndexKeyList indexKeys)
     {
         var record = RecordRow.Decode(row.Value);
         var state = new EntryOwner(index.GrainKeyOf(row.Key), slot);
-        var before = StateTerms.Find(record.Terms, index.Id);
+        var before = StateIndexKeys.Find(record.IndexKeys, index.Id);
         if (index.IsOfWriteTime && before is { IsPending: false } written)
         {
             // Neither time is before the write, so the earlier one is nearer to it.
-            var isEarlier = !terms.IsPending && FirstOf(terms).SequenceCompareTo(FirstOf(written)) < 0;
-            terms = isEarlier ? terms : written;
+            var isEarlier = !indexKeys.IsPending && FirstOf(indexKeys).SequenceCompareTo(FirstOf(written)) < 0;
+            indexKeys = isEarlier ? indexKeys : written;
         }
 
-        if (before?.Is(terms) is not true)
+        if (before?.Is(indexKeys) is not true)
         {
-            IndexRows.Delete(rows, index, state, before ?? default, except: terms);
-            var changed = record with { Terms = StateTerms.With(record.Terms, index.Id, terms) };
+            IndexRows.Delete(rows, index, state, before ?? default, except: indexKeys);
+            var changed = record with { IndexKeys = StateIndexKeys.With(record.IndexKeys, index.Id, indexKeys) };
             rows.Put(row.Key, RecordRow.Encode(changed, withPayload: !RecordRow.LacksPayload(row.Value)));
         }
 
-        indexes.Add(rows, index, state, terms);
+        indexes.Add(rows, index, state, indexKeys);
     }
 }

@@ -29,10 +29,14 @@ internal enum IndexCommandKind : byte
 }
 
 /// <summary>The terms that a builder has computed from one version of a state.</summary>
-internal readonly record struct ComputedTerms(ReadOnlyMemory<byte> GrainKey, RecordVersion Version, TermList Terms)
+internal readonly record struct ComputedIndexKeys(
+    ReadOnlyMemory<byte> GrainKey,
+    RecordVersion Version,
+    IndexKeyList IndexKeys
+)
 {
     /// <summary>The bytes that they take in a command.</summary>
-    public int Size => (2 * sizeof(int)) + GrainKey.Length + RecordVersion.Size + Terms.Bytes.Length;
+    public int Size => (2 * sizeof(int)) + GrainKey.Length + RecordVersion.Size + IndexKeys.Bytes.Length;
 }
 
 /// <summary>
@@ -43,18 +47,18 @@ internal readonly record struct ComputedTerms(ReadOnlyMemory<byte> GrainKey, Rec
 internal sealed record IndexCommand(IndexCommandKind Kind, ulong Index, ReadOnlyMemory<byte> Body = default)
 {
     /// <summary>The first byte, at which the replicas of earlier releases stop.</summary>
-    public const byte Format = StoredTags.StateMessages.IndexCommand;
+    public const byte Format = StoredTags.StateMessageTags.IndexCommand;
 
     /// <summary>The grain keys of a walk; an empty end goes on to the last state.</summary>
     public KeyRange Range { get; init; }
 
-    public IReadOnlyList<ComputedTerms> States { get; init; } = [];
+    public IReadOnlyList<ComputedIndexKeys> States { get; init; } = [];
 
     /// <summary>Decodes a command; null if it is malformed.</summary>
     public static IndexCommand? TryDecode(ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes[1..]);
-        var states = new List<ComputedTerms>();
+        var states = new List<ComputedIndexKeys>();
         var command = new IndexCommand((IndexCommandKind)reader.Byte(), reader.UInt64(), reader.Bytes())
         {
             Range = new KeyRange(reader.Bytes(), reader.Bytes()),
@@ -62,10 +66,10 @@ internal sealed record IndexCommand(IndexCommandKind Kind, ulong Index, ReadOnly
         };
         while (!reader.IsBroken && !reader.IsAtEnd)
         {
-            states.Add(new ComputedTerms(reader.Bytes(), reader.Version(), new TermList(reader.Bytes())));
+            states.Add(new ComputedIndexKeys(reader.Bytes(), reader.Version(), new IndexKeyList(reader.Bytes())));
         }
 
-        return reader.IsAtEnd && states.TrueForAll(static state => state.Terms.IsWellFormed) ? command : null;
+        return reader.IsAtEnd && states.TrueForAll(static state => state.IndexKeys.IsWellFormed) ? command : null;
     }
 
     public byte[] Encode()
@@ -77,11 +81,11 @@ internal sealed record IndexCommand(IndexCommandKind Kind, ulong Index, ReadOnly
         writer.Bytes(Body.Span);
         writer.Bytes(Range.From.Span);
         writer.Bytes(Range.To.Span);
-        foreach (var (grainKey, version, terms) in States)
+        foreach (var (grainKey, version, indexKeys) in States)
         {
             writer.Bytes(grainKey.Span);
             writer.Version(version);
-            writer.Bytes(terms.Bytes.Span);
+            writer.Bytes(indexKeys.Bytes.Span);
         }
 
         return writer.ToArray();

@@ -5,7 +5,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>A group's verdict on a command or query for an index.</summary>
-internal enum IndexVerdict : byte
+internal enum IndexReadResult : byte
 {
     /// <summary>The query was answered, or the command was applied as far as it still could be.</summary>
     Done = 1,
@@ -42,9 +42,9 @@ internal readonly record struct IndexedRecord(
 /// the pending ones. Both are a number (4), and of each: position (4 + n), version (20), operation (16), checksum (8),
 /// payload (4 + n), terms (4 + n), and a byte that is 1 if it is unconfirmed.
 /// </summary>
-/// <param name="Verdict">What the group has decided.</param>
+/// <param name="Result">What the group has decided.</param>
 /// <param name="Slots">The slots that the group owns, unless the verdict says that it has none.</param>
-internal sealed record IndexPage(IndexVerdict Verdict, SlotRange Slots = default)
+internal sealed record IndexPage(IndexReadResult Result, SlotRange Slots = default)
 {
     /// <summary>The most pending states that a page has.</summary>
     public const int MaxPending = 4096;
@@ -52,7 +52,7 @@ internal sealed record IndexPage(IndexVerdict Verdict, SlotRange Slots = default
     /// <summary>The size from which no further pending state fits.</summary>
     public const int MaxPendingBytes = 4 << 20;
 
-    private const byte Format = StoredTags.StateMessages.IndexPage;
+    private const byte Format = StoredTags.StateMessageTags.IndexPage;
     private const int HeaderSize = 2 + (2 * sizeof(ushort)) + (5 * sizeof(int));
     private const int RecordSize = RecordVersion.Size + OperationId.Size + sizeof(ulong) + (3 * sizeof(int)) + 1;
 
@@ -81,8 +81,8 @@ internal sealed record IndexPage(IndexVerdict Verdict, SlotRange Slots = default
         SplitCodec.TryUnlabel(ref bytes, out _);
         var reader = new ByteReader(bytes);
         var format = reader.Byte();
-        var verdict = (IndexVerdict)reader.Byte();
-        var page = new IndexPage(verdict, new SlotRange(reader.UInt16(), reader.UInt16()))
+        var result = (IndexReadResult)reader.Byte();
+        var page = new IndexPage(result, new SlotRange(reader.UInt16(), reader.UInt16()))
         {
             Count = reader.Int32(),
             Next = reader.Bytes(),
@@ -90,10 +90,10 @@ internal sealed record IndexPage(IndexVerdict Verdict, SlotRange Slots = default
             Records = ReadRecords(ref reader),
             Pending = ReadRecords(ref reader),
         };
-        return reader.IsAtEnd && areKnown && format == Format && verdict is > 0 and < IndexVerdict.Malformed
+        return reader.IsAtEnd && areKnown && format == Format && result is > 0 and < IndexReadResult.Malformed
             ? page
             : throw new RaftException(
-                $"Group {group} answered {bytes.Length} bytes of format {format} with verdict {(byte)verdict} to a "
+                $"Group {group} answered {bytes.Length} bytes of format {format} with verdict {(byte)result} to a "
                     + $"request for an index; expected format {Format}. Do all silos run the same release?"
             );
     }
@@ -105,7 +105,7 @@ internal sealed record IndexPage(IndexVerdict Verdict, SlotRange Slots = default
         var bytes = new byte[size + Records.Sum(SizeOf) + Pending.Sum(SizeOf)];
         var writer = new ByteWriter(bytes);
         writer.Byte(Format);
-        writer.Byte((byte)Verdict);
+        writer.Byte((byte)Result);
         writer.UInt16(Slots.First);
         writer.UInt16(Slots.Last);
         writer.Int32(Count);
@@ -122,7 +122,7 @@ internal sealed record IndexPage(IndexVerdict Verdict, SlotRange Slots = default
     }
 
     private static int SizeOf(IndexedRecord one) =>
-        RecordSize + one.Position.Length + one.Record.Payload.Length + one.Record.Terms.Length;
+        RecordSize + one.Position.Length + one.Record.Payload.Length + one.Record.IndexKeys.Length;
 
     private static void Write(ref ByteWriter writer, IReadOnlyList<IndexedRecord> records)
     {
@@ -134,7 +134,7 @@ internal sealed record IndexPage(IndexVerdict Verdict, SlotRange Slots = default
             writer.Operation(record.Operation);
             writer.UInt64(record.Checksum);
             writer.Bytes(record.Payload.Span);
-            writer.Bytes(record.Terms.Span);
+            writer.Bytes(record.IndexKeys.Span);
             writer.Byte(isUnconfirmed ? (byte)1 : (byte)0);
         }
     }
@@ -160,7 +160,7 @@ internal sealed record IndexPage(IndexVerdict Verdict, SlotRange Slots = default
             var position = reader.Bytes();
             var record = new GrainRecord(reader.Version(), reader.Operation(), true, reader.UInt64(), reader.Bytes())
             {
-                Terms = reader.Bytes(),
+                IndexKeys = reader.Bytes(),
             };
             records.Add(new IndexedRecord(position, record, reader.Byte() == 1));
         }

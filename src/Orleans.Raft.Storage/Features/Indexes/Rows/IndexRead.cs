@@ -67,7 +67,7 @@ internal readonly record struct IndexRead(
     IndexReadFlags Flags = IndexReadFlags.None
 )
 {
-    private const byte Format = StoredTags.StateMessages.IndexRead;
+    private const byte Format = StoredTags.StateMessageTags.IndexRead;
 
     private static readonly Comparer<ReadOnlyMemory<byte>> Ascending = Comparer<ReadOnlyMemory<byte>>.Create(
         static (left, right) => left.Span.SequenceCompareTo(right.Span)
@@ -124,7 +124,9 @@ internal readonly record struct IndexRead(
     public IndexRead From(ReadOnlyMemory<byte> next) =>
         this with
         {
-            Range = Wants(IndexReadFlags.Reversed) ? new(Range.From, IndexKeys.After(next.Span)) : new(next, Range.To),
+            Range = Wants(IndexReadFlags.Reversed)
+                ? new(Range.From, IndexRowKeys.After(next.Span))
+                : new(next, Range.To),
         };
 
     /// <summary>The ranges of positions that it covers, in its order. None is empty.</summary>

@@ -25,11 +25,11 @@ internal sealed class IndexReads
     }
 
     /// <summary>How much a query reads.</summary>
-    public static QueryReach ReachOf(in IndexRead read) =>
-        read.Kind is IndexReadKind.Definition ? QueryReach.Row
-        : read is { MaxRows: <= FewRows, Parts: null, Range.From.Span: [] or [(byte)TermKind.Value, ..] }
-            ? QueryReach.Ranges
-        : QueryReach.Page;
+    public static QueryScope ReachOf(in IndexRead read) =>
+        read.Kind is IndexReadKind.Definition ? QueryScope.Row
+        : read is { MaxRows: <= FewRows, Parts: null, Range.From.Span: [] or [(byte)IndexKeyKind.Value, ..] }
+            ? QueryScope.Ranges
+        : QueryScope.Page;
 
     /// <summary>Answers a query, and says which slots the answer covers.</summary>
     public static byte[] Answer(ISlotMachine machine, GenerationRows rows, IndexRead read)
@@ -44,12 +44,12 @@ internal sealed class IndexReads
     }
 
     /// <summary>Reads a page. Payloads that are kept elsewhere are filled in afterwards.</summary>
-    public static IndexPage Read(GenerationRows rows, GroupFacts facts, IRowLayout layout, IndexRead read)
+    public static IndexPage Read(GenerationRows rows, GroupConstants facts, IRowLayout layout, IndexRead read)
     {
         if (read.Kind is IndexReadKind.Definitions && facts.Slots is [var owned])
         {
-            var all = rows.Scan(IndexKeys.Definitions.From, IndexKeys.Definitions.To);
-            return new(IndexVerdict.Done, owned)
+            var all = rows.Scan(IndexRowKeys.Definitions.From, IndexRowKeys.Definitions.To);
+            return new(IndexReadResult.Done, owned)
             {
                 Indexes = [.. all.Select(row => StoredIndex.Decode(row.Value, owned))],
             };
@@ -60,7 +60,7 @@ internal sealed class IndexReads
             ? page
             : read.Kind switch
             {
-                IndexReadKind.Definitions or IndexReadKind.Definition => reads.Verdict(IndexVerdict.Done),
+                IndexReadKind.Definitions or IndexReadKind.Definition => reads.PageWith(IndexReadResult.Done),
                 IndexReadKind.States => reads.States(read, layout),
                 IndexReadKind.Entries or IndexReadKind.Count => Entries([reads], read)[0] with
                 {
@@ -82,7 +82,7 @@ internal sealed class IndexReads
             (var reads, pages[at]) =
                 rows.Steady?.Find(read.Index) is (SlotRange owned, StoredIndex index)
                     ? Open(new(rows, owned, index), read)
-                : rows.Get(GroupFacts.Key) is { } facts ? Open(rows, GroupFacts.Decode(facts), read)
+                : rows.Get(GroupConstants.Key) is { } facts ? Open(rows, GroupConstants.Decode(facts), read)
                 : default;
             if (reads is not null)
             {
@@ -99,16 +99,16 @@ internal sealed class IndexReads
     }
 
     // Returns the index with a page of the pending states that the query needs, or else null and the refusal.
-    private static (IndexReads? Reads, IndexPage Page) Open(GenerationRows rows, GroupFacts facts, IndexRead read)
+    private static (IndexReads? Reads, IndexPage Page) Open(GenerationRows rows, GroupConstants facts, IndexRead read)
     {
         if (facts.Slots is not [var owned])
         {
-            return (null, new IndexPage(IndexVerdict.NotOwned));
+            return (null, new IndexPage(IndexReadResult.NotOwned));
         }
 
-        if (rows.Get(IndexKeys.DefinitionOf(read.Index)) is not { } definition)
+        if (rows.Get(IndexRowKeys.DefinitionOf(read.Index)) is not { } definition)
         {
-            return (null, new IndexPage(IndexVerdict.NotReady, owned));
+            return (null, new IndexPage(IndexReadResult.NotReady, owned));
         }
 
         var index = StoredIndex.Decode(definition, owned);
@@ -120,11 +120,11 @@ internal sealed class IndexReads
     {
         if (read.Wants(IndexReadFlags.Complete) && reads._index.Stage is not IndexStage.Ready)
         {
-            return (null, reads.Verdict(IndexVerdict.NotReady));
+            return (null, reads.PageWith(IndexReadResult.NotReady));
         }
 
         var page = reads.Pending(read);
-        return (page.Verdict is IndexVerdict.Done ? reads : null, page);
+        return (page.Result is IndexReadResult.Done ? reads : null, page);
     }
 
     // Merges the entries, and reads a state only when its entry is taken. All pages end before the same position.
@@ -139,7 +139,7 @@ internal sealed class IndexReads
 
         var scans = Array.ConvertAll(groups, group => group.Positions(ranges, read).GetEnumerator());
         var records = Array.ConvertAll(groups, static _ => new List<IndexedRecord>());
-        var pages = Array.ConvertAll(groups, static group => new IndexPage(IndexVerdict.Done, group._owned));
+        var pages = Array.ConvertAll(groups, static group => new IndexPage(IndexReadResult.Done, group._owned));
         var heads = new PriorityQueue<int, ReadOnlyMemory<byte>>(read.Order);
         try
         {
@@ -155,7 +155,7 @@ internal sealed class IndexReads
                 if (groups[at].Find(position, read) is not { } record)
                 {
                     pages[at] = groups[at]
-                        .Verdict(groups[at]._index.IsMaintained ? IndexVerdict.Damaged : IndexVerdict.NotReady);
+                        .PageWith(groups[at]._index.IsMaintained ? IndexReadResult.Damaged : IndexReadResult.NotReady);
                     records[at].Clear();
                     continue;
                 }
@@ -188,20 +188,20 @@ internal sealed class IndexReads
         }
     }
 
-    private IndexPage Verdict(IndexVerdict verdict) => new(verdict, _owned) { Indexes = [_index] };
+    private IndexPage PageWith(IndexReadResult result) => new(result, _owned) { Indexes = [_index] };
 
     private IndexPage Pending(IndexRead read)
     {
         if (!read.Wants(IndexReadFlags.Complete) || read.Kind is IndexReadKind.States || _index.IsResolved)
         {
-            return new IndexPage(IndexVerdict.Done, _owned);
+            return new IndexPage(IndexReadResult.Done, _owned);
         }
 
-        var last = read.Wants(IndexReadFlags.SkipFailed) ? TermKind.Waiting : TermKind.Failed;
+        var last = read.Wants(IndexReadFlags.SkipFailed) ? IndexKeyKind.Waiting : IndexKeyKind.Failed;
         var all = new IndexRead(
             IndexReadKind.Entries,
             read.Index,
-            IndexKeys.Between(TermKind.Waiting, last),
+            IndexRowKeys.Between(IndexKeyKind.Waiting, last),
             IndexPage.MaxPending,
             IndexPage.MaxPendingBytes,
             IndexReadFlags.Payloads
@@ -210,24 +210,24 @@ internal sealed class IndexReads
         // Queries keep asking while there are too many, and should not read the states each time.
         var counted = Count(Positions(all.Ranges(), all), all.MaxRows);
         var pending = counted is { Count: > 0, Next.IsEmpty: true } ? Entries([this], all)[0] : counted;
-        return pending.Verdict is not IndexVerdict.Done ? pending
-            : !pending.Next.IsEmpty ? Verdict(IndexVerdict.TooManyPending)
-            : new IndexPage(IndexVerdict.Done, _owned) { Pending = pending.Records };
+        return pending.Result is not IndexReadResult.Done ? pending
+            : !pending.Next.IsEmpty ? PageWith(IndexReadResult.TooManyPending)
+            : new IndexPage(IndexReadResult.Done, _owned) { Pending = pending.Records };
     }
 
     private IEnumerable<ReadOnlyMemory<byte>> Positions(List<KeyRange> ranges, IndexRead read)
     {
         foreach (var range in ranges)
         {
-            var from = IndexKeys.At(_index.Id, range.From.Span);
-            var to = IndexKeys.At(_index.Id, range.To.Span);
+            var from = IndexRowKeys.At(_index.Id, range.From.Span);
+            var to = IndexRowKeys.At(_index.Id, range.To.Span);
             foreach (
                 var entry in read.Wants(IndexReadFlags.Reversed) ? _rows.ScanBackward(from, to) : _rows.Scan(from, to)
             )
             {
-                if (_owned.Contains(IndexKeys.SlotOf(entry.Key)!.Value))
+                if (_owned.Contains(IndexRowKeys.SlotOf(entry.Key)!.Value))
                 {
-                    yield return entry.Key.AsMemory(IndexKeys.HeaderSize);
+                    yield return entry.Key.AsMemory(IndexRowKeys.HeaderSize);
                 }
             }
         }
@@ -248,7 +248,7 @@ internal sealed class IndexReads
             count++;
         }
 
-        return new IndexPage(IndexVerdict.Done, _owned) { Count = count, Next = next };
+        return new IndexPage(IndexReadResult.Done, _owned) { Count = count, Next = next };
     }
 
     // What the query wants of an entry's record; null if the record does not have the entry's term.
@@ -260,11 +260,12 @@ internal sealed class IndexReads
         }
 
         return
-            RecordRow.Find(_rows, _index.RowOf(IndexKeys.GrainKeyOf(position).Span)) is { } record
-            && StateTerms.Find(record.Terms, _index.Id)?.Contains(IndexKeys.TermOf(position).Span) is true
-            ? Wanted(record, IndexKeys.GrainKeyOf(position), read) with
+            RecordRow.Find(_rows, _index.RowOf(IndexRowKeys.GrainKeyOf(position).Span)) is { } record
+            && StateIndexKeys.Find(record.IndexKeys, _index.Id)?.Contains(IndexRowKeys.IndexKeyOf(position).Span)
+                is true
+            ? Wanted(record, IndexRowKeys.GrainKeyOf(position), read) with
             {
-                Terms = default,
+                IndexKeys = default,
             }
             : null;
     }
@@ -295,7 +296,7 @@ internal sealed class IndexReads
             bytes += Math.Max(row.Value.Length, record.PageBytes);
         }
 
-        return Verdict(IndexVerdict.Done) with
+        return PageWith(IndexReadResult.Done) with
         {
             Records = records,
             Next = next,
@@ -309,15 +310,15 @@ internal sealed class IndexReads
 
     private bool HasEntries(GrainRecord record, ReadOnlyMemory<byte> grainKey, ushort slot)
     {
-        var terms = StateTerms.Find(record.Terms, _index.Id);
-        foreach (var term in terms ?? default)
+        var indexKeys = StateIndexKeys.Find(record.IndexKeys, _index.Id);
+        foreach (var indexKey in indexKeys ?? default)
         {
-            if (_rows.Get(IndexKeys.EntryOf(_index.Id, term.Span, grainKey.Span, slot)) is null)
+            if (_rows.Get(IndexRowKeys.EntryOf(_index.Id, indexKey.Span, grainKey.Span, slot)) is null)
             {
                 return false;
             }
         }
 
-        return terms is not null;
+        return indexKeys is not null;
     }
 }

@@ -30,13 +30,13 @@ internal sealed class IndexRows
 
     // The definitions as of the commands so far. A snapshot or a split replaces rows without this class, and then also
     // the generation or the facts.
-    private (long Generation, GroupFacts? Facts) _loadedFor;
+    private (long Generation, GroupConstants? Facts) _loadedFor;
     private StoredIndex[] _indexes = [];
 
     /// <summary>Deletes all definitions, so that builders start again.</summary>
     public static void Forget(IScannedRows rows)
     {
-        foreach (var row in Scan(rows, IndexKeys.Definitions, ScannedDefinitions))
+        foreach (var row in Scan(rows, IndexRowKeys.Definitions, ScannedDefinitions))
         {
             rows.Delete(row);
         }
@@ -53,12 +53,12 @@ internal sealed class IndexRows
                 yield return row;
             }
 
-            from = IndexKeys.After(last.Key);
+            from = IndexRowKeys.After(last.Key);
         }
     }
 
     /// <summary>Whether a write of a record may change entries, for which it needs the record's former terms.</summary>
-    public bool Covers(IScannedRows rows, GroupFacts facts, ReadOnlySpan<byte> recordKey)
+    public bool Covers(IScannedRows rows, GroupConstants facts, ReadOnlySpan<byte> recordKey)
     {
         foreach (var index in Of(rows, facts))
         {
@@ -78,16 +78,16 @@ internal sealed class IndexRows
     /// <param name="before">The terms of the record that it replaces.</param>
     public ReadOnlyMemory<byte> Apply(
         IScannedRows rows,
-        GroupFacts facts,
+        GroupConstants facts,
         in GrainCommand command,
         ReadOnlyMemory<byte> before
     )
     {
         var isWrite = command.Kind is GrainCommandKind.Write;
-        var terms =
+        var indexKeys =
             !isWrite ? default
-            : command.KeepsTerms ? before
-            : command.Terms;
+            : command.KeepsIndexKeys ? before
+            : command.IndexKeys;
         var isCovered = false;
         foreach (var index in Of(rows, facts))
         {
@@ -96,15 +96,15 @@ internal sealed class IndexRows
                 continue;
             }
 
-            var list = StateTerms.Find(terms, index.Id);
+            var list = StateIndexKeys.Find(indexKeys, index.Id);
             if (list is null && isWrite)
             {
-                list = TermList.Waiting;
-                terms = StateTerms.With(terms, index.Id, TermList.Waiting);
+                list = IndexKeyList.Waiting;
+                indexKeys = StateIndexKeys.With(indexKeys, index.Id, IndexKeyList.Waiting);
             }
 
             var state = new EntryOwner(command.Key[index.States.Length..], command.Slot);
-            var old = StateTerms.Find(before, index.Id) ?? default;
+            var old = StateIndexKeys.Find(before, index.Id) ?? default;
             var now = list ?? default;
             if (!old.Is(now))
             {
@@ -115,58 +115,73 @@ internal sealed class IndexRows
             isCovered = true;
         }
 
-        return isCovered ? terms : default;
+        return isCovered ? indexKeys : default;
     }
 
     /// <summary>Deletes the entries of a state's terms.</summary>
-    public static void Delete(IScannedRows rows, StoredIndex index, EntryOwner state, TermList terms, TermList except)
+    public static void Delete(
+        IScannedRows rows,
+        StoredIndex index,
+        EntryOwner state,
+        IndexKeyList indexKeys,
+        IndexKeyList except
+    )
     {
-        foreach (var term in terms)
+        foreach (var indexKey in indexKeys)
         {
-            if (!except.Contains(term.Span))
+            if (!except.Contains(indexKey.Span))
             {
-                rows.Delete(IndexKeys.EntryOf(index.Id, term.Span, state.GrainKey.Span, state.Slot), Marker.Length);
+                rows.Delete(
+                    IndexRowKeys.EntryOf(index.Id, indexKey.Span, state.GrainKey.Span, state.Slot),
+                    Marker.Length
+                );
             }
         }
     }
 
     /// <summary>Adds the entries of a state's terms.</summary>
-    public void Add(IScannedRows rows, StoredIndex index, EntryOwner state, TermList terms, TermList except = default)
+    public void Add(
+        IScannedRows rows,
+        StoredIndex index,
+        EntryOwner state,
+        IndexKeyList indexKeys,
+        IndexKeyList except = default
+    )
     {
-        foreach (var term in terms)
+        foreach (var indexKey in indexKeys)
         {
-            if (!except.Contains(term.Span))
+            if (!except.Contains(indexKey.Span))
             {
-                rows.Put(IndexKeys.EntryOf(index.Id, term.Span, state.GrainKey.Span, state.Slot), Marker);
+                rows.Put(IndexRowKeys.EntryOf(index.Id, indexKey.Span, state.GrainKey.Span, state.Slot), Marker);
             }
         }
 
-        if (terms.IsPending && index.IsResolved)
+        if (indexKeys.IsPending && index.IsResolved)
         {
             Store(rows, index with { IsResolved = false });
         }
     }
 
     /// <summary>A definition as of the commands so far; null if the group has none.</summary>
-    public StoredIndex? Find(IScannedRows rows, GroupFacts facts, ulong id) =>
+    public StoredIndex? Find(IScannedRows rows, GroupConstants facts, ulong id) =>
         Array.Find(Of(rows, facts), index => index.Id == id);
 
     /// <summary>Stores a definition. The definitions must have been loaded by this command.</summary>
     public void Store(IScannedRows rows, StoredIndex index)
     {
-        rows.Put(IndexKeys.DefinitionOf(index.Id), index.Encode());
+        rows.Put(IndexRowKeys.DefinitionOf(index.Id), index.Encode());
         _indexes = [.. _indexes.Where(other => other.Id != index.Id).Append(index).OrderBy(static one => one.Id)];
     }
 
     /// <summary>Deletes a definition.</summary>
     public void Remove(IScannedRows rows, ulong id)
     {
-        rows.Delete(IndexKeys.DefinitionOf(id));
+        rows.Delete(IndexRowKeys.DefinitionOf(id));
         _indexes = Array.FindAll(_indexes, other => other.Id != id);
     }
 
     // In the order of their ids on every replica, because the order of a record's terms follows from it.
-    private StoredIndex[] Of(IScannedRows rows, GroupFacts facts)
+    private StoredIndex[] Of(IScannedRows rows, GroupConstants facts)
     {
         if (_loadedFor.Generation != rows.Generation || !ReferenceEquals(_loadedFor.Facts, facts))
         {
@@ -178,7 +193,10 @@ internal sealed class IndexRows
     }
 
     private static StoredIndex[] Load(IScannedRows rows, SlotRange owned) =>
-        [.. Scan(rows, IndexKeys.Definitions, ScannedDefinitions).Select(row => StoredIndex.Decode(row.Value, owned))];
+        [
+            .. Scan(rows, IndexRowKeys.Definitions, ScannedDefinitions)
+                .Select(row => StoredIndex.Decode(row.Value, owned)),
+        ];
 }
 
 /// <summary>The state to which entries belong.</summary>

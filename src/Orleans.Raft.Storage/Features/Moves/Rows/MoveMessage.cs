@@ -34,13 +34,13 @@ internal enum MoveMessageKind : byte
     CountInsert = 8,
 
     /// <summary>
-    /// Replaces a state's <see cref="PendingMark"/>, if that is unchanged. The body is both marks and the key. This kind
+    /// Replaces a state's <see cref="ExpectedVersion"/>, if that is unchanged. The body is both marks and the key. This kind
     /// and the next need a watched gate.
     /// </summary>
-    Mark = 9,
+    SetExpected = 9,
 
     /// <summary>As <see cref="Mirrored"/>, after a claim. The body begins with the claim and the written row's mark.</summary>
-    MirroredClaim = 10,
+    MirroredReservation = 10,
 }
 
 /// <summary>
@@ -52,7 +52,7 @@ internal readonly record struct MoveMessage(MoveMessageKind Kind, ushort Slot, M
     /// <summary>In place of the slot of a query: whichever the group owns.</summary>
     public const ushort AnySlot = ushort.MaxValue;
 
-    private const byte Format = StoredTags.StateMessages.Move;
+    private const byte Format = StoredTags.StateMessageTags.Move;
 
     public static MoveMessage Decode(ReadOnlyMemory<byte> bytes)
     {
@@ -67,19 +67,19 @@ internal readonly record struct MoveMessage(MoveMessageKind Kind, ushort Slot, M
 }
 
 /// <summary>The answer to a <see cref="MoveMessage"/>: tag, verdict, last slot (2), gate, and parts (4 + n each).</summary>
-/// <param name="Verdict"><see cref="GrainVerdict.Moved"/> if the group's gate does not allow the command.</param>
+/// <param name="Result"><see cref="GrainResult.Moved"/> if the group's gate does not allow the command.</param>
 /// <param name="LastSlot">Where the group's slots end.</param>
 /// <param name="Gate">The group's gate.</param>
 /// <param name="Parts">Of a page, the key at which the next one begins, if any, and then the keys that were asked for.
 /// Of a state, its rows.</param>
 internal sealed record MoveAnswer(
-    GrainVerdict Verdict,
+    GrainResult Result,
     ushort LastSlot,
     MoveGate Gate,
     IReadOnlyList<ReadOnlyMemory<byte>> Parts
 )
 {
-    public static MoveAnswer NotOwned { get; } = new(GrainVerdict.NotOwned, 0, default, []);
+    public static MoveAnswer NotOwned { get; } = new(GrainResult.NotOwned, 0, default, []);
 
     public ReadOnlyMemory<byte> Next => Parts.Count == 0 ? default : Parts[0];
 
@@ -88,7 +88,7 @@ internal sealed record MoveAnswer(
     {
         var reader = new ByteReader(bytes);
         var format = reader.Byte();
-        var verdict = (GrainVerdict)reader.Byte();
+        var result = (GrainResult)reader.Byte();
         var last = reader.UInt16();
         var gate = MoveGate.Decode(reader.Bytes(MoveGate.Size));
         var parts = new List<ReadOnlyMemory<byte>>();
@@ -97,16 +97,16 @@ internal sealed record MoveAnswer(
             parts.Add(reader.Bytes());
         }
 
-        return format == StoredTags.StateMessages.Move && !reader.IsBroken
-            ? new(verdict, last, gate, parts)
+        return format == StoredTags.StateMessageTags.Move && !reader.IsBroken
+            ? new(result, last, gate, parts)
             : throw new RaftException($"Group {group} does not know moves. Do all silos run the same release?");
     }
 
     public byte[] Encode()
     {
         var writer = new ByteWriter();
-        writer.Byte(StoredTags.StateMessages.Move);
-        writer.Byte((byte)Verdict);
+        writer.Byte(StoredTags.StateMessageTags.Move);
+        writer.Byte((byte)Result);
         writer.UInt16(LastSlot);
         writer.Rest(Gate.Encode());
         foreach (var part in Parts)
@@ -123,7 +123,7 @@ internal readonly record struct MirroredVersion(RecordVersion Version, Operation
 {
     public const int Size = RecordVersion.Size + OperationId.Size + (2 * sizeof(ulong));
 
-    /// <summary>Rises before and after each insert into the other storage; see <see cref="MirrorInserts"/>.</summary>
+    /// <summary>Rises before and after each insert into the other storage; see <see cref="MirrorInsertGate"/>.</summary>
     public ulong Inserts { get; init; }
 
     /// <summary>Whether an insert may still arrive in the other storage.</summary>

@@ -20,7 +20,7 @@ internal sealed class MoveRows(IRowLayout layout)
     public const byte Unlisted = StoredTags.StateRows.MoveUnlisted;
 
     private const int PageBytes = 4 << 20;
-    private const int TwoMarks = 2 * PendingMark.Size;
+    private const int TwoVersions = 2 * ExpectedVersion.Size;
 
     private static readonly byte[] GateKey = [StoredTags.StateRows.MoveGate];
     private static readonly byte[] Present = [1];
@@ -34,15 +34,15 @@ internal sealed class MoveRows(IRowLayout layout)
     public static bool IsOfStates(byte table) => table is Records or Pending or Mirrored or Unlisted;
 
     /// <summary>Leaves a state pending, whose record is about to be replaced.</summary>
-    public static void NoteChange(IScannedRows rows, MoveGate gate, ReadOnlySpan<byte> key, GrainRecord? stored)
+    public static void RecordChange(IScannedRows rows, MoveGate gate, ReadOnlySpan<byte> key, GrainRecord? stored)
     {
         if (!gate.IsWatched)
         {
             rows.Put([Pending, .. key], Present);
         }
-        else if (MarkOf(rows, key).Kind is MarkKind.None)
+        else if (ExpectedVersionOf(rows, key).Kind is ExpectedVersionKind.None)
         {
-            rows.Put([Pending, .. key], PendingMark.Of(gate, stored, MirroredOf(rows, key)).Encode());
+            rows.Put([Pending, .. key], ExpectedVersion.Of(gate, stored, MirroredOf(rows, key)).Encode());
         }
     }
 
@@ -71,7 +71,7 @@ internal sealed class MoveRows(IRowLayout layout)
     public MoveAnswer Apply(
         IScannedRows rows,
         CommandPosition position,
-        (GroupFacts Facts, IndexRows Indexes) group,
+        (GroupConstants Facts, IndexRows Indexes) group,
         in MoveMessage message
     )
     {
@@ -92,19 +92,20 @@ internal sealed class MoveRows(IRowLayout layout)
         {
             MoveMessageKind.Set => message.Gate.Epoch >= gate.Epoch,
             MoveMessageKind.Sweep => message.Gate == gate,
-            MoveMessageKind.Mark => gate.FirstEpoch == message.Gate.FirstEpoch && MayMark(rows, gate, message.Body),
-            MoveMessageKind.Mirrored or MoveMessageKind.MirroredClaim or MoveMessageKind.CountInsert => gate.Stage
+            MoveMessageKind.SetExpected => gate.FirstEpoch == message.Gate.FirstEpoch
+                && MaySetExpected(rows, gate, message.Body),
+            MoveMessageKind.Mirrored or MoveMessageKind.MirroredReservation or MoveMessageKind.CountInsert => gate.Stage
                 is not (MoveStage.Open or MoveStage.Discarding)
                 && IsCurrent(rows, message),
             _ => gate.Stage is MoveStage.Copying && gate.FirstEpoch == message.Gate.FirstEpoch,
         };
         var next = isAllowed ? Change(rows, position, group.Facts, group.Indexes, message) : default;
-        var verdict = isAllowed ? GrainVerdict.Written : GrainVerdict.Moved;
-        return new(verdict, group.Facts.Slots[^1].Last, GateOf(rows), [next]);
+        var result = isAllowed ? GrainResult.Written : GrainResult.Moved;
+        return new(result, group.Facts.Slots[^1].Last, GateOf(rows), [next]);
     }
 
     /// <summary>Answers from rows that are of one moment.</summary>
-    public MoveAnswer Query(GenerationRows rows, GroupFacts facts, in MoveMessage message)
+    public MoveAnswer Query(GenerationRows rows, GroupConstants facts, in MoveMessage message)
     {
         if (message.Slot == MoveMessage.AnySlot ? facts.Slots.IsEmpty : !facts.Owns(message.Slot))
         {
@@ -142,14 +143,14 @@ internal sealed class MoveRows(IRowLayout layout)
             }
         }
 
-        return new(GrainVerdict.Read, facts.Slots[^1].Last, MoveGate.Decode(rows.Get(GateKey)), parts);
+        return new(GrainResult.Read, facts.Slots[^1].Last, MoveGate.Decode(rows.Get(GateKey)), parts);
     }
 
     private static byte[] EndOfTable(ReadOnlyMemory<byte> key) => [(byte)(key.Span[0] + 1)];
 
     // The notes of serializers look like states, and take no part in a move.
     private static bool IsState(ReadOnlySpan<byte> key) =>
-        RecordKey.TryParse(key, out var grain, out _) && !FamilyNotes.IsNote(grain);
+        RecordKey.TryParse(key, out var grain, out _) && !FamilyMetadata.IsMetadata(grain);
 
     private static MoveGate For(MoveGate gate, ReadOnlySpan<byte> key) =>
         gate.Stage is MoveStage.Open || IsState(key) ? gate : default;
@@ -165,29 +166,32 @@ internal sealed class MoveRows(IRowLayout layout)
     // A mirror's command counts only if no other mirror has begun or ended an insert of the state since its own reading.
     private static bool IsCurrent(IScannedRows rows, in MoveMessage message)
     {
-        var body = message.Kind is MoveMessageKind.MirroredClaim ? message.Body[TwoMarks..] : message.Body;
+        var body = message.Kind is MoveMessageKind.MirroredReservation ? message.Body[TwoVersions..] : message.Body;
         var key = body.Span[MirroredVersion.Size..];
         return MirroredOf(rows, key).Inserts == MirroredVersion.Decode(body).Inserts
             && (message.Kind is not MoveMessageKind.CountInsert || rows.Get([Pending, .. key]) is not null);
     }
 
-    private static PendingMark MarkOf(IScannedRows rows, ReadOnlySpan<byte> key) =>
-        PendingMark.Decode(rows.Get([Pending, .. key]));
+    private static ExpectedVersion ExpectedVersionOf(IScannedRows rows, ReadOnlySpan<byte> key) =>
+        ExpectedVersion.Decode(rows.Get([Pending, .. key]));
 
     // No state becomes pending behind a closed gate, since the other storage may be taking over.
-    private static bool MayMark(IScannedRows rows, MoveGate gate, ReadOnlyMemory<byte> body) =>
-        MarkOf(rows, body.Span[TwoMarks..]) is var mark
-        && mark == PendingMark.Decode(body)
-        && (mark.Kind is not MarkKind.None || gate.Stage is MoveStage.Copying or MoveStage.Mirroring);
+    private static bool MaySetExpected(IScannedRows rows, MoveGate gate, ReadOnlyMemory<byte> body) =>
+        ExpectedVersionOf(rows, body.Span[TwoVersions..]) is var pendingVersion
+        && pendingVersion == ExpectedVersion.Decode(body)
+        && (
+            pendingVersion.Kind is not ExpectedVersionKind.None
+            || gate.Stage is MoveStage.Copying or MoveStage.Mirroring
+        );
 
     // After a later claim the row may change again, so the state stays pending.
-    private static void EndClaim(IScannedRows rows, ReadOnlyMemory<byte> body)
+    private static void EndReservation(IScannedRows rows, ReadOnlyMemory<byte> body)
     {
-        var key = body.Span[(TwoMarks + MirroredVersion.Size)..];
-        if (MarkOf(rows, key) == PendingMark.Decode(body))
+        var key = body.Span[(TwoVersions + MirroredVersion.Size)..];
+        if (ExpectedVersionOf(rows, key) == ExpectedVersion.Decode(body))
         {
-            rows.Put([Pending, .. key], body[PendingMark.Size..TwoMarks].ToArray());
-            Acknowledge(rows, body[TwoMarks..]);
+            rows.Put([Pending, .. key], body[ExpectedVersion.Size..TwoVersions].ToArray());
+            Acknowledge(rows, body[TwoVersions..]);
         }
         else if (MirroredOf(rows, key).IsInserting)
         {
@@ -217,7 +221,7 @@ internal sealed class MoveRows(IRowLayout layout)
         }
     }
 
-    private bool IsMoved(GroupFacts facts, byte[] rowKey) =>
+    private bool IsMoved(GroupConstants facts, byte[] rowKey) =>
         IsState(rowKey.AsSpan(1)) && facts.Owns((ushort)layout.SlotOf(rowKey));
 
     private MoveGate GateOf(IScannedRows rows)
@@ -234,7 +238,7 @@ internal sealed class MoveRows(IRowLayout layout)
     private ReadOnlyMemory<byte> Change(
         IScannedRows rows,
         CommandPosition position,
-        GroupFacts facts,
+        GroupConstants facts,
         IndexRows indexes,
         in MoveMessage message
     )
@@ -248,13 +252,13 @@ internal sealed class MoveRows(IRowLayout layout)
             case MoveMessageKind.Mirrored:
                 Acknowledge(rows, message.Body);
                 return default;
-            case MoveMessageKind.MirroredClaim:
-                EndClaim(rows, message.Body);
+            case MoveMessageKind.MirroredReservation:
+                EndReservation(rows, message.Body);
                 return default;
-            case MoveMessageKind.Mark:
+            case MoveMessageKind.SetExpected:
                 rows.Put(
-                    [Pending, .. message.Body.Span[TwoMarks..]],
-                    message.Body[PendingMark.Size..TwoMarks].ToArray()
+                    [Pending, .. message.Body.Span[TwoVersions..]],
+                    message.Body[ExpectedVersion.Size..TwoVersions].ToArray()
                 );
                 return default;
             case MoveMessageKind.CountInsert:
@@ -281,7 +285,7 @@ internal sealed class MoveRows(IRowLayout layout)
     private static void Copy(
         IScannedRows rows,
         CommandPosition position,
-        GroupFacts facts,
+        GroupConstants facts,
         IndexRows indexes,
         in GrainCommand command,
         bool isListed
@@ -302,7 +306,7 @@ internal sealed class MoveRows(IRowLayout layout)
         var exists = command.Kind is GrainCommandKind.Write;
         var record = new GrainRecord(version, command.Operation, exists, command.Checksum, command.Payload)
         {
-            Terms = indexes.Apply(rows, facts, command, default),
+            IndexKeys = indexes.Apply(rows, facts, command, default),
         };
         rows.Put(key, RecordRow.Encode(record));
         if (exists && !isListed)
@@ -311,7 +315,7 @@ internal sealed class MoveRows(IRowLayout layout)
         }
     }
 
-    private void Sweep(IScannedRows rows, GroupFacts facts, IndexRows indexes, MoveStage stage, StateRow row)
+    private void Sweep(IScannedRows rows, GroupConstants facts, IndexRows indexes, MoveStage stage, StateRow row)
     {
         var key = row.Key.AsMemory(1);
         switch (stage, row.Key[0])
@@ -322,7 +326,7 @@ internal sealed class MoveRows(IRowLayout layout)
             case (MoveStage.Discarding, Records):
                 var slot = (ushort)layout.SlotOf(row.Key);
                 var delete = new GrainCommand(GrainCommandKind.Delete, slot, 0, default, default, key, 0, default);
-                indexes.Apply(rows, facts, delete, RecordRow.Decode(row.Value).Terms);
+                indexes.Apply(rows, facts, delete, RecordRow.Decode(row.Value).IndexKeys);
                 BaseRow.Apply(rows, delete, RecordRow.Decode(row.Value));
                 rows.Delete(row);
                 break;

@@ -15,7 +15,7 @@ internal readonly record struct StagedEvent(string Provider, StreamId Stream, Re
 /// takes all of them, so those that are being written, or may be stored, are the first ones.
 /// </summary>
 /// <param name="tell">Notes what has become of the events that a running call has added, without its doing.</param>
-internal sealed class EventList(Action<OutboxCall, CallFate> tell)
+internal sealed class EventList(Action<OutboxCall, CallEventsOutcome> tell)
 {
     private readonly List<Item> _items = [];
 
@@ -41,7 +41,7 @@ internal sealed class EventList(Action<OutboxCall, CallFate> tell)
     public long Size { get; private set; }
 
     /// <summary>The writes of the first events that have an unknown outcome.</summary>
-    public LostWrites Lost { get; } = new();
+    public InDoubtOutboxWrites Lost { get; } = new();
 
     public bool AreAllOfCommits => _items.TrueForAll(static one => one.IsOfCommit);
 
@@ -94,10 +94,10 @@ internal sealed class EventList(Action<OutboxCall, CallFate> tell)
     }
 
     /// <summary>The operation has stored its events.</summary>
-    public void OnStored(TakenEvents taken)
+    public void OnStored(EventsOfWrite taken)
     {
         var stored = _items[..taken.Events.Length];
-        Tell(stored, CallFate.Stored);
+        Tell(stored, CallEventsOutcome.Stored);
         Size -= stored.Sum(static one => (long)one.Event.Size);
         _items.RemoveRange(0, stored.Count);
         _taken = 0;
@@ -105,12 +105,12 @@ internal sealed class EventList(Action<OutboxCall, CallFate> tell)
     }
 
     /// <summary>The operation has failed. Returns whether it was the first attempt for an event of another call.</summary>
-    public bool OnFailed(TakenEvents taken)
+    public bool OnFailed(EventsOfWrite taken)
     {
         _taken = 0;
         if (taken.Unknown is { } operation && taken.Events.Length + taken.Commits.Length > 0)
         {
-            Lost.Add(new LostWrite(operation, taken.Events.Length));
+            Lost.Add(new InDoubtOutboxWrite(operation, taken.Events.Length));
         }
 
         var tried = _items.Take(taken.Events.Length).Where(static one => one.Stage is Stage.New).ToList();
@@ -135,9 +135,9 @@ internal sealed class EventList(Action<OutboxCall, CallFate> tell)
     /// <summary>The events and lost writes for a migration, together with one flag.</summary>
     public byte[] Encode(bool isStale)
     {
-        byte[] notes = [isStale ? (byte)1 : (byte)0, .. _items.Select(static one => (byte)one.Stage)];
+        byte[] outcomes = [isStale ? (byte)1 : (byte)0, .. _items.Select(static one => (byte)one.Stage)];
         return new OutboxWrite(
-            notes,
+            outcomes,
             0,
             Lost.All,
             [.. _items.Select(static one => (new OutboxLane(one.Event.Provider, 0), one.Event.Encoded))]
@@ -154,13 +154,13 @@ internal sealed class EventList(Action<OutboxCall, CallFate> tell)
         }
 
         // Release 0.2.0 sends no notes, and they read as zeros.
-        var notes = new ByteReader(moved.Command);
-        isStale = notes.Byte() != 0;
+        var outcomes = new ByteReader(moved.Command);
+        isStale = outcomes.Byte() != 0;
         moved.Lost.ToList().ForEach(Lost.Add);
         foreach (var (lane, content) in moved.Events)
         {
             var one = new StagedEvent(lane.Provider, PendingEvent.Decode(content).Stream, content);
-            Append(new Item(one) { Stage = (Stage)notes.Byte() });
+            Append(new Item(one) { Stage = (Stage)outcomes.Byte() });
         }
 
         return true;
@@ -168,11 +168,11 @@ internal sealed class EventList(Action<OutboxCall, CallFate> tell)
 
     private void Drop(Predicate<Item> isMeant)
     {
-        Tell(_items.FindAll(isMeant), CallFate.Lost);
+        Tell(_items.FindAll(isMeant), CallEventsOutcome.Lost);
         Remove(isMeant);
     }
 
-    private void Tell(List<Item> items, CallFate fate)
+    private void Tell(List<Item> items, CallEventsOutcome fate)
     {
         foreach (var one in items.Where(static one => one is { IsOfCommit: false, IsOfOtherCall: true }))
         {
@@ -199,7 +199,7 @@ internal sealed class EventList(Action<OutboxCall, CallFate> tell)
 
         public OutboxCall? Call { get; } = OutboxCall.Current;
 
-        public bool IsOfDelivery { get; } = DeliveryMark.IsSet;
+        public bool IsOfDelivery { get; } = DeliveryContext.IsSet;
 
         public bool IsOfCommit { get; init; }
 

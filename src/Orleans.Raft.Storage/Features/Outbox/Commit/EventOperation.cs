@@ -7,13 +7,13 @@ namespace Orleans.Raft.Storage.Outbox;
 /// <param name="outbox">The provider's outbox.</param>
 /// <param name="taken">What the operation has taken, if the activation has an outbox for the state.</param>
 /// <param name="change">The stream of its change, if the change feed is to have it.</param>
-internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, StreamId? change) : IAttachment
+internal sealed class EventOperation(ProviderOutbox outbox, EventsOfWrite? taken, StreamId? change) : IAttachment
 {
     private readonly StagedEvent[] _added = taken?.Events ?? [];
-    private readonly LostWrite[] _lost = taken?.Lost ?? [];
+    private readonly InDoubtOutboxWrite[] _lost = taken?.Lost ?? [];
     private readonly List<(OutboxLane Lane, ReadOnlyMemory<byte> Event)> _events = [];
     private readonly WriteOrigin _origin = taken?.Origin
-        ?? (DeliveryMark.IsSet ? WriteOrigin.Delivery : WriteOrigin.Outside);
+        ?? (DeliveryContext.IsSet ? WriteOrigin.Delivery : WriteOrigin.Outside);
 
     /// <inheritdoc/>
     public bool HasStagedData => _added.Length > 0;
@@ -88,10 +88,10 @@ internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, 
     public byte[] Encode(GrainCommand command)
     {
         // Such a clear has published its events if it was applied, and the state must not come back.
-        foreach (var abandoned in _lost.Where(static one => one.Events == LostWrite.Abandoned))
+        foreach (var abandoned in _lost.Where(static one => one.Events == InDoubtOutboxWrite.Abandoned))
         {
-            var accepted = command.Expectation.Operations.RemoveAll(one => one == abandoned.Operation);
-            command = command with { Expectation = command.Expectation with { Operations = accepted } };
+            var accepted = command.Precondition.Operations.RemoveAll(one => one == abandoned.Operation);
+            command = command with { Precondition = command.Precondition with { Operations = accepted } };
         }
 
         return _events.Count == 0
@@ -103,7 +103,7 @@ internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, 
             );
     }
 
-    /// <summary>The exception for <see cref="GrainVerdict.OutboxFull"/>.</summary>
+    /// <summary>The exception for <see cref="GrainResult.OutboxFull"/>.</summary>
     public RaftBusyException Full(RaftGroupId group)
     {
         taken?.IsLaneFull = true;
@@ -121,7 +121,7 @@ internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, 
     /// <inheritdoc/>
     public void ThrowIfRefused(in GrainAnswer answer, RaftGroupId group)
     {
-        if (answer.Verdict is GrainVerdict.OutboxFull)
+        if (answer.Result is GrainResult.OutboxFull)
         {
             throw Full(group);
         }

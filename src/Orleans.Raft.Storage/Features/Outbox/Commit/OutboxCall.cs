@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>What has happened to a call's events without its doing.</summary>
-internal enum CallFate
+internal enum CallEventsOutcome
 {
     /// <summary>Nothing.</summary>
     None,
@@ -24,7 +24,7 @@ internal sealed class OutboxCall
 {
     private static readonly AsyncLocal<OutboxCall?> Flow = new(static change => change.CurrentValue?.OnTurn());
 
-    private Dictionary<StagedEvents, CallFate>? _fates;
+    private Dictionary<StagedEvents, CallEventsOutcome>? _fates;
     private TaskCompletionSource? _ended;
     private long _turns;
 
@@ -46,12 +46,12 @@ internal sealed class OutboxCall
         IsRunning ? (_ended ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task : Task.CompletedTask;
 
     /// <summary>An outbox that has lost events of this call without telling it.</summary>
-    public StagedEvents? Loser => _fates?.FirstOrDefault(static one => one.Value is CallFate.Lost).Key;
+    public StagedEvents? Loser => _fates?.FirstOrDefault(static one => one.Value is CallEventsOutcome.Lost).Key;
 
     /// <summary>The fate of its events in an outbox, since the call last read that state.</summary>
-    public CallFate this[StagedEvents outbox]
+    public CallEventsOutcome this[StagedEvents outbox]
     {
-        get => _fates?.GetValueOrDefault(outbox) ?? CallFate.None;
+        get => _fates?.GetValueOrDefault(outbox) ?? CallEventsOutcome.None;
         set => (_fates ??= [])[outbox] = value;
     }
 
@@ -62,7 +62,8 @@ internal sealed class OutboxCall
     }
 
     /// <summary>Notes a fate, unless a graver one is noted.</summary>
-    public void Note(StagedEvents outbox, CallFate fate) => this[outbox] = fate > this[outbox] ? fate : this[outbox];
+    public void Record(StagedEvents outbox, CallEventsOutcome fate) =>
+        this[outbox] = fate > this[outbox] ? fate : this[outbox];
 
     private void OnTurn() => Interlocked.Increment(ref _turns);
 }

@@ -20,7 +20,7 @@ internal sealed class OutboxCommit(Action? putBack)
     private readonly TaskCompletionSource _done = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly OutboxCall? _call = OutboxCall.Current;
 
-    public bool IsOfDelivery { get; } = DeliveryMark.IsSet;
+    public bool IsOfDelivery { get; } = DeliveryContext.IsSet;
 
     public Task Done => _done.Task;
 
@@ -56,11 +56,11 @@ internal enum WriteOrigin
 /// <param name="Commits">The calls that wait for it.</param>
 /// <param name="Lost">The writes of unknown outcome before it.</param>
 /// <param name="Origin">For whom it is.</param>
-internal sealed record TakenEvents(
+internal sealed record EventsOfWrite(
     StagedEvents Staged,
     StagedEvent[] Events,
     OutboxCommit[] Commits,
-    LostWrite[] Lost,
+    InDoubtOutboxWrite[] Lost,
     WriteOrigin Origin
 )
 {

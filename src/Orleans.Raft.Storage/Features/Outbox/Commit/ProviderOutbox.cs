@@ -27,7 +27,9 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
     /// <summary>Orleans' grains for subscriptions. Each new stream writes such a state, so its changes could feed themselves.</summary>
     public static readonly GrainType Subscriptions = GrainType.Create("pubsubrendezvous");
 
-    private readonly IFamilyCatalog _catalog = SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>());
+    private readonly IFamilyCatalog _catalog = CustomGroupFactoryAdapter.Adapt(
+        services.GetRequiredService<IRaftGroupFactory>()
+    );
 
     // Null until some activation has an outbox.
     private volatile IGrainContextAccessor? _contexts;
@@ -80,7 +82,7 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
         _contexts?.GrainContext is { } context && context.GrainId == grain ? Of(context, name, stateName) : null;
 
     /// <summary>Begins a write or clear; null if it can't have events.</summary>
-    public EventOperation? BeginWrite(GrainId grain, string stateName, TakenEvents? taken)
+    public EventOperation? BeginWrite(GrainId grain, string stateName, EventsOfWrite? taken)
     {
         var change = options.ChangeFeedProvider is null ? null : ChangeStreamOf(grain, stateName);
         return change is null && taken is null ? null : new EventOperation(this, taken, change);

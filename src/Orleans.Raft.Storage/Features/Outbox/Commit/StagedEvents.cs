@@ -37,7 +37,7 @@ internal sealed class StagedEvents : IStagedAttachments
     public StagedEvents(string stateName, TimeProvider time)
     {
         StateName = stateName;
-        _events = new EventList((call, fate) => call.Note(this, fate));
+        _events = new EventList((call, fate) => call.Record(this, fate));
         _waiting = new WaitingCommits(exception => Invalidate(exception));
         _failed = new FailedCalls(time);
     }
@@ -116,16 +116,19 @@ internal sealed class StagedEvents : IStagedAttachments
         Interleaves |= _events.EndsWithOtherCall;
         _events.Add(added, isLate: _operation is not Operation.None);
         _waiting.OnEventAdded();
-        if (OutboxCall.Current is { } call && call[this] is CallFate.Stored)
+        if (OutboxCall.Current is { } call && call[this] is CallEventsOutcome.Stored)
         {
-            call[this] = CallFate.None;
+            call[this] = CallEventsOutcome.None;
         }
     }
 
     /// <summary>Forgets the added events, or in a grain that interleaves those of the current call.</summary>
     public void Discard()
     {
-        if (OutboxCall.Current?[this] is CallFate.Stored or CallFate.Lost || !_events.TryDiscard(Interleaves))
+        if (
+            OutboxCall.Current?[this] is CallEventsOutcome.Stored or CallEventsOutcome.Lost
+            || !_events.TryDiscard(Interleaves)
+        )
         {
             // The grain has undone a change whose events are stored, or may be, or one that a read has discarded already.
             Invalidate();
@@ -166,7 +169,7 @@ internal sealed class StagedEvents : IStagedAttachments
     /// <summary>A call has got an exception for its changes, and may try to undo them until it ends.</summary>
     public void OnCallFailed(OutboxCall? call)
     {
-        call?.Note(this, CallFate.Failed);
+        call?.Record(this, CallEventsOutcome.Failed);
         _failed.Add(call);
     }
 
@@ -176,7 +179,7 @@ internal sealed class StagedEvents : IStagedAttachments
     /// </summary>
     public async Task ReadForGrainAsync(Func<Task> read)
     {
-        if (OutboxCall.Current is not { } call || call[this] is not CallFate.Failed)
+        if (OutboxCall.Current is not { } call || call[this] is not CallEventsOutcome.Failed)
         {
             await read();
             return;
@@ -202,12 +205,12 @@ internal sealed class StagedEvents : IStagedAttachments
             throw;
         }
 
-        call[this] = CallFate.None;
+        call[this] = CallEventsOutcome.None;
     }
 
     /// <summary>Begins a write or clear. Null if it is the outbox's own, and an earlier operation has done its work.</summary>
     /// <exception cref="InconsistentStateException">The state is stale, or the caller's changes were discarded.</exception>
-    public TakenEvents? Take(bool isClear, bool isOwn)
+    public EventsOfWrite? Take(bool isClear, bool isOwn)
     {
         if (isOwn)
         {
@@ -227,7 +230,7 @@ internal sealed class StagedEvents : IStagedAttachments
 
         var commits = _waiting.TakeAll();
         _operation = commits is [] ? Operation.Storing : Operation.Committing;
-        return new TakenEvents(this, _events.Take(), commits, _events.Lost.All, OriginOf(commits, isOwn))
+        return new EventsOfWrite(this, _events.Take(), commits, _events.Lost.All, OriginOf(commits, isOwn))
         {
             IsClear = isClear || (isOwn && _waiting.EndWithClear),
             ResetsState = isClear,
@@ -235,7 +238,7 @@ internal sealed class StagedEvents : IStagedAttachments
     }
 
     /// <summary>The write or clear is done.</summary>
-    public void OnStored(TakenEvents taken)
+    public void OnStored(EventsOfWrite taken)
     {
         _operation = Operation.None;
         _memory = Next(_memory, Change.Stored);
@@ -248,7 +251,7 @@ internal sealed class StagedEvents : IStagedAttachments
     }
 
     /// <summary>The write or clear has failed, or has an unknown outcome.</summary>
-    public void OnFailed(TakenEvents taken, Exception exception)
+    public void OnFailed(EventsOfWrite taken, Exception exception)
     {
         _operation = Operation.None;
         _memory = Next(_memory, Change.Failed);
@@ -282,7 +285,7 @@ internal sealed class StagedEvents : IStagedAttachments
     /// <summary>A read begins or ends.</summary>
     public void OnReading(bool isReading) => _operation = isReading ? Operation.Reading : Operation.None;
 
-    /// <inheritdoc cref="LostWrites.AddCopy"/>
+    /// <inheritdoc cref="InDoubtOutboxWrites.AddCopy"/>
     public void OnRewritten(OperationId copy, OperationId? original) => _events.Lost.AddCopy(copy, original);
 
     /// <inheritdoc/>
@@ -291,7 +294,7 @@ internal sealed class StagedEvents : IStagedAttachments
         if (OutboxCall.Current is { } reader)
         {
             _failed.Remove(reader);
-            reader[this] = CallFate.None;
+            reader[this] = CallEventsOutcome.None;
         }
 
         if (isReplaced)
@@ -337,7 +340,7 @@ internal sealed class StagedEvents : IStagedAttachments
         [
             .. _events.AreOfDelivery,
             .. commits.Select(static one => one.IsOfDelivery),
-            .. isOwn ? [] : (bool[])[DeliveryMark.IsSet],
+            .. isOwn ? [] : (bool[])[DeliveryContext.IsSet],
         ];
         return !areOfDelivery.Contains(true) ? WriteOrigin.Outside
             : areOfDelivery.Contains(false) ? WriteOrigin.Mixed
@@ -352,7 +355,7 @@ internal sealed class StagedEvents : IStagedAttachments
 
     private void RequireFresh(OutboxCall? call, bool isCommit)
     {
-        var isOvertaken = call?[this] >= CallFate.Lost;
+        var isOvertaken = call?[this] >= CallEventsOutcome.Lost;
         if (!IsStale && !isOvertaken)
         {
             return;

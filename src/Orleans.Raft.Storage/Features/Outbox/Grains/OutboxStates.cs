@@ -9,13 +9,13 @@ namespace Orleans.Raft.Storage.Outbox;
 /// <summary>
 /// Finds the state of an outbox, so that the outbox can write it through Orleans' own queue of operations. Orleans has
 /// no list of an activation's states. So this notes the <c>[PersistentState]</c> arguments of constructors that also
-/// have an outbox. The grain gets a <see cref="WatchedState{T}"/> in its place.
+/// have an outbox. The grain gets a <see cref="OutboxStateWrapper{T}"/> in its place.
 /// </summary>
 /// <param name="inner">Creates those arguments.</param>
 internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttribute> inner)
     : IAttributeToFactoryMapper<PersistentStateAttribute>
 {
-    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
         StorageOf(typeof(Grain<object>)) is null
             ? ["Grain<TState> does not have exactly one field of the type IStorage<TState>"]
@@ -24,7 +24,7 @@ internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttr
     /// <summary>A state that the activation has loaded; null if it is no constructor's argument and not the grain's own.</summary>
     public static IOutboxState? Find(IGrainContext context, string provider, string stateName)
     {
-        var storage = context.GetComponent<Noted>()?.GetValueOrDefault((provider, stateName))
+        var storage = context.GetComponent<StatesByName>()?.GetValueOrDefault((provider, stateName))
             ?? (stateName == "state" ? TakeOwnState(context, provider) : null);
         var typed = storage?.GetType().GetInterfaces().FirstOrDefault(static one => Is(one, typeof(IStorage<>)));
         return typed is null
@@ -57,9 +57,9 @@ internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttr
         );
         return context =>
         {
-            var noted = context.GetComponent<Noted>() ?? [];
-            context.SetComponent(noted);
-            var state = noted[key] = create(context);
+            var recorded = context.GetComponent<StatesByName>() ?? [];
+            context.SetComponent(recorded);
+            var state = recorded[key] = create(context);
             return Is(parameter.ParameterType, typeof(IPersistentState<>))
                 ? Watch(parameter.ParameterType, state, () => ProviderOutbox.Of(context, key.Provider, key.State))
                 : state;
@@ -68,7 +68,7 @@ internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttr
 
     private static object Watch(Type declared, object state, Func<StagedEvents?> findEvents) =>
         Activator.CreateInstance(
-            typeof(WatchedState<>).MakeGenericType(declared.GenericTypeArguments),
+            typeof(OutboxStateWrapper<>).MakeGenericType(declared.GenericTypeArguments),
             state,
             findEvents
         )!;
@@ -104,7 +104,7 @@ internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttr
     private static bool Is(Type type, Type definition) =>
         type.IsGenericType && type.GetGenericTypeDefinition() == definition;
 
-    private sealed class Noted : Dictionary<(string Provider, string State), object>;
+    private sealed class StatesByName : Dictionary<(string Provider, string State), object>;
 
     private sealed class State<T>(IStorage<T> storage, IActivatorProvider activators) : IOutboxState
     {

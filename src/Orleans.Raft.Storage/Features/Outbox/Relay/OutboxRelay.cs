@@ -6,12 +6,12 @@ using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Notes;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Serialization;
 
 namespace Orleans.Raft.Storage.Outbox;
 
-/// <summary>Decides when a <see cref="LaneCarrier"/> runs: for each lane with events, in the groups that this silo leads.</summary>
+/// <summary>Decides when a <see cref="LaneForwarder"/> runs: for each lane with events, in the groups that this silo leads.</summary>
 /// <remarks>
 /// A replica signals each new event, and that starts a <b>pump</b>, which carries the lane's events until it has none.
 /// A survey finds the events that come without a signal: with the leadership, a split or a restore. It reads only local
@@ -30,8 +30,8 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
 
     private readonly IServiceProvider _services;
     private readonly IFeatureHost _raft;
-    private readonly ClusterLedger _ledger;
-    private readonly LaneCarrier _carrier;
+    private readonly ClusterMetadataStore _metadataStore;
+    private readonly LaneForwarder _carrier;
     private readonly ILogger _logger;
     private readonly BackgroundWork _work;
     private readonly ConcurrentDictionary<OutboxLane, SemaphoreSlim> _pages = new();
@@ -42,13 +42,18 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
 
     private volatile Dictionary<Replica, Survey> _surveys = [];
 
-    public OutboxRelay(IServiceProvider services, IFeatureHost raft, ClusterLedger ledger, IMeterFactory meters)
+    public OutboxRelay(
+        IServiceProvider services,
+        IFeatureHost raft,
+        ClusterMetadataStore metadataStore,
+        IMeterFactory meters
+    )
     {
         _services = services;
         _raft = raft;
-        _ledger = ledger;
+        _metadataStore = metadataStore;
         _work = new BackgroundWork(raft.Time);
-        _carrier = new LaneCarrier(services.GetRequiredService<Serializer>(), raft.Time) { Wrappers = new(services) };
+        _carrier = new LaneForwarder(services.GetRequiredService<Serializer>(), raft.Time) { Wrappers = new(services) };
         _logger = services.GetSummarizedLog<OutboxRelay>();
         meters
             .Create(RaftMetrics.Name)
@@ -159,7 +164,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
         var maxEvents = OutboxPage.MaxRows;
         for (var (hasMore, failures) = (true, 0); TryGoOn(group, lane, hasMore); )
         {
-            var carried = Carried.Blocked;
+            var carried = ForwardOutcome.Blocked;
             var reason = "the queue is full";
             try
             {
@@ -170,8 +175,8 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
                 reason = exception.Message.TrimEnd('.');
             }
 
-            hasMore = carried is not Carried.All;
-            failures = carried is Carried.Blocked ? failures + 1 : 0;
+            hasMore = carried is not ForwardOutcome.All;
+            failures = carried is ForwardOutcome.Blocked ? failures + 1 : 0;
 
             // A full queue writes to its log what it rejects, so it gets single events until it takes them again.
             maxEvents = failures > 0 ? 1 : Math.Min(4 * maxEvents, OutboxPage.MaxRows);
@@ -188,7 +193,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
         }
     }
 
-    private async Task<Carried> CarryAsync(
+    private async Task<ForwardOutcome> CarryAsync(
         RaftGroupId group,
         OutboxLane lane,
         int maxEvents,
@@ -204,12 +209,12 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
         try
         {
             // During a restore a lane has gaps, and the queue would take the missing events for repeats.
-            _ledger.RequireOpen();
+            _metadataStore.RequireOpen();
             var source = _raft.Groups.GetGroup(group.Name, group.Index);
             var carried = await _carrier.CarryAsync(source, lane, queues, maxEvents, cancellationToken);
 
             // One event is enough to let a subscriber go on, and leaves the reserve to other lanes.
-            return carried is Carried.Blocked && await NeedsReserveAsync(source, lane, cancellationToken)
+            return carried is ForwardOutcome.Blocked && await NeedsReserveAsync(source, lane, cancellationToken)
                 ? await _carrier.CarryAsync(source, lane, queues.WithReserve, 1, cancellationToken)
                 : carried;
         }

@@ -18,7 +18,7 @@ internal static class OutboxBackup
 
     /// <summary>The pending events in a group's view, in pages that are not empty.</summary>
     public static IAsyncEnumerable<RaftStateRecord[]> ReadAsync(
-        MarkedGroup group,
+        BarrierView group,
         CancellationToken cancellationToken
     ) => ViewReader.ReadAsync(group, new Format(), cancellationToken).Where(static events => events.Length > 0);
 
@@ -37,16 +37,16 @@ internal static class OutboxBackup
             var group = owners[slot];
             try
             {
-                switch (GrainAnswer.Decode(group.Id, await group.ProposeAsync(command, cancellationToken)).Verdict)
+                switch (GrainAnswer.Decode(group.Id, await group.ProposeAsync(command, cancellationToken)).Result)
                 {
-                    case GrainVerdict.Written:
+                    case GrainResult.Written:
                         return ImportOutcome.Written;
-                    case GrainVerdict.NotOwned:
+                    case GrainResult.NotOwned:
                         await owners.FollowAsync(group.Id, slot, wait, cancellationToken);
                         break;
-                    case var verdict:
+                    case var result:
                         throw new RaftException(
-                            $"Group {group.Id} answered {verdict} to the restore of a pending event."
+                            $"Group {group.Id} answered {result} to the restore of a pending event."
                         );
                 }
             }
@@ -59,7 +59,7 @@ internal static class OutboxBackup
 
     /// <summary>The record of an event's row.</summary>
     public static RaftStateRecord RecordOf(Row row) =>
-        new(GrainId.Create(Type, new IdSpan(row.Key.ToArray())), "", default(SerializerMark), row.Value);
+        new(GrainId.Create(Type, new IdSpan(row.Key.ToArray())), "", default(SerializerId), row.Value);
 
     private sealed class Format : IViewFormat<RaftStateRecord[]>
     {

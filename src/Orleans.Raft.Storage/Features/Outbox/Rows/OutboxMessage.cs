@@ -47,7 +47,7 @@ internal readonly record struct OutboxMessage(
 )
 {
     /// <summary>The first byte, at which the replicas of earlier releases stop.</summary>
-    public const byte Format = StoredTags.StateMessages.Outbox;
+    public const byte Format = StoredTags.StateMessageTags.Outbox;
 
     /// <summary>The bytes before the key.</summary>
     public const int HeaderSize = 2 + sizeof(int);
@@ -93,7 +93,7 @@ internal readonly record struct OutboxMessage(
 }
 
 /// <summary>An earlier write of unknown outcome, and how many of a later write's first events it had too.</summary>
-internal readonly record struct LostWrite(OperationId Operation, int Events)
+internal readonly record struct InDoubtOutboxWrite(OperationId Operation, int Events)
 {
     /// <summary>In place of that number: the grain has given up the write's events, so no write may follow it.</summary>
     public const int Abandoned = -1;
@@ -110,7 +110,7 @@ internal readonly record struct LostWrite(OperationId Operation, int Events)
 internal sealed record OutboxWrite(
     ReadOnlyMemory<byte> Command,
     int MaxBytes,
-    IReadOnlyList<LostWrite> Lost,
+    IReadOnlyList<InDoubtOutboxWrite> Lost,
     IReadOnlyList<(OutboxLane Lane, ReadOnlyMemory<byte> Event)> Events
 )
 {
@@ -126,10 +126,10 @@ internal sealed record OutboxWrite(
         var reader = new ByteReader(body);
         var command = reader.Bytes();
         var maxBytes = reader.Int32();
-        var lost = new LostWrite[reader.Byte()];
+        var lost = new InDoubtOutboxWrite[reader.Byte()];
         foreach (ref var write in lost.AsSpan())
         {
-            write = new LostWrite(reader.Operation(), reader.Int32());
+            write = new InDoubtOutboxWrite(reader.Operation(), reader.Int32());
         }
 
         var events = new List<(OutboxLane Lane, ReadOnlyMemory<byte> Event)>();

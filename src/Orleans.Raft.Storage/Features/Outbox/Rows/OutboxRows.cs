@@ -29,7 +29,7 @@ namespace Orleans.Raft.Storage.Outbox;
 /// </remarks>
 /// <param name="facts">The group's facts.</param>
 /// <param name="onAdded">Told on each replica that a lane has a new event. It must neither block nor throw.</param>
-internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
+internal sealed class OutboxRows(StoredGroupConstants facts, Action<OutboxLane> onAdded)
 {
     private const int CountedRows = 1024;
     private const int ScannedBytes = 1 << 20;
@@ -107,17 +107,17 @@ internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
     }
 
     /// <summary>Applies a <see cref="OutboxMessageKind.Remove"/>.</summary>
-    public GrainVerdict Remove(IScannedRows rows, in OutboxMessage command)
+    public GrainResult Remove(IScannedRows rows, in OutboxMessage command)
     {
         var lane = OutboxLane.Decode(command.Key.Span);
         if (lane.Provider is null || command.Body.Length % OutboxId.Size != 0)
         {
-            return GrainVerdict.Malformed;
+            return GrainResult.Malformed;
         }
 
         if (facts.Of(rows).Slots is not [var owned])
         {
-            return GrainVerdict.NotOwned;
+            return GrainResult.NotOwned;
         }
 
         // Only the events that are named: after a recovery, others may have their numbers.
@@ -136,20 +136,20 @@ internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
         }
 
         rows.Put(OutboxKeys.HeadOf(lane), head.Encode());
-        return GrainVerdict.Cleared;
+        return GrainResult.Cleared;
     }
 
     /// <summary>Applies a <see cref="OutboxMessageKind.Restore"/>. The event keeps its id, by which its queue may know it.</summary>
-    public GrainVerdict Restore(IScannedRows rows, in OutboxMessage command)
+    public GrainResult Restore(IScannedRows rows, in OutboxMessage command)
     {
         if (!OutboxKeys.IsEvent(command.Key.Span))
         {
-            return GrainVerdict.Malformed;
+            return GrainResult.Malformed;
         }
 
         if (facts.Of(rows).Slots is not [var owned] || !owned.Contains(OutboxId.Decode(command.Key.Span).Slot))
         {
-            return GrainVerdict.NotOwned;
+            return GrainResult.NotOwned;
         }
 
         var lane = OutboxKeys.LaneOf(command.Key.Span);
@@ -160,27 +160,27 @@ internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
             rows.Put(row.Key, row.Value);
         }
 
-        return GrainVerdict.Written;
+        return GrainResult.Written;
     }
 
     /// <summary>Applies a <see cref="OutboxMessageKind.AcceptExcess"/>.</summary>
-    public GrainVerdict AcceptExcess(IScannedRows rows, in OutboxMessage command)
+    public GrainResult AcceptExcess(IScannedRows rows, in OutboxMessage command)
     {
         var lane = OutboxLane.Decode(command.Key.Span);
         if (lane.Provider is null || command.Body.Length != sizeof(long))
         {
-            return GrainVerdict.Malformed;
+            return GrainResult.Malformed;
         }
 
         if (facts.Of(rows).Slots is not [var owned])
         {
-            return GrainVerdict.NotOwned;
+            return GrainResult.NotOwned;
         }
 
         var head = HeadOf(rows, lane, owned);
         var isOversized = head.IsOversized(BinaryPrimitives.ReadInt64LittleEndian(command.Body.Span));
         rows.Put(OutboxKeys.HeadOf(lane), (isOversized ? head with { Excess = head.Bytes } : head).Encode());
-        return GrainVerdict.Written;
+        return GrainResult.Written;
     }
 
     /// <summary>Answers a query; null if the message is none.</summary>

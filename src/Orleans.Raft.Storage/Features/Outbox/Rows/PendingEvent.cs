@@ -42,7 +42,7 @@ internal readonly record struct PendingEvent(bool IsChange, StreamId Stream, Rea
 internal readonly record struct ChangeContent(
     GrainCommandKind Kind,
     RecordVersion Version,
-    SerializerMark Serializer,
+    SerializerId Serializer,
     ReadOnlyMemory<byte> Key,
     ReadOnlyMemory<byte> State
 )
@@ -55,7 +55,7 @@ internal readonly record struct ChangeContent(
         var reader = new ByteReader(bytes);
         var kind = (GrainCommandKind)reader.Byte();
         var version = reader.Version();
-        return new(kind, version, new SerializerMark((uint)reader.Int32()), reader.Bytes(), reader.Rest());
+        return new(kind, version, new SerializerId((uint)reader.Int32()), reader.Bytes(), reader.Rest());
     }
 
     /// <summary>Encodes it after some other bytes.</summary>

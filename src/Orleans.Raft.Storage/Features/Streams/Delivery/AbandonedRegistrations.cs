@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>Removes the registrations that agents of dead silos have left in a Raft storage of subscriptions.</summary>
 /// <remarks>
-/// A running agent's registrations are removed by <see cref="ForgottenStreams"/>. Those of a silo that has crashed stay
+/// A running agent's registrations are removed by <see cref="StaleProducerRemover"/>. Those of a silo that has crashed stay
 /// until their stream is used again, which may be never. So the leader of the first queue reads through the storage
 /// once, and again after a silo has died. An address of a dead silo is never used again, so this cannot race with a registration.
 /// </remarks>

@@ -20,20 +20,22 @@ namespace Orleans.Raft.Storage.Streams;
 /// </para>
 /// <para>
 /// Each attempt to deliver is a <see cref="DeliveryAttempt"/>. An agent registers for a stream only when its earlier
-/// registration is removed (<see cref="ForgottenStreams"/>).
+/// registration is removed (<see cref="StaleProducerRemover"/>).
 /// </para>
 /// </remarks>
-internal sealed class AgentCallFilter(TimeProvider time, CallWatch watch) : IOutgoingGrainCallFilter
+internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch) : IOutgoingGrainCallFilter
 {
     /// <summary>An idle client reconnects when it next refreshes its list of gateways, by default within a minute.</summary>
     public static readonly TimeSpan ReconnectLimit = TimeSpan.FromMinutes(2);
 
     private static readonly TimeSpan HandshakeLimit = TimeSpan.FromSeconds(1);
 
-    private readonly ConcurrentDictionary<IGrainContext, Agent> _agents = new(ReferenceEqualityComparer.Instance);
+    private readonly ConcurrentDictionary<IGrainContext, PullingAgentContext> _agents = new(
+        ReferenceEqualityComparer.Instance
+    );
 
     /// <summary>An agent has started, or started again.</summary>
-    public void Add(IGrainContext context, Agent agent) => _agents[context] = agent;
+    public void Add(IGrainContext context, PullingAgentContext agent) => _agents[context] = agent;
 
     /// <inheritdoc/>
     public Task Invoke(IOutgoingGrainCallContext context) =>
@@ -42,14 +44,14 @@ internal sealed class AgentCallFilter(TimeProvider time, CallWatch watch) : IOut
             : context.MethodName switch
             {
                 OrleansStreaming.Deliver => DeliverAsync(context, agent),
-                OrleansStreaming.AskForToken when CallWatch.IsProbing => context.Invoke(),
+                OrleansStreaming.AskForToken when CallMonitor.IsProbing => context.Invoke(),
                 OrleansStreaming.AskForToken when agent.Cache.IsFiltered => AskPatientlyAsync(context, agent.Cache),
                 OrleansStreaming.AskForToken => AskAsync(context, agent.Cache),
                 OrleansStreaming.Register => RegisterAsync(context, agent),
                 _ => context.Invoke(),
             };
 
-    private static Task RegisterAsync(IOutgoingGrainCallContext call, Agent agent)
+    private static Task RegisterAsync(IOutgoingGrainCallContext call, PullingAgentContext agent)
     {
         var stream = ((QualifiedStreamId)call.Request.GetArgument(0)!).StreamId;
         return agent.Registrations.FollowAsync(stream, async () =>
@@ -83,7 +85,7 @@ internal sealed class AgentCallFilter(TimeProvider time, CallWatch watch) : IOut
         return asking.WaitAsync(cache.Stopping.Token);
     }
 
-    private async Task DeliverAsync(IOutgoingGrainCallContext call, Agent agent)
+    private async Task DeliverAsync(IOutgoingGrainCallContext call, PullingAgentContext agent)
     {
         try
         {

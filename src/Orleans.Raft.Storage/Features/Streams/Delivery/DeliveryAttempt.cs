@@ -14,10 +14,10 @@ namespace Orleans.Raft.Storage.Streams;
 /// </para>
 /// <para>
 /// The call is awaited for as long as the subscriber works on it, so that a slow handler's success counts
-/// (<see cref="LongRequest"/>, <see cref="CallWatch"/>).
+/// (<see cref="LongTimeoutRequest"/>, <see cref="CallMonitor"/>).
 /// </para>
 /// </remarks>
-internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agent, CallWatch watch)
+internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAgentContext agent, CallMonitor watch)
 {
     private const ConfigureAwaitOptions Quietly =
         ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing;
@@ -44,7 +44,7 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
 
     private DeliveryId Id => new(First.Number, First.First, _subscription.Guid);
 
-    private DeliveryNotes? Notes => agent.Failures.Find(Stream, Id.Subscription);
+    private DeliveryHistory? History => agent.Failures.Find(Stream, Id.Subscription);
 
     private bool HasLeft => !agent.Cache.Has(Stream, Id.Subscription);
 
@@ -60,14 +60,14 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
         }
 
         // The wait for a client continues across agents. The time between them does not count.
-        if (Notes is { EarlierAbsence.Ticks: > 0 } notes)
+        if (History is { EarlierAbsence.Ticks: > 0 } history)
         {
-            var waited = (long)(notes.EarlierAbsence.TotalSeconds * Time.TimestampFrequency);
+            var waited = (long)(history.EarlierAbsence.TotalSeconds * Time.TimestampFrequency);
             agent.Cache.Unreachable[Id.Subscription] = _began - waited;
-            notes.EarlierAbsence = default;
+            history.EarlierAbsence = default;
         }
 
-        var sent = _batch.Take(Math.Min(count, Notes?.Search?.Events ?? count));
+        var sent = _batch.Take(Math.Min(count, History?.Search?.Events ?? count));
         try
         {
             if (await TrySendAsync(sent, send))
@@ -135,8 +135,8 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
         }
 
         call.Request.SetArgument(2, sent);
-        call.Request.SetArgument(3, (Notes is { HasSkipped: true } notes ? notes.Handshake : _handshake)!);
-        OrleansStreaming.Replace(call, new LongRequest(call.Request, watch.LongestCall));
+        call.Request.SetArgument(3, (History is { HasSkipped: true } history ? history.Handshake : _handshake)!);
+        OrleansStreaming.Replace(call, new LongTimeoutRequest(call.Request, watch.LongestCall));
         var sending = send();
         var stopping = agent.Cache.Stopping.Token;
         sending.Ignore();
@@ -179,28 +179,28 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
 
         var isDue =
             probe is null or { IsCompleted: true, Result: TimeoutException }
-            && waited >= watch.WaitBeforeProbe(call.TargetId, Notes?.Lost ?? 0);
-        return isDue ? CallWatch.ProbeAsync(call.Grain, _subscription) : probe;
+            && waited >= watch.WaitBeforeProbe(call.TargetId, History?.Lost ?? 0);
+        return isDue ? CallMonitor.ProbeAsync(call.Grain, _subscription) : probe;
     }
 
     private object? OnAnswered(StreamBatch sent, object? token)
     {
-        if (Notes is { } notes)
+        if (History is { } history)
         {
             var last = sent.Parts[^1];
-            notes.HasSkipped = false;
+            history.HasSkipped = false;
             if (token is not null)
             {
-                agent.Failures.Doubt(notes);
+                agent.Failures.Doubt(history);
             }
             else if (
-                notes.Failure is not { } failure
+                history.Failure is not { } failure
                 || (last.Number, last.Last).CompareTo((failure.Id.Number, failure.Id.Place)) >= 0
             )
             {
-                notes.Failure = null;
-                notes.Lost = 0;
-                if (!(last.Number <= notes.Search?.Until))
+                history.Failure = null;
+                history.Lost = 0;
+                if (!(last.Number <= history.Search?.Until))
                 {
                     agent.Failures.Remove(Stream, Id.Subscription);
                 }
@@ -215,7 +215,7 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
     {
         // A batch without events only makes a silent stream's subscriber tell its token, which an event does as well.
         if (
-            First.First == StreamNotice.Place
+            First.First == StreamWakeUpEvent.Place
             && error is not ClientNotAvailableException
             && agent.Queue.Local.ReadNumbers(Stream, First.Number, agent.Cache.Position, 1) is [_]
         )
@@ -261,16 +261,16 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
 
     private async Task<bool> IsRejectionAsync(Exception error) =>
         !watch.IsOutage(error, Time.GetElapsedTime(_began))
-        && await CallWatch.ProbeAsync(call.Grain, _subscription).WaitAsync(agent.Cache.Stopping.Token) is null;
+        && await CallMonitor.ProbeAsync(call.Grain, _subscription).WaitAsync(agent.Cache.Stopping.Token) is null;
 
     private void Narrow(StreamBatch sent, DeliveryFailure failure, int unit)
     {
-        var notes = agent.Failures.Open(Stream, Id.Subscription);
-        if (notes.Search is not null || failure.Rejections >= RejectionsOfBatch)
+        var history = agent.Failures.Open(Stream, Id.Subscription);
+        if (history.Search is not null || failure.Rejections >= RejectionsOfBatch)
         {
             // Only the rejections of an event by itself count against it.
-            notes.Search = (Math.Max(unit, sent.Count / 2), notes.Search?.Until ?? sent.Parts[^1].Number);
-            notes.Failure = failure with { Rejections = 0 };
+            history.Search = (Math.Max(unit, sent.Count / 2), history.Search?.Until ?? sent.Parts[^1].Number);
+            history.Failure = failure with { Rejections = 0 };
         }
     }
 
@@ -313,10 +313,11 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
     }
 
     private DeliveryFailure FailureSoFar() =>
-        Notes?.Failure is { } known && known.Id == (_batch.HasEvents ? Id : Id with { Place = StreamNotice.Place })
+        History?.Failure is { } known
+        && known.Id == (_batch.HasEvents ? Id : Id with { Place = StreamWakeUpEvent.Place })
             ? known
             : new(
-                _batch.HasEvents ? Id : Id with { Place = StreamNotice.Place },
+                _batch.HasEvents ? Id : Id with { Place = StreamWakeUpEvent.Place },
                 Stream,
                 call.TargetId,
                 (Time.GetUtcNow() - Time.GetElapsedTime(_began)).UtcTicks
@@ -328,19 +329,20 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agen
     // Lets the agent move past the first events without a call.
     private object? Pass(int count)
     {
-        var notes = agent.Failures.Open(Stream, Id.Subscription);
-        notes.Handshake = notes.HasSkipped ? notes.Handshake : _handshake;
-        notes.HasSkipped = true;
+        var history = agent.Failures.Open(Stream, Id.Subscription);
+        history.Handshake = history.HasSkipped ? history.Handshake : _handshake;
+        history.HasSkipped = true;
         if (
             _batch.HasEvents
             && !(
-                notes.Failure?.Id is { } failing && (failing.Number, failing.Place).CompareTo((Id.Number, Id.Place)) > 0
+                history.Failure?.Id is { } failing
+                && (failing.Number, failing.Place).CompareTo((Id.Number, Id.Place)) > 0
             )
         )
         {
-            notes.Failure = null;
-            notes.Search = null;
-            notes.Lost = 0;
+            history.Failure = null;
+            history.Search = null;
+            history.Lost = 0;
         }
 
         return After(_batch.Take(count));

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>What one attempt to deliver leaves for the next one to the same subscription.</summary>
-internal sealed class DeliveryNotes
+internal sealed class DeliveryHistory
 {
     /// <summary>The event that fails; null if none does.</summary>
     public DeliveryFailure? Failure { get; set; }
@@ -15,7 +15,7 @@ internal sealed class DeliveryNotes
     public TimeSpan EarlierAbsence { get; set; }
 
     /// <summary>Set while a retry waits for its turn.</summary>
-    public RetryTurns.Ticket? Ticket { get; set; }
+    public RetryLimiter.Ticket? Ticket { get; set; }
 
     /// <summary>Whether the failure was logged as stuck.</summary>
     public bool IsLogged { get; set; }
@@ -46,28 +46,28 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
     private static readonly TimeSpan DoubtfulValidity = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan StoreInterval = TimeSpan.FromSeconds(1);
 
-    private readonly Dictionary<(StreamId Stream, Guid Subscription), DeliveryNotes> _notes = [];
-    private readonly RetryTurns _turns = new(provider.Time);
+    private readonly Dictionary<(StreamId Stream, Guid Subscription), DeliveryHistory> _histories = [];
+    private readonly RetryLimiter _turns = new(provider.Time);
     private bool _hasBegun;
     private long _storedAt;
 
     private DateTimeOffset Now => provider.Time.GetUtcNow();
 
     /// <summary>A subscription's notes; null if all is well with it.</summary>
-    public DeliveryNotes? Find(StreamId stream, Guid subscription)
+    public DeliveryHistory? Find(StreamId stream, Guid subscription)
     {
         Begin();
-        return _notes.GetValueOrDefault((stream, subscription));
+        return _histories.GetValueOrDefault((stream, subscription));
     }
 
-    public DeliveryNotes Open(StreamId stream, Guid subscription) =>
-        Find(stream, subscription) ?? (_notes[(stream, subscription)] = new DeliveryNotes());
+    public DeliveryHistory Open(StreamId stream, Guid subscription) =>
+        Find(stream, subscription) ?? (_histories[(stream, subscription)] = new DeliveryHistory());
 
     public void Remove(StreamId stream, Guid subscription)
     {
-        if (_notes.Remove((stream, subscription), out var notes))
+        if (_histories.Remove((stream, subscription), out var history))
         {
-            _turns.Exempt(notes.Ticket);
+            _turns.Exempt(history.Ticket);
         }
     }
 
@@ -75,44 +75,44 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
     /// Waits for a turn if the subscription is failing at the entry with this number, or at a later one. Returns where to
     /// end that turn; null if it needs none.
     /// </summary>
-    public async ValueTask<RetryTurns?> TakeTurnAsync(
+    public async ValueTask<RetryLimiter?> TakeTurnAsync(
         StreamId stream,
         Guid subscription,
         long number,
         CancellationToken cancellationToken
     )
     {
-        if (Find(stream, subscription) is not { Failure: { } failure } notes || failure.Id.Number < number)
+        if (Find(stream, subscription) is not { Failure: { } failure } history || failure.Id.Number < number)
         {
             return null;
         }
 
         // No attempt can confirm the failure meanwhile, so the wait does not count against its validity.
-        var left = notes.ValidUntil - Now.UtcTicks;
-        notes.Ticket = _turns.Request(failure);
-        notes.ValidUntil = long.MaxValue;
-        var hasTurn = await notes.Ticket.HasTurn.Task.WaitAsync(cancellationToken);
-        notes.Ticket = null;
-        notes.ValidUntil = Now.UtcTicks + left;
+        var left = history.ValidUntil - Now.UtcTicks;
+        history.Ticket = _turns.Request(failure);
+        history.ValidUntil = long.MaxValue;
+        var hasTurn = await history.Ticket.HasTurn.Task.WaitAsync(cancellationToken);
+        history.Ticket = null;
+        history.ValidUntil = Now.UtcTicks + left;
         return hasTurn ? _turns : null;
     }
 
     /// <summary>An attempt has failed, or is still unanswered.</summary>
     public void Confirm(DeliveryFailure failure)
     {
-        var notes = Open(failure.Stream, failure.Id.Subscription);
-        notes.IsLogged &= notes.Failure?.Id == failure.Id;
-        notes.Failure = failure;
-        notes.ValidUntil = (Now + Validity).UtcTicks;
-        if (!notes.IsLogged && failure.AgeAt(Now) >= provider.Options.StuckAfter)
+        var history = Open(failure.Stream, failure.Id.Subscription);
+        history.IsLogged &= history.Failure?.Id == failure.Id;
+        history.Failure = failure;
+        history.ValidUntil = (Now + Validity).UtcTicks;
+        if (!history.IsLogged && failure.AgeAt(Now) >= provider.Options.StuckAfter)
         {
-            notes.IsLogged = true;
+            history.IsLogged = true;
             LogStuck(queue.Id, failure.Describe(provider, Now));
         }
     }
 
     /// <summary>The subscriber has answered with its token, which may or may not be beyond the failing event.</summary>
-    public void Doubt(DeliveryNotes notes) => notes.ValidUntil = (Now + DoubtfulValidity).UtcTicks;
+    public void Doubt(DeliveryHistory history) => history.ValidUntil = (Now + DoubtfulValidity).UtcTicks;
 
     /// <summary>Ends the failures that are over. Returns the row for the others, if it is time to store it and it has changed.</summary>
     public byte[]? TakeChange(DeliveryProgress progress)
@@ -126,19 +126,23 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
         _storedAt = provider.Time.GetTimestamp();
         var now = Now.UtcTicks;
         var failures = new List<DeliveryFailure>();
-        foreach (var (key, notes) in _notes)
+        foreach (var (key, history) in _histories)
         {
-            if (notes.Failure is { } failure && notes.ValidUntil > now && progress.Needs(key.Stream, failure.Id.Number))
+            if (
+                history.Failure is { } failure
+                && history.ValidUntil > now
+                && progress.Needs(key.Stream, failure.Id.Number)
+            )
             {
                 failures.Add(failure);
             }
-            else if (notes.HasSkipped)
+            else if (history.HasSkipped)
             {
-                notes.Failure = null;
+                history.Failure = null;
             }
-            else if (notes.ValidUntil <= now)
+            else if (history.ValidUntil <= now)
             {
-                _notes.Remove(key);
+                _histories.Remove(key);
             }
         }
 
@@ -147,7 +151,7 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
         foreach (var failure in failures.OrderBy(static one => one.Since).Take(MaxSkipReads).Where(IsSkipped))
         {
             skipped.Add(failure.Id);
-            _turns.Exempt(_notes[(failure.Stream, failure.Id.Subscription)].Ticket);
+            _turns.Exempt(_histories[(failure.Stream, failure.Id.Subscription)].Ticket);
         }
 
         failures.RemoveAll(one => skipped.Contains(one.Id));
@@ -175,7 +179,7 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
         {
             foreach (var failure in FailureList.Decode(queue.Local.ReadFailures()).Oldest)
             {
-                _notes[(failure.Stream, failure.Id.Subscription)] = new()
+                _histories[(failure.Stream, failure.Id.Subscription)] = new()
                 {
                     Failure = failure,
                     EarlierAbsence = failure.Absence,

@@ -83,7 +83,7 @@ internal static class OrleansStreaming
     public static Type? Find(string name) =>
         typeof(IStreamPubSub).Assembly.GetType(name) ?? typeof(IClusterClient).Assembly.GetType(name);
 
-    /// <summary>For the <see cref="OrleansCheck"/>.</summary>
+    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
     public static IEnumerable<string> FindDifferences(IServiceProvider services) => Compare(Find);
 
     /// <summary>The answer to a delivery with which an agent continues after an event.</summary>

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Streams;
 /// <remarks>
 /// Orleans runs one <b>pulling agent</b> for each queue. The agent asks a receiver for what is new, looks up the
 /// subscribers of those streams, opens a cursor for each, and delivers what the cursor gives it. Here the receiver
-/// (<see cref="QueueReader"/>) returns only <see cref="StreamNotice"/>s, and this class follows the cursors to find out
+/// (<see cref="QueueReader"/>) returns only <see cref="StreamWakeUpEvent"/>s, and this class follows the cursors to find out
 /// what has been delivered. All members run on the agent's scheduler.
 /// </remarks>
 /// <param name="rows">The queue.</param>
@@ -28,7 +28,7 @@ internal sealed class QueueCache(
     /// <summary>The most entries of one read. Each may make the agent look up the subscribers of a stream.</summary>
     public const int MaxRead = 512;
 
-    private readonly Dictionary<StreamId, KnownStream> _streams = [];
+    private readonly Dictionary<StreamId, ActiveStream> _streams = [];
 
     // The streams that are stalled or may have changed since the last checkpoint. The next one walks only these.
     private readonly HashSet<StreamId> _touched = [];
@@ -72,7 +72,7 @@ internal sealed class QueueCache(
     public Func<bool> IsUpToDate { get; init; } = static () => true;
 
     /// <summary>Decides how long entries gather between two reads.</summary>
-    public ReadPace Pace { get; init; } = new(TimeProvider.System);
+    public QueueReadThrottle Pace { get; init; } = new(TimeProvider.System);
 
     /// <summary>What had been delivered at the last checkpoint.</summary>
     public DeliveryProgress Progress => field ??= new(rows);
@@ -153,7 +153,7 @@ internal sealed class QueueCache(
     }
 
     /// <summary>A cursor of a stream is about to move, or to stall.</summary>
-    public void OnChanging(KnownStream stream) => _touched.Add(stream.Id);
+    public void OnChanging(ActiveStream stream) => _touched.Add(stream.Id);
 
     /// <summary>The agent has found that a stream has subscribers. It holds a cursor at the entry that made it look.</summary>
     public void OnLookedUp(StreamId stream) =>
@@ -220,7 +220,7 @@ internal sealed class QueueCache(
         token switch
         {
             null => Open(streamId, Position, null),
-            { EventIndex: StreamNotice.Place, SequenceNumber: >= 0 } => Open(streamId, token.SequenceNumber, null),
+            { EventIndex: StreamWakeUpEvent.Place, SequenceNumber: >= 0 } => Open(streamId, token.SequenceNumber, null),
             _ when _recovering == streamId => Open(streamId, StreamCursor.Earliest, null),
             EventSequenceTokenV2 or EventSequenceToken when !IsBeyondEnd(token.SequenceNumber) => token.SequenceNumber
             < 1
@@ -246,7 +246,7 @@ internal sealed class QueueCache(
     /// The error for a cursor whose entries were deleted. The agent replaces that cursor at once, and the new one
     /// begins at the oldest entry, whatever the agent asks for.
     /// </summary>
-    public DataNotAvailableException Lose(KnownStream stream, long number)
+    public DataNotAvailableException Lose(ActiveStream stream, long number)
     {
         _recovering = stream.Id;
         return new DataNotAvailableException(
@@ -266,7 +266,7 @@ internal sealed class QueueCache(
 
     public void OnUnreadable(StateElsewhereException exception) => onUnreadable(exception);
 
-    public void Remove(KnownStream stream, StreamCursor cursor)
+    public void Remove(ActiveStream stream, StreamCursor cursor)
     {
         if (stream.Cursors.Remove(cursor))
         {
@@ -309,7 +309,7 @@ internal sealed class QueueCache(
         var oldest = cursors.Min(static cursor => cursor.Oldest);
         if (oldest is not null && cursors.Exists(static cursor => cursor.IsStalled))
         {
-            stalled.Add(new StreamNotice(id, oldest.Value));
+            stalled.Add(new StreamWakeUpEvent(id, oldest.Value));
             _touched.Add(id);
         }
 
@@ -323,7 +323,7 @@ internal sealed class QueueCache(
     }
 
     // The agent starts a subscriber without a token at the stream's first notice, so that names the inherited entry.
-    private StreamNotice Announce(StreamId stream, long number)
+    private StreamWakeUpEvent Announce(StreamId stream, long number)
     {
         if (_inherited.Remove(stream, out var oldest))
         {
@@ -331,7 +331,7 @@ internal sealed class QueueCache(
             number = Math.Min(number, oldest);
         }
 
-        return new StreamNotice(stream, number);
+        return new StreamWakeUpEvent(stream, number);
     }
 
     // An agent adds the subscribers in the turn in which it has looked them up. If it has not, an unsubscribe has made it
@@ -378,14 +378,14 @@ internal sealed class QueueCache(
             && rows.ReadEntry(from + entries.Count) is { } entry
         )
         {
-            entries.Add((entry.StreamId, entry.IsMark));
+            entries.Add((entry.StreamId, entry.IsAnnouncement));
             bytes += entry.Payload.Length;
         }
 
         Position = from;
-        foreach (var (stream, isMark) in entries)
+        foreach (var (stream, isAnnouncement) in entries)
         {
-            if (!isMark)
+            if (!isAnnouncement)
             {
                 Touch(stream).Add(Position);
             }
@@ -406,11 +406,11 @@ internal sealed class QueueCache(
         return cursor;
     }
 
-    private KnownStream Touch(StreamId id)
+    private ActiveStream Touch(StreamId id)
     {
         if (!_streams.TryGetValue(id, out var stream))
         {
-            _streams[id] = stream = new KnownStream(id, Position);
+            _streams[id] = stream = new ActiveStream(id, Position);
         }
 
         _touched.Add(stream.Id);

@@ -127,7 +127,7 @@ internal sealed partial class QueueReader(
     private List<IBatchContainer> Read()
     {
         var head = queue.Local.ReadHead();
-        var isFilling = QueueFill.AtMost(head) > provider.Options.MaxQueueBytes / 4.0;
+        var isFilling = QueueBacklogEstimator.AtMost(head) > provider.Options.MaxQueueBytes / 4.0;
         _interval = isFilling && _sentStreams <= MaxSentIfUrgent ? UrgentInterval : CheckpointInterval;
 
         // A read comes between any two checkpoints, or many stalled streams could take all turns.
@@ -202,8 +202,8 @@ internal sealed partial class QueueReader(
                 head.First < checkpoint.Position
                 && queue.Local.ReadEntry(head.First) is { } front
                 && (
-                    !front.IsMark && checkpoint.Needs(front.StreamId, head.First)
-                        ? HeldStream.IsHeldEarly(front.Time, before, head.Bytes, maxBytes)
+                    !front.IsAnnouncement && checkpoint.Needs(front.StreamId, head.First)
+                        ? LaggingStreamRow.IsHeldEarly(front.Time, before, head.Bytes, maxBytes)
                         : IsDue(front.Time)
                 )
             );

@@ -5,14 +5,15 @@ namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>
 /// One subscriber's place in one stream. Orleans moves it on only after it has delivered the current batch, so the cursors
-/// tell what is undelivered. A cursor that keeps up finds its next entry in its <see cref="KnownStream"/>, and one that
+/// tell what is undelivered. A cursor that keeps up finds its next entry in its <see cref="ActiveStream"/>, and one that
 /// is behind finds it in the queue's index.
 /// </summary>
 /// <param name="cache">Its owner.</param>
 /// <param name="stream">Its stream.</param>
 /// <param name="from">The number at which it begins, or <see cref="Earliest"/>.</param>
 /// <param name="askedPlace">If a subscriber's token has named that entry, the place of the event in it.</param>
-internal sealed class StreamCursor(QueueCache cache, KnownStream stream, long from, int? askedPlace) : IQueueCacheCursor
+internal sealed class StreamCursor(QueueCache cache, ActiveStream stream, long from, int? askedPlace)
+    : IQueueCacheCursor
 {
     /// <summary>Begins at the oldest entry that there is, whatever was deleted before it.</summary>
     public const long Earliest = 0;
@@ -59,7 +60,7 @@ internal sealed class StreamCursor(QueueCache cache, KnownStream stream, long fr
     {
         if (!_hasMoved && _askedPlace is null)
         {
-            _following = BatchOf([new(_next, StreamNotice.Place, StreamNotice.Place, default)], default);
+            _following = BatchOf([new(_next, StreamWakeUpEvent.Place, StreamWakeUpEvent.Place, default)], default);
         }
     }
 

@@ -106,10 +106,10 @@ public static class RaftStreamSiloBuilderExtensions
             services.AddSingleton<IHealthFindings>(static one => one.GetRequiredService<QueueFindings>());
             services.RelyOnOrleans(nameof(AddRaftStreams), OrleansStreaming.FindDifferences);
             services.TryAddSingleton<OtherTypeEvents>();
-            services.AddSingleton<CallWatch>();
+            services.AddSingleton<CallMonitor>();
             services.AddSingleton(static one => new AgentCallFilter(
                 SiloTime.Of(one),
-                one.GetRequiredService<CallWatch>()
+                one.GetRequiredService<CallMonitor>()
             ));
             services.AddSingleton<IOutgoingGrainCallFilter>(static one => one.GetRequiredService<AgentCallFilter>());
             services.AddSummarizedLog<SiloStreamAdapter>(["Name", "Group"]);

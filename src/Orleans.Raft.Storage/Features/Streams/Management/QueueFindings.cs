@@ -37,7 +37,7 @@ internal sealed class QueueFindings(IEnumerable<StreamQueues> providers) : IHeal
         if (full.Length > 0)
         {
             yield return Finding.Degraded(
-                $"Subscribers are so far behind that there is little or no room in {Words.Count(full.Length, "queue")}: {Words.List(full)}.",
+                $"Subscribers are so far behind that there is little or no room in {MessageText.Count(full.Length, "queue")}: {MessageText.List(full)}.",
                 Remedies.QueuesFull()
             );
         }
@@ -63,7 +63,9 @@ internal sealed class QueueFindings(IEnumerable<StreamQueues> providers) : IHeal
     }
 
     private static IEnumerable<string> FindFull(StreamQueues provider, StreamQueue queue) =>
-        QueueFill.ShareOf(queue.Local, provider.Options.MaxQueueBytes) > QueueFill.NearlyFull ? [$"{queue.Id}"] : [];
+        QueueBacklogEstimator.ShareOf(queue.Local, provider.Options.MaxQueueBytes) > QueueBacklogEstimator.NearlyFull
+            ? [$"{queue.Id}"]
+            : [];
 
     private static IEnumerable<StuckDelivery> FindStuck(StreamQueues provider, StreamQueue queue) =>
         from failure in ReadStuck(provider, queue)

@@ -2,7 +2,7 @@ using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Storage.Streams;
 
-/// <summary>A queue that makes no progress (<see cref="QueueWatch"/>), as silos tell each other of it.</summary>
+/// <summary>A queue that makes no progress (<see cref="QueueMonitor"/>), as silos tell each other of it.</summary>
 /// <param name="Group">Its group.</param>
 /// <param name="Stream">The stream that blocks it, or else the one that has waited longest.</param>
 /// <param name="Seconds">For how long.</param>

@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.Streams;
 /// name and one by number, and the reader sends only the streams that have changed (<see cref="CheckpointChange"/>).
 /// </para>
 /// <para>
-/// A stream with held entries (<see cref="HeldStream"/>) is <b>released</b> while it is not open at the oldest of them.
+/// A stream with held entries (<see cref="LaggingStreamRow"/>) is <b>released</b> while it is not open at the oldest of them.
 /// It then has a further row, by that entry's number. So a queue that needs room finds what it may delete without looking
 /// at the streams that are still stuck.
 /// </para>
@@ -64,7 +64,7 @@ internal sealed class CheckpointRows(SlotRows rows, QueueKeys keys)
     }
 
     /// <summary>Stores the oldest held entry of some streams, or that they have none any more.</summary>
-    public void SetHeld(Dictionary<StreamId, HeldStream?> streams)
+    public void SetHeld(Dictionary<StreamId, LaggingStreamRow?> streams)
     {
         var head = streams.Count > 0 ? CheckpointHead.Decode(rows.Get(keys.CheckpointHead)) : null;
         foreach (var (stream, held) in streams)
@@ -109,7 +109,7 @@ internal sealed class CheckpointRows(SlotRows rows, QueueKeys keys)
         var head = new CheckpointHead { OpenFrom = whole.Position };
         foreach (var row in rows.Scan(keys.AllHeld, int.MaxValue, long.MaxValue))
         {
-            head = With(head, HeldStream.Decode(row.Value), CheckpointChange.Closed);
+            head = With(head, LaggingStreamRow.Decode(row.Value), CheckpointChange.Closed);
         }
 
         rows.Delete(keys.Checkpoint);
@@ -141,7 +141,7 @@ internal sealed class CheckpointRows(SlotRows rows, QueueKeys keys)
     }
 
     // Counts a held stream that is open from a number on, and releases it if its oldest entry is before that.
-    private CheckpointHead With(CheckpointHead head, HeldStream? stream, long open)
+    private CheckpointHead With(CheckpointHead head, LaggingStreamRow? stream, long open)
     {
         if (stream is { } held && held.Oldest < open)
         {
@@ -153,7 +153,7 @@ internal sealed class CheckpointRows(SlotRows rows, QueueKeys keys)
         return stream is null ? head : head with { HeldStreams = head.HeldStreams + 1 };
     }
 
-    private CheckpointHead Without(CheckpointHead head, HeldStream? stream, long open)
+    private CheckpointHead Without(CheckpointHead head, LaggingStreamRow? stream, long open)
     {
         if (stream is { } held && held.Oldest < open)
         {
@@ -164,8 +164,8 @@ internal sealed class CheckpointRows(SlotRows rows, QueueKeys keys)
         return stream is null ? head : head with { HeldStreams = head.HeldStreams - 1 };
     }
 
-    private HeldStream? ReadHeld(StreamId stream) =>
-        rows.Get(keys.Held(stream.FullKey.Span)) is { } row ? HeldStream.Decode(row) : null;
+    private LaggingStreamRow? ReadHeld(StreamId stream) =>
+        rows.Get(keys.Held(stream.FullKey.Span)) is { } row ? LaggingStreamRow.Decode(row) : null;
 
     private void Save(CheckpointHead head)
     {

@@ -3,9 +3,9 @@ using Orleans.Raft.Storage.Rows;
 namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>How many dead letters a queue has, and their size. Stored as two big-endian numbers of 8 bytes.</summary>
-internal readonly record struct LetterTotals(long Count, long Bytes)
+internal readonly record struct DeadLetterTotals(long Count, long Bytes)
 {
-    public static LetterTotals Decode(ReadOnlySpan<byte> row) =>
+    public static DeadLetterTotals Decode(ReadOnlySpan<byte> row) =>
         row.IsEmpty ? default : new(QueueKeys.NumberOf(row[..sizeof(long)]), QueueKeys.NumberOf(row));
 
     public byte[] Encode() => [.. QueueKeys.BytesOf(Count), .. QueueKeys.BytesOf(Bytes)];
@@ -49,7 +49,7 @@ internal readonly struct DeadLetters(SlotRows rows, QueueKeys keys, long maxByte
             return true;
         }
 
-        var totals = LetterTotals.Decode(rows.Get(keys.LetterTotals));
+        var totals = DeadLetterTotals.Decode(rows.Get(keys.DeadLetterTotals));
         var size = encoded.Length + entry.Length;
         if (
             rows.Get(keys.Index(failure.Stream.FullKey.Span, id.Number)) is null
@@ -64,7 +64,7 @@ internal readonly struct DeadLetters(SlotRows rows, QueueKeys keys, long maxByte
         {
             rows.Put(keys.Letter(id), encoded.ToArray());
             rows.Put(keys.LetterEntry(id), entry.ToArray());
-            rows.Put(keys.LetterTotals, new LetterTotals(totals.Count + 1, totals.Bytes + size).Encode());
+            rows.Put(keys.DeadLetterTotals, new DeadLetterTotals(totals.Count + 1, totals.Bytes + size).Encode());
         }
 
         return true;
@@ -83,12 +83,12 @@ internal readonly struct DeadLetters(SlotRows rows, QueueKeys keys, long maxByte
             return false;
         }
 
-        var totals = LetterTotals.Decode(rows.Get(keys.LetterTotals));
+        var totals = DeadLetterTotals.Decode(rows.Get(keys.DeadLetterTotals));
         rows.Delete(new StateRow(keys.Letter(id), letter));
         rows.Delete(new StateRow(keys.LetterEntry(id), entry));
         rows.Put(
-            keys.LetterTotals,
-            new LetterTotals(totals.Count - 1, totals.Bytes - letter.Length - entry.Length).Encode()
+            keys.DeadLetterTotals,
+            new DeadLetterTotals(totals.Count - 1, totals.Bytes - letter.Length - entry.Length).Encode()
         );
         return true;
     }

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>Names the delivery of one event to one subscription, within a queue.</summary>
 /// <param name="Number">The number of the event's entry.</param>
-/// <param name="Place">The event's place in it; <see cref="StreamNotice.Place"/> for a call without an event.</param>
+/// <param name="Place">The event's place in it; <see cref="StreamWakeUpEvent.Place"/> for a call without an event.</param>
 /// <param name="Subscription">Orleans' id of the subscription.</param>
 internal readonly record struct DeliveryId(long Number, int Place, Guid Subscription)
 {

@@ -36,14 +36,14 @@ internal sealed class LocalQueue(QueueKeys keys, Func<IStateReader?> rowsOf)
             ? (QueueKeys.NumberOf(row.Key), QueueEntry.Decode(row.Value))
             : null;
 
-    public HeldStream[] ReadHeld() =>
-        Array.ConvertAll(Scan(keys.AllHeld, int.MaxValue), static row => HeldStream.Decode(row.Value));
+    public LaggingStreamRow[] ReadHeld() =>
+        Array.ConvertAll(Scan(keys.AllHeld, int.MaxValue), static row => LaggingStreamRow.Decode(row.Value));
 
     public SkippedEvents ReadSkips(long number) => new(Get(keys.Skips(number)));
 
     public byte[]? ReadFailures() => Get(keys.Failures);
 
-    public LetterTotals ReadLetterTotals() => LetterTotals.Decode(Get(keys.LetterTotals));
+    public DeadLetterTotals ReadLetterTotals() => DeadLetterTotals.Decode(Get(keys.DeadLetterTotals));
 
     /// <summary>An entry after which a stream has lost none to retention, and the most events that it had.</summary>
     public (long Number, long Events) ReadLastDeleted(StreamId stream)
@@ -55,7 +55,10 @@ internal sealed class LocalQueue(QueueKeys keys, Func<IStateReader?> rowsOf)
 
         var forgotten = ReadHead().Forgotten;
         var held = forgotten > 0 ? Get(keys.Held(stream.FullKey.Span)) : null;
-        return (held is null ? forgotten : Math.Min(forgotten, HeldStream.Decode(held).Oldest - 1), long.MaxValue);
+        return (
+            held is null ? forgotten : Math.Min(forgotten, LaggingStreamRow.Decode(held).Oldest - 1),
+            long.MaxValue
+        );
     }
 
     /// <summary>The first numbers of a stream's entries in a range, whose end is exclusive.</summary>

@@ -21,7 +21,7 @@ internal readonly record struct QueueEntry(
     public QueueEntry(DateTimeOffset time, StreamId stream, ReadOnlyMemory<byte> payload)
         : this(time.UtcTicks, (ushort)stream.Namespace.Length, stream.FullKey, payload) { }
 
-    public bool IsMark => Payload.IsEmpty;
+    public bool IsAnnouncement => Payload.IsEmpty;
 
     /// <summary>The bytes that it takes of its queue.</summary>
     public int Size => sizeof(long) + sizeof(ushort) + sizeof(int) + Stream.Length + Payload.Length;

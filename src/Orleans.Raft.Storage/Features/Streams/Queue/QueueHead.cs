@@ -42,7 +42,7 @@ internal record struct QueueHead(
     /// <summary>How many there are from the oldest undelivered one on.</summary>
     public readonly long Lag => Undelivered < First ? Entries : Next - Undelivered - UnusedAhead;
 
-    /// <summary>How many entries are kept before <see cref="First"/> (<see cref="HeldStream"/>).</summary>
+    /// <summary>How many entries are kept before <see cref="First"/> (<see cref="LaggingStreamRow"/>).</summary>
     public long HeldEntries { get; set; }
 
     /// <summary>Their size, which is part of <see cref="Bytes"/>.</summary>

@@ -33,8 +33,8 @@ internal readonly struct QueueKeys(uint hash)
     /// <summary>The <see cref="FailureList"/>.</summary>
     public byte[] Failures => RowKey.Create(OwnTable, hash, [StoredTags.QueueParts.Failures]);
 
-    /// <summary>The <see cref="LetterTotals"/>.</summary>
-    public byte[] LetterTotals => RowKey.Create(OwnTable, hash, [StoredTags.QueueParts.LetterTotals]);
+    /// <summary>The <see cref="DeadLetterTotals"/>.</summary>
+    public byte[] DeadLetterTotals => RowKey.Create(OwnTable, hash, [StoredTags.QueueParts.DeadLetterTotals]);
 
     /// <summary>The <see cref="Streams.CheckpointHead"/>.</summary>
     public byte[] CheckpointHead => RowKey.Create(OwnTable, hash, [StoredTags.QueueParts.CheckpointHead]);
@@ -90,7 +90,7 @@ internal readonly struct QueueKeys(uint hash)
     /// <summary>The reverse of <see cref="Deleted"/>: the stream for a number, so that the oldest can be found.</summary>
     public byte[] DeletedOrder(long number) => RowKey.Create(DeletedOrderTable, hash, BytesOf(number));
 
-    /// <summary>A <see cref="HeldStream"/>.</summary>
+    /// <summary>A <see cref="LaggingStreamRow"/>.</summary>
     public byte[] Held(ReadOnlySpan<byte> stream) => RowKey.Create(HeldTable, hash, [1, .. stream]);
 
     /// <summary>The number from which a stream is open (<see cref="CheckpointRows"/>).</summary>
@@ -103,7 +103,7 @@ internal readonly struct QueueKeys(uint hash)
     /// <summary>The rows <see cref="OpenOrder"/> from a number on.</summary>
     public KeyRange OpenFrom(long number) => new(OpenOrder(number, []), OpenOrder(long.MaxValue, []));
 
-    /// <summary>A released <see cref="HeldStream"/>, by the number of its oldest entry.</summary>
+    /// <summary>A released <see cref="LaggingStreamRow"/>, by the number of its oldest entry.</summary>
     public byte[] Released(long number) => RowKey.Create(ReleasedTable, hash, BytesOf(number));
 
     /// <summary>The rows <see cref="Released"/> of a range, whose end is exclusive.</summary>

@@ -2,7 +2,7 @@ using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Streams;
 
-/// <content>How a queue deletes behind undelivered entries (<see cref="HeldStream"/>, docs/internals/safety.md#held-entries).</content>
+/// <content>How a queue deletes behind undelivered entries (<see cref="LaggingStreamRow"/>, docs/internals/safety.md#held-entries).</content>
 internal sealed partial class QueueMachine
 {
     // What a command holds at most. It has to read each such entry, and gains no room by it.
@@ -27,12 +27,12 @@ internal sealed partial class QueueMachine
 
             var checkpoint = Checkpoint.Read();
             DeleteHeld(checkpoint.ReadReleased().Select(static one => one.Oldest), checkpoint.Needs, isDue);
-            var added = new Dictionary<StreamId, HeldStream?>();
+            var added = new Dictionary<StreamId, LaggingStreamRow?>();
             for (; ReadFront(checkpoint.Position) is { } stored; _head.First++)
             {
                 var entry = stored.Decoded;
                 var stream = stored.Decoded.StreamId;
-                if (!entry.IsMark && checkpoint.Needs(stream, stored.Number))
+                if (!entry.IsAnnouncement && checkpoint.Needs(stream, stored.Number))
                 {
                     if (!isInTheWay(entry) || _held.Entries >= MaxHeldEntries || _held.Bytes >= MaxHeldBytes)
                     {
@@ -41,12 +41,12 @@ internal sealed partial class QueueMachine
 
                     if (!IsHeld(stream))
                     {
-                        added[stream] = new HeldStream(stream, stored.Number, entry.Time);
+                        added[stream] = new LaggingStreamRow(stream, stored.Number, entry.Time);
                     }
 
                     Hold(stored);
                 }
-                else if (isDue(entry) && (entry.IsMark || !IsHeld(stream)))
+                else if (isDue(entry) && (entry.IsAnnouncement || !IsHeld(stream)))
                 {
                     Delete(stored);
                 }
@@ -85,7 +85,7 @@ internal sealed partial class QueueMachine
             }
 
             var deleted = new List<StoredEntry>();
-            var moved = new Dictionary<StreamId, HeldStream?>();
+            var moved = new Dictionary<StreamId, LaggingStreamRow?>();
             var next = new SortedSet<long> { given.Current };
             var lastGiven = given.Current;
             while (next.Count > 0 && Read(next.Min) is var stored && isDue(stored.Decoded))
@@ -119,10 +119,10 @@ internal sealed partial class QueueMachine
         }
 
         // A stream's first held entry from a number on.
-        private HeldStream? FindHeld(StreamId stream, long from) =>
+        private LaggingStreamRow? FindHeld(StreamId stream, long from) =>
             FindNumber(keys.Index(stream.FullKey.Span, from), keys.Index(stream.FullKey.Span, _head.First))
                 is { } number
-                ? new HeldStream(stream, number, Read(number).Decoded.Time)
+                ? new LaggingStreamRow(stream, number, Read(number).Decoded.Time)
                 : null;
 
         private IEnumerable<long> ReadHeldNumbers()

@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Streams;
 /// </para>
 /// <para>
 /// Entries are deleted from the front, once the queue's checkpoint says that they are delivered. The front passes
-/// undelivered ones, and leaves them behind (<see cref="HeldStream"/>). Each stream loses its entries in order, and the
+/// undelivered ones, and leaves them behind (<see cref="LaggingStreamRow"/>). Each stream loses its entries in order, and the
 /// queue remembers the last number that it deleted. That tells a subscriber with an old token whether it has missed
 /// something, or whether its stream was merely silent.
 /// </para>
@@ -41,7 +41,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
             QueueCommandKind.Checkpoint => queue.TryCheckpoint(decoded.Content),
             QueueCommandKind.ChangeCheckpoint => queue.TryChangeCheckpoint(decoded.Content),
             QueueCommandKind.Expire => queue.TryExpire((long)decoded.Argument),
-            QueueCommandKind.Failures => queue.TryNoteFailures(decoded.Content),
+            QueueCommandKind.Failures => queue.TryRecordFailures(decoded.Content),
             QueueCommandKind.Skip => letters.TrySkip(decoded.Content),
             QueueCommandKind.Republish => letters.TryRemove(decoded.Content, entry =>
                 queue.TryAppend((entry with { Time = (long)decoded.Argument }).Encode())
@@ -56,7 +56,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
             ),
         };
         queue.Save();
-        return RowAnswer.Of(isDone ? RowVerdict.Done : RowVerdict.NoMatch);
+        return RowAnswer.Of(isDone ? RowResult.Done : RowResult.NoMatch);
     }
 
     private readonly record struct StoredEntry(long Number, StateRow Row, QueueEntry Decoded);
@@ -87,7 +87,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
         {
             // A mark is always taken: the subscriber that it announces may be the one that empties the queue.
             var entry = QueueEntry.Decode(bytes);
-            if (!entry.IsMark && !TryMakeRoom(bytes.Length))
+            if (!entry.IsAnnouncement && !TryMakeRoom(bytes.Length))
             {
                 return false;
             }
@@ -98,7 +98,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
             }
 
             rows.Put(keys.Entry(_head.Next), bytes.ToArray());
-            if (!entry.IsMark)
+            if (!entry.IsAnnouncement)
             {
                 rows.Put(keys.Index(entry.Stream.Span, _head.Next), []);
             }
@@ -132,7 +132,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
             return true;
         }
 
-        public bool TryNoteFailures(ReadOnlyMemory<byte> content)
+        public bool TryRecordFailures(ReadOnlyMemory<byte> content)
         {
             if (content.IsEmpty)
             {
@@ -154,9 +154,9 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
                     (entry.Time < before || _head.Bytes > limits.MaxBytes)
                     && _deleted < DeletedEntries
                     && bytes - _head.Bytes < DeletedBytes,
-                entry => HeldStream.IsHeldEarly(entry.Time, before, _head.Bytes, limits.MaxBytes)
+                entry => LaggingStreamRow.IsHeldEarly(entry.Time, before, _head.Bytes, limits.MaxBytes)
             );
-            NoteDeleted();
+            RecordDeleted();
             return _deleted + _held.Entries > 0;
         }
 
@@ -189,7 +189,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
                 _head.Dropped += _deleted - deleted;
             }
 
-            NoteDeleted();
+            RecordDeleted();
             return _head.Bytes <= goal || (_head.Bytes <= most && IsEnough());
 
             bool IsEnough() => _deleted - deleted >= DeletedEntries || _head.Bytes <= most - DeletedBytes;
@@ -245,7 +245,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
         {
             var (number, row, entry) = stored;
             rows.Delete(row);
-            if (!entry.IsMark)
+            if (!entry.IsAnnouncement)
             {
                 rows.Delete(keys.Index(entry.Stream.Span, number));
                 _lastDeleted[entry.StreamId] = (number, EventPayload.Decode(entry.Payload).Count);
@@ -256,7 +256,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
             }
         }
 
-        private void NoteDeleted()
+        private void RecordDeleted()
         {
             if (_head.Undelivered < _head.Oldest)
             {
@@ -268,7 +268,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
                 // A held entry can be so old that the queue assumes its loss anyway.
                 if (number > _head.Forgotten)
                 {
-                    NoteDeleted(stream.FullKey.Span, number, events);
+                    RecordDeleted(stream.FullKey.Span, number, events);
                 }
             }
 
@@ -276,7 +276,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
             ForgetOldestStreams();
         }
 
-        private void NoteDeleted(ReadOnlySpan<byte> stream, long number, int events)
+        private void RecordDeleted(ReadOnlySpan<byte> stream, long number, int events)
         {
             var key = keys.Deleted(stream);
             if (rows.Get(key) is { } former)

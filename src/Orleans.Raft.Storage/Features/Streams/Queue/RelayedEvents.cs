@@ -71,7 +71,7 @@ internal readonly struct RelayedEvents(SlotRows rows, uint hash, int capacity)
 
             var run = runs.GetValueOrDefault(one.Run) ?? (runs[one.Run] = Run.Decode(rows.Get(KeyOf(one.Run))));
             hasRoom =
-                run.Claims.Exists(claim => claim.Slots.Contains(one.Slot) && claim.Number >= one.Number)
+                run.Offsets.Exists(offset => offset.Slots.Contains(one.Slot) && offset.Number >= one.Number)
                 || tryAppend(one.Entry);
             if (hasRoom)
             {
@@ -81,7 +81,7 @@ internal readonly struct RelayedEvents(SlotRows rows, uint hash, int capacity)
 
         foreach (var (id, number) in taken)
         {
-            Save(id, runs[id], new Claim(slots, number));
+            Save(id, runs[id], new RelayOffset(slots, number));
         }
 
         return hasRoom;
@@ -89,12 +89,12 @@ internal readonly struct RelayedEvents(SlotRows rows, uint hash, int capacity)
 
     private byte[] KeyOf(ulong run) => RowKey.Create(Table, hash, [2, .. QueueKeys.BytesOf(unchecked((long)run))]);
 
-    private void Save(ulong id, Run run, Claim claim)
+    private void Save(ulong id, Run run, RelayOffset offset)
     {
-        if (!run.Claims.Exists(other => other.Includes(claim)))
+        if (!run.Offsets.Exists(other => other.Includes(offset)))
         {
-            run.Claims.RemoveAll(claim.Includes);
-            run.Claims.Add(claim);
+            run.Offsets.RemoveAll(offset.Includes);
+            run.Offsets.Add(offset);
         }
 
         var latest = rows.Get(CounterKey) is { } counter ? QueueKeys.NumberOf(counter) : 0;
@@ -117,14 +117,14 @@ internal readonly struct RelayedEvents(SlotRows rows, uint hash, int capacity)
     }
 
     /// <summary>The queue has all events of a run in some slots, up to a number.</summary>
-    private readonly record struct Claim(SlotRange Slots, long Number)
+    private readonly record struct RelayOffset(SlotRange Slots, long Number)
     {
-        public bool Includes(Claim other) =>
+        public bool Includes(RelayOffset other) =>
             Slots.Contains(other.Slots.First) && Slots.Contains(other.Slots.Last) && Number >= other.Number;
     }
 
     /// <summary>A run's row. Little-endian: stamp (8), and of each claim its first and last slot (2 each) and number (8).</summary>
-    private sealed record Run(long Stamp, List<Claim> Claims)
+    private sealed record Run(long Stamp, List<RelayOffset> Offsets)
     {
         public static Run Decode(byte[]? row)
         {
@@ -132,7 +132,9 @@ internal readonly struct RelayedEvents(SlotRows rows, uint hash, int capacity)
             var run = new Run((long)reader.UInt64(), []);
             while (!reader.IsBroken && !reader.IsAtEnd)
             {
-                run.Claims.Add(new Claim(new SlotRange(reader.UInt16(), reader.UInt16()), (long)reader.UInt64()));
+                run.Offsets.Add(
+                    new RelayOffset(new SlotRange(reader.UInt16(), reader.UInt16()), (long)reader.UInt64())
+                );
             }
 
             return run;
@@ -142,7 +144,7 @@ internal readonly struct RelayedEvents(SlotRows rows, uint hash, int capacity)
         {
             var writer = new ByteWriter();
             writer.UInt64((ulong)Stamp);
-            foreach (var (slots, number) in Claims)
+            foreach (var (slots, number) in Offsets)
             {
                 writer.UInt16(slots.First);
                 writer.UInt16(slots.Last);

@@ -73,11 +73,11 @@ internal sealed class StoredCheckpoint
             : _whole.Open.Take(most);
 
     /// <summary>The held streams whose oldest entry is delivered, the oldest first.</summary>
-    public IEnumerable<HeldStream> ReadReleased() =>
+    public IEnumerable<LaggingStreamRow> ReadReleased() =>
         Head switch
         {
             null => _scan(_keys.AllHeld, int.MaxValue)
-                .Select(static row => HeldStream.Decode(row.Value))
+                .Select(static row => LaggingStreamRow.Decode(row.Value))
                 .Where(held => !Needs(held.Stream, held.Oldest))
                 .OrderBy(static held => held.Oldest),
             { ReleasedStreams: 0 } => [],
@@ -90,13 +90,13 @@ internal sealed class StoredCheckpoint
             ? (head.HeldStreams, head.ReleasedStreams)
             : (_scan(_keys.AllHeld, int.MaxValue).Count, ReadReleased().Count());
 
-    private IEnumerable<HeldStream> ReadReleased(long from)
+    private IEnumerable<LaggingStreamRow> ReadReleased(long from)
     {
         while (from < Position && _scan(_keys.ReleasedBetween(from, Position), PageRows) is [.., var last] page)
         {
             foreach (var row in page)
             {
-                yield return HeldStream.Decode(row.Value);
+                yield return LaggingStreamRow.Decode(row.Value);
             }
 
             from = page.Count < PageRows ? Position : QueueKeys.NumberOf(last.Key) + 1;

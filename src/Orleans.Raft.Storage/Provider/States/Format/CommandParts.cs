@@ -14,11 +14,11 @@ internal static class CommandParts
     /// <summary>The bytes before a part's content.</summary>
     public const int HeaderSize = 1 + sizeof(ushort);
 
-    /// <summary>The part for <see cref="GrainCommand.Terms"/>.</summary>
-    public const byte Terms = 128;
+    /// <summary>The part for <see cref="GrainCommand.IndexKeys"/>.</summary>
+    public const byte IndexKeys = 128;
 
-    /// <summary>The part for <see cref="GrainCommand.KeepsTerms"/>, which has no content.</summary>
-    public const byte KeepTerms = 129;
+    /// <summary>The part for <see cref="GrainCommand.KeepsIndexKeys"/>, which has no content.</summary>
+    public const byte KeepIndexKeys = 129;
 
     /// <summary>The part for <see cref="GrainCommand.Fence"/>.</summary>
     public const byte Fence = 130;
@@ -49,14 +49,15 @@ internal static class CommandParts
         {
             var number = reader.Byte();
             var content = reader.Bytes(reader.UInt16());
-            if (reader.IsBroken || (number == Terms && !StateTerms.AreWellFormed(content)))
+            if (reader.IsBroken || (number == IndexKeys && !StateIndexKeys.AreWellFormed(content)))
             {
                 return false;
             }
 
-            if (number is Terms or KeepTerms)
+            if (number is IndexKeys or KeepIndexKeys)
             {
-                command = number == Terms ? command with { Terms = content } : command with { KeepsTerms = true };
+                command =
+                    number == IndexKeys ? command with { IndexKeys = content } : command with { KeepsIndexKeys = true };
             }
             else if (number == Fence && content.Length == sizeof(ulong))
             {

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// A page of a group as of one index. Format 1, little-endian: format byte, verdict byte
-/// (<see cref="GrainVerdict.Read"/>), view (16), index (8), the key after which the next page begins (4 + n), then a
+/// (<see cref="GrainResult.Read"/>), view (16), index (8), the key after which the next page begins (4 + n), then a
 /// <see cref="GrainPage"/>.
 /// </summary>
 /// <param name="View">The view that it was read from.</param>
@@ -63,7 +63,7 @@ internal sealed record ExportPage(Guid View, long Index, ReadOnlyMemory<byte> Ne
         var bytes = Page.Encode(before: HeaderSize + Next.Length);
         var writer = new ByteWriter(bytes);
         writer.Byte(GrainCommand.Format);
-        writer.Byte((byte)GrainVerdict.Read);
+        writer.Byte((byte)GrainResult.Read);
         writer.Guid(View);
         writer.UInt64((ulong)Index);
         writer.Bytes(Next.Span);
@@ -76,15 +76,15 @@ internal sealed record ExportPage(Guid View, long Index, ReadOnlyMemory<byte> Ne
     {
         var reader = new ByteReader(bytes);
         var format = reader.Byte();
-        var verdict = (GrainVerdict)reader.Byte();
+        var result = (GrainResult)reader.Byte();
         var view = reader.Guid();
         var index = unchecked((long)reader.UInt64());
         var next = reader.Bytes();
         var rest = reader.Rest();
-        return reader.IsAtEnd && format == GrainCommand.Format && verdict is GrainVerdict.Read
+        return reader.IsAtEnd && format == GrainCommand.Format && result is GrainResult.Read
             ? new ExportPage(view, index, next, GrainPage.Decode(group, rest))
             : throw new RaftException(
-                $"Group {group} answered {bytes.Length} bytes of format {format} with verdict {(byte)verdict} to an "
+                $"Group {group} answered {bytes.Length} bytes of format {format} with verdict {(byte)result} to an "
                     + $"export; expected format {GrainCommand.Format}. "
                     + "Do all silos run the same release?"
             );

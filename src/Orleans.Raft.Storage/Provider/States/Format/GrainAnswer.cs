@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Rows;
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>A group's verdict on a command or query.</summary>
-internal enum GrainVerdict : byte
+internal enum GrainResult : byte
 {
     /// <summary>The state was written; the record is the new one.</summary>
     Written = 1,
@@ -40,17 +40,17 @@ internal enum GrainVerdict : byte
 /// The answer to a command or to a query for one record. Format 1, little-endian: format byte, verdict byte, flags byte
 /// (bit 0 a record follows, bit 1 it exists, bit 2 it has terms), number of groups (2, 0 while it is not fixed), then of
 /// the record version (20), operation (16), and for a read checksum (8), terms (4 + n, if any) and payload.
-/// The verdict <see cref="GrainVerdict.Fenced"/> has the fence (8) in place of a record. With bit 3 of the flags,
+/// The verdict <see cref="GrainResult.Fenced"/> has the fence (8) in place of a record. With bit 3 of the flags,
 /// the id of the record's base (8) follows the checksum.
 /// </summary>
-/// <param name="Verdict">What was decided.</param>
+/// <param name="Result">What was decided.</param>
 /// <param name="Groups">Number of groups of the provider, as the answering group knows it.</param>
 /// <param name="Record">The record that the verdict is about; its payload only for a read.</param>
-internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups, GrainRecord? Record)
+internal readonly record struct GrainAnswer(GrainResult Result, ushort Groups, GrainRecord? Record)
 {
     private const byte RecordFlag = 1;
     private const byte ExistsFlag = 2;
-    private const byte TermsFlag = 4;
+    private const byte IndexKeysFlag = 4;
     private const byte BaseFlag = 8;
     private const int HeaderSize = 3 + sizeof(ushort);
 
@@ -64,7 +64,7 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
         if (!isExpected)
         {
             throw new RaftException(
-                $"State {id}: group {location.Group.Id} answered {Verdict}. "
+                $"State {id}: group {location.Group.Id} answered {Result}. "
                     + "Do all silos run the same release, and is the group this provider's?"
             );
         }
@@ -73,22 +73,22 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
     /// <summary>Encodes the answer.</summary>
     public byte[] Encode()
     {
-        var withPayload = Verdict is GrainVerdict.Read;
+        var withPayload = Result is GrainResult.Read;
         var payloadSize = withPayload && Record is { } read ? sizeof(ulong) + read.Payload.Length : 0;
-        var terms = withPayload ? Record?.Terms ?? default : default;
+        var indexKeys = withPayload ? Record?.IndexKeys ?? default : default;
         var hasBase = withPayload && Record is { BaseId: not 0 };
         payloadSize += hasBase ? sizeof(ulong) : 0;
-        payloadSize += terms.IsEmpty ? 0 : sizeof(int) + terms.Length;
-        payloadSize += Verdict is GrainVerdict.Fenced ? sizeof(ulong) : 0;
+        payloadSize += indexKeys.IsEmpty ? 0 : sizeof(int) + indexKeys.Length;
+        payloadSize += Result is GrainResult.Fenced ? sizeof(ulong) : 0;
         var bytes = new byte[HeaderSize + (Record is null ? 0 : RecordVersion.Size + OperationId.Size) + payloadSize];
         var writer = new ByteWriter(bytes);
         writer.Byte(GrainCommand.Format);
-        writer.Byte((byte)Verdict);
+        writer.Byte((byte)Result);
         var flags = Record is null ? 0 : RecordFlag | (Record.Value.Exists ? ExistsFlag : 0);
         flags |= hasBase ? BaseFlag : 0;
-        writer.Byte((byte)(terms.IsEmpty ? flags : flags | TermsFlag));
+        writer.Byte((byte)(indexKeys.IsEmpty ? flags : flags | IndexKeysFlag));
         writer.UInt16(Groups);
-        if (Verdict is GrainVerdict.Fenced)
+        if (Result is GrainResult.Fenced)
         {
             writer.UInt64(Fence);
         }
@@ -105,9 +105,9 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
                     writer.UInt64(record.BaseId);
                 }
 
-                if (!terms.IsEmpty)
+                if (!indexKeys.IsEmpty)
                 {
-                    writer.Bytes(terms.Span);
+                    writer.Bytes(indexKeys.Span);
                 }
 
                 writer.Rest(record.Payload.Span);
@@ -123,22 +123,22 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
     {
         var reader = new ByteReader(bytes);
         var format = reader.Byte();
-        var verdict = (GrainVerdict)reader.Byte();
+        var result = (GrainResult)reader.Byte();
         var flags = reader.Byte();
         var groups = reader.UInt16();
-        var fence = verdict is GrainVerdict.Fenced ? reader.UInt64() : 0;
+        var fence = result is GrainResult.Fenced ? reader.UInt64() : 0;
         GrainRecord? record = null;
         if ((flags & RecordFlag) != 0)
         {
             var version = reader.Version();
             var operation = reader.Operation();
-            var checksum = verdict is GrainVerdict.Read ? reader.UInt64() : 0;
+            var checksum = result is GrainResult.Read ? reader.UInt64() : 0;
             var baseId = (flags & BaseFlag) != 0 ? reader.UInt64() : 0;
-            var terms = (flags & TermsFlag) != 0 ? reader.Bytes() : default;
-            var payload = verdict is GrainVerdict.Read ? reader.Rest() : default;
+            var indexKeys = (flags & IndexKeysFlag) != 0 ? reader.Bytes() : default;
+            var payload = result is GrainResult.Read ? reader.Rest() : default;
             record = new GrainRecord(version, operation, (flags & ExistsFlag) != 0, checksum, payload)
             {
-                Terms = terms,
+                IndexKeys = indexKeys,
                 BaseId = baseId,
             };
         }
@@ -146,21 +146,21 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
         if (
             !reader.IsAtEnd
             || format != GrainCommand.Format
-            || verdict
-                is < GrainVerdict.Written
+            || result
+                is < GrainResult.Written
                     or (
-                        > GrainVerdict.NoBase
-                        and not (GrainVerdict.OutboxFull or GrainVerdict.Moved or GrainVerdict.Fenced)
+                        > GrainResult.NoBase
+                        and not (GrainResult.OutboxFull or GrainResult.Moved or GrainResult.Fenced)
                     )
         )
         {
             throw new RaftException(
-                $"Group {group} answered {bytes.Length} bytes of format {format} with verdict {(byte)verdict}; "
+                $"Group {group} answered {bytes.Length} bytes of format {format} with verdict {(byte)result}; "
                     + $"expected format {GrainCommand.Format}. "
                     + "Is the group's state machine the storage provider's, and of the same release?"
             );
         }
 
-        return new GrainAnswer(verdict, groups, record) { Fence = fence };
+        return new GrainAnswer(result, groups, record) { Fence = fence };
     }
 }

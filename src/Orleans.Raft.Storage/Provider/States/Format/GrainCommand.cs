@@ -34,7 +34,7 @@ internal enum GrainCommandKind : byte
 /// <param name="Groups">The number of groups that the sender assumed when routing; 0 in format 2, where owning the slot
 /// is enough.</param>
 /// <param name="Operation">Identifies the storage operation.</param>
-/// <param name="Expectation">What the stored record must be.</param>
+/// <param name="Precondition">What the stored record must be.</param>
 /// <param name="Key">See <see cref="RecordKey"/>.</param>
 /// <param name="Checksum">Of the payload, see <see cref="ChecksumOf"/>.</param>
 /// <param name="Payload">The serialized state; empty for a clear.</param>
@@ -43,17 +43,17 @@ internal readonly record struct GrainCommand(
     ushort Slot,
     ushort Groups,
     OperationId Operation,
-    Expectation Expectation,
+    WritePrecondition Precondition,
     ReadOnlyMemory<byte> Key,
     ulong Checksum,
     ReadOnlyMemory<byte> Payload
 )
 {
     /// <summary>The first format, which queries, answers and the group's facts have too.</summary>
-    public const byte Format = StoredTags.StateMessages.State;
+    public const byte Format = StoredTags.StateMessageTags.State;
 
     /// <summary>The format with optional parts.</summary>
-    public const byte FormatWithParts = StoredTags.StateMessages.StateWithParts;
+    public const byte FormatWithParts = StoredTags.StateMessageTags.StateWithParts;
 
     private const byte AbsenceFlag = 1;
     private const byte VersionFlag = 2;
@@ -65,22 +65,22 @@ internal readonly record struct GrainCommand(
         GrainCommandKind kind,
         StateLocation at,
         OperationId operation,
-        Expectation expectation,
+        WritePrecondition expectation,
         ulong checksum = 0,
         ReadOnlyMemory<byte> payload = default
     )
         : this(kind, at.Slot, at.Groups, operation, expectation, at.Key, checksum, payload) { }
 
     /// <summary>
-    /// The payload's <see cref="StateTerms"/> in the indexes that the writer knows, from
+    /// The payload's <see cref="StateIndexKeys"/> in the indexes that the writer knows, from
     /// <see cref="Wire.FeatureLevels.Indexes"/> on.
     /// </summary>
-    public ReadOnlyMemory<byte> Terms { get; init; }
+    public ReadOnlyMemory<byte> IndexKeys { get; init; }
 
     /// <summary>
     /// Whether the payload is that of the record which it replaces, so that its terms stay. From the same level on.
     /// </summary>
-    public bool KeepsTerms { get; init; }
+    public bool KeepsIndexKeys { get; init; }
 
     /// <summary>
     /// The latest purge that the sender knows of (docs/internals/safety.md#purges); 0 for none. Only a group can tell
@@ -98,22 +98,22 @@ internal readonly record struct GrainCommand(
     public static GrainCommand Write(
         StateLocation at,
         OperationId operation,
-        Expectation expectation,
+        WritePrecondition expectation,
         ReadOnlyMemory<byte> payload
     ) => new(GrainCommandKind.Write, at, operation, expectation, ChecksumOf(payload.Span), payload);
 
     /// <summary>Encodes the command.</summary>
     public byte[] Encode()
     {
-        var operations = Expectation.Operations;
-        var terms = KeepsTerms || !Terms.IsEmpty ? CommandParts.HeaderSize + Terms.Length : 0;
-        var parts = terms + (Fence == 0 ? 0 : CommandParts.HeaderSize + sizeof(ulong));
+        var operations = Precondition.Operations;
+        var indexKeys = KeepsIndexKeys || !IndexKeys.IsEmpty ? CommandParts.HeaderSize + IndexKeys.Length : 0;
+        var parts = indexKeys + (Fence == 0 ? 0 : CommandParts.HeaderSize + sizeof(ulong));
         parts += Base is null ? 0 : CommandParts.HeaderSize + BasePart.Size;
         var hasParts = Groups == 0 || parts > 0;
         var size =
             FixedSize
             + parts
-            + (Expectation.Version is null ? 0 : RecordVersion.Size)
+            + (Precondition.Version is null ? 0 : RecordVersion.Size)
             + (operations.Length * OperationId.Size)
             + Key.Length
             + (Kind is GrainCommandKind.Write ? sizeof(ulong) + Payload.Length : 0);
@@ -126,12 +126,12 @@ internal readonly record struct GrainCommand(
         writer.Operation(Operation);
         writer.Byte(
             (byte)(
-                (Expectation.AcceptsAbsence ? AbsenceFlag : 0)
-                | (Expectation.Version is null ? 0 : VersionFlag)
+                (Precondition.AcceptsAbsence ? AbsenceFlag : 0)
+                | (Precondition.Version is null ? 0 : VersionFlag)
                 | (operations.Length << OperationsShift)
             )
         );
-        if (Expectation.Version is { } version)
+        if (Precondition.Version is { } version)
         {
             writer.Version(version);
         }
@@ -150,11 +150,11 @@ internal readonly record struct GrainCommand(
             writer.UInt64(Fence);
         }
 
-        if (terms > 0)
+        if (indexKeys > 0)
         {
-            writer.Byte(KeepsTerms ? CommandParts.KeepTerms : CommandParts.Terms);
-            writer.UInt16((ushort)Terms.Length);
-            writer.Rest(Terms.Span);
+            writer.Byte(KeepsIndexKeys ? CommandParts.KeepIndexKeys : CommandParts.IndexKeys);
+            writer.UInt16((ushort)IndexKeys.Length);
+            writer.Rest(IndexKeys.Span);
         }
 
         if (Kind is GrainCommandKind.Write)
@@ -204,7 +204,7 @@ internal readonly record struct GrainCommand(
     public static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> bytes) => ConditionOf(bytes).Key;
 
     /// <summary>The key, the expectation and the base of a command, without any check of the rest.</summary>
-    public static (ReadOnlyMemory<byte> Key, Expectation Expectation, BasePart? Base) ConditionOf(
+    public static (ReadOnlyMemory<byte> Key, WritePrecondition Precondition, BasePart? Base) ConditionOf(
         ReadOnlyMemory<byte> bytes
     )
     {
@@ -222,7 +222,7 @@ internal readonly record struct GrainCommand(
         );
     }
 
-    private static Expectation ReadExpectation(ref ByteReader reader)
+    private static WritePrecondition ReadExpectation(ref ByteReader reader)
     {
         var flags = reader.Byte();
         RecordVersion? version = (flags & VersionFlag) != 0 ? reader.Version() : null;
@@ -232,6 +232,6 @@ internal readonly record struct GrainCommand(
             operation = reader.Operation();
         }
 
-        return new Expectation((flags & AbsenceFlag) != 0, version, [.. operations]);
+        return new WritePrecondition((flags & AbsenceFlag) != 0, version, [.. operations]);
     }
 }

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.States;
 internal readonly record struct KeyedRecord(ReadOnlyMemory<byte> Key, GrainRecord Record);
 
 /// <summary>
-/// A page of existing records. Format 1, little-endian: format byte, verdict byte (<see cref="GrainVerdict.Read"/>),
+/// A page of existing records. Format 1, little-endian: format byte, verdict byte (<see cref="GrainResult.Read"/>),
 /// last-page byte, number of records (4), and for each key (4 + n), version (20), operation (16), checksum (8), payload
 /// (4 + n). Where the page ends among cleared records, the key up to which it looked follows.
 /// </summary>
@@ -60,7 +60,7 @@ internal sealed record GrainPage(IReadOnlyList<KeyedRecord> Records, bool IsLast
         var bytes = GC.AllocateUninitializedArray<byte>(before + HeaderSize + records + Passed.Length);
         var writer = new ByteWriter(bytes.AsSpan(before));
         writer.Byte(GrainCommand.Format);
-        writer.Byte((byte)GrainVerdict.Read);
+        writer.Byte((byte)GrainResult.Read);
         writer.Byte(IsLast ? (byte)1 : (byte)0);
         writer.Int32(Records.Count);
         foreach (var (key, record) in Records)
@@ -82,7 +82,7 @@ internal sealed record GrainPage(IReadOnlyList<KeyedRecord> Records, bool IsLast
     {
         var reader = new ByteReader(bytes);
         var format = reader.Byte();
-        var verdict = (GrainVerdict)reader.Byte();
+        var result = (GrainResult)reader.Byte();
         var isLast = reader.Byte() == 1;
         var count = reader.Int32();
         var records = new List<KeyedRecord>();
@@ -94,10 +94,10 @@ internal sealed record GrainPage(IReadOnlyList<KeyedRecord> Records, bool IsLast
         }
 
         var passed = reader.Rest();
-        if (!reader.IsAtEnd || format != GrainCommand.Format || verdict is not GrainVerdict.Read)
+        if (!reader.IsAtEnd || format != GrainCommand.Format || result is not GrainResult.Read)
         {
             throw new RaftException(
-                $"Group {group} answered {bytes.Length} bytes of format {format} with verdict {(byte)verdict} to a "
+                $"Group {group} answered {bytes.Length} bytes of format {format} with verdict {(byte)result} to a "
                     + $"listing; expected format {GrainCommand.Format}."
             );
         }

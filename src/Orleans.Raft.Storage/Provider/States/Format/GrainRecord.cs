@@ -17,8 +17,8 @@ internal readonly record struct GrainRecord(
     ReadOnlyMemory<byte> Payload
 )
 {
-    /// <summary>The state's <see cref="StateTerms"/>; empty if no index covers it.</summary>
-    public ReadOnlyMemory<byte> Terms { get; init; }
+    /// <summary>The state's <see cref="StateIndexKeys"/>; empty if no index covers it.</summary>
+    public ReadOnlyMemory<byte> IndexKeys { get; init; }
 
     /// <summary>The id of its <see cref="BaseRow"/>; 0 if it has none.</summary>
     public ulong BaseId { get; init; }
@@ -27,7 +27,7 @@ internal readonly record struct GrainRecord(
     public int BaseBytes { get; init; }
 
     /// <summary>Which serializer wrote the state.</summary>
-    public SerializerMark Serializer => Trailer?.Serializer ?? Operation.Serializer;
+    public SerializerId Serializer => Trailer?.Serializer ?? Operation.Serializer;
 
     /// <summary>The length of the state as it was serialized.</summary>
     public int StateBytes => Trailer?.Length ?? Payload.Length;
@@ -47,7 +47,7 @@ internal readonly record struct GrainRecord(
         : $"checksum {Checksum:x16} expected, {found:x16} found. The answering replica's copy, or what carried it here, "
             + $"is damaged";
 
-    private (SerializerMark Serializer, int Length, ulong Checksum)? Trailer =>
+    private (SerializerId Serializer, int Length, ulong Checksum)? Trailer =>
         Operation.Serializer.IsPacked ? Envelope.TrailerOf(Payload) : null;
 
     /// <summary>Checks the payload and unpacks it. Returns what is wrong with it, or else null.</summary>

@@ -45,7 +45,7 @@ internal readonly record struct MoveGate(MoveStage Stage, ulong Epoch, ulong Fir
         return new((MoveStage)(first & ~Watched), reader.UInt64(), reader.UInt64()) { IsWatched = first >= Watched };
     }
 
-    /// <summary>The error for <see cref="GrainVerdict.Moved"/>.</summary>
+    /// <summary>The error for <see cref="GrainResult.Moved"/>.</summary>
     public static RaftUnavailableException Refusal(RaftGroupId group) =>
         new(
             $"Group {group} does not serve this state, which another grain storage has. Nothing was done. "

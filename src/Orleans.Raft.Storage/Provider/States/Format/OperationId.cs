@@ -14,20 +14,21 @@ namespace Orleans.Raft.Storage.States;
 /// <see cref="Serializer"/>.</param>
 internal readonly record struct OperationId(ulong Process, ulong Number)
 {
-    private const int CounterBits = 64 - SerializerMark.Bits;
+    private const int CounterBits = 64 - SerializerId.Bits;
 
     /// <summary>Bytes of <see cref="OperationIdFormat"/>.</summary>
     public const int Size = 2 * sizeof(ulong);
 
     /// <summary>Names an operation whose payload a serializer wrote.</summary>
-    public OperationId(ulong process, ulong counter, SerializerMark serializer)
+    public OperationId(ulong process, ulong counter, SerializerId serializer)
         : this(process, counter | ((ulong)serializer.Value << CounterBits)) { }
 
     /// <summary>Which serializer wrote the operation's payload.</summary>
-    public SerializerMark Serializer => new((uint)(Number >> CounterBits));
+    public SerializerId Serializer => new((uint)(Number >> CounterBits));
 
     /// <summary>The same operation with another mark.</summary>
-    public OperationId With(SerializerMark mark) => new(Process, Number & ((1UL << CounterBits) - 1), mark);
+    public OperationId With(SerializerId serializerId) =>
+        new(Process, Number & ((1UL << CounterBits) - 1), serializerId);
 
     /// <inheritdoc/>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Process:x16}:{Number}");

@@ -7,13 +7,13 @@ namespace Orleans.Raft.Storage.States;
 /// Rows of a group in the silo's state store. Key: a byte for the kind of row, then for a record its
 /// <see cref="RecordKey"/>. A record's row, format 1, little-endian: format byte, flags byte (bit 0 exists, bit 1 the
 /// payload is here), version (20), operation (16), checksum (8), payload. Format 2 is for a state that is indexed, and has
-/// its <see cref="StateTerms"/> (4 + n) before the payload. Format 3 has the terms, and then the id (8) and length (4) of
+/// its <see cref="StateIndexKeys"/> (4 + n) before the payload. Format 3 has the terms, and then the id (8) and length (4) of
 /// the <see cref="BaseRow"/> with which the payload begins.
 /// </summary>
 internal static class RecordRow
 {
     private const byte RecordPrefix = StoredTags.StateRows.Record;
-    private const byte FormatWithTerms = 2;
+    private const byte FormatWithIndexKeys = 2;
     private const byte FormatWithBase = 3;
     private const byte ExistsFlag = 1;
     private const byte PayloadFlag = 2;
@@ -54,21 +54,21 @@ internal static class RecordRow
     public static byte[] Encode(in GrainRecord record, bool withPayload = true)
     {
         var link = record.BaseBytes > 0 ? sizeof(ulong) + sizeof(int) : 0;
-        var terms = record.Terms.IsEmpty && link == 0 ? 0 : sizeof(int) + record.Terms.Length;
-        var bytes = new byte[HeaderSize + terms + link + (withPayload ? record.Payload.Length : 0)];
+        var indexKeys = record.IndexKeys.IsEmpty && link == 0 ? 0 : sizeof(int) + record.IndexKeys.Length;
+        var bytes = new byte[HeaderSize + indexKeys + link + (withPayload ? record.Payload.Length : 0)];
         var writer = new ByteWriter(bytes);
         writer.Byte(
             link > 0 ? FormatWithBase
-            : terms == 0 ? GrainCommand.Format
-            : FormatWithTerms
+            : indexKeys == 0 ? GrainCommand.Format
+            : FormatWithIndexKeys
         );
         writer.Byte((byte)((record.Exists ? ExistsFlag : 0) | (withPayload ? PayloadFlag : 0)));
         writer.Version(record.Version);
         writer.Operation(record.Operation);
         writer.UInt64(record.Checksum);
-        if (terms > 0)
+        if (indexKeys > 0)
         {
-            writer.Bytes(record.Terms.Span);
+            writer.Bytes(record.IndexKeys.Span);
         }
 
         if (link > 0)
@@ -103,14 +103,14 @@ internal static class RecordRow
         var version = reader.Version();
         var operation = reader.Operation();
         var checksum = reader.UInt64();
-        var terms = format >= FormatWithTerms ? reader.Bytes() : default;
+        var indexKeys = format >= FormatWithIndexKeys ? reader.Bytes() : default;
         var (baseId, baseBytes) = format == FormatWithBase ? (reader.UInt64(), reader.Int32()) : default;
         var record = new GrainRecord(version, operation, (flags & ExistsFlag) != 0, checksum, reader.Rest())
         {
-            Terms = terms,
+            IndexKeys = indexKeys,
             BaseId = baseId,
             BaseBytes = baseBytes,
         };
-        return format is GrainCommand.Format or FormatWithTerms or FormatWithBase && reader.IsAtEnd ? record : null;
+        return format is GrainCommand.Format or FormatWithIndexKeys or FormatWithBase && reader.IsAtEnd ? record : null;
     }
 }

@@ -33,7 +33,7 @@ internal sealed class BaseCache(long capacity)
     {
         lock (_gate)
         {
-            Remove_NeedsGate(key);
+            Remove_Locked(key);
             if (history is not null)
             {
                 _entries[key] = _byAge.AddLast((key, history));
@@ -42,7 +42,7 @@ internal sealed class BaseCache(long capacity)
 
             while (_bytes > capacity)
             {
-                Remove_NeedsGate(_byAge.First!.Value.Key);
+                Remove_Locked(_byAge.First!.Value.Key);
             }
         }
     }
@@ -50,7 +50,7 @@ internal sealed class BaseCache(long capacity)
     private static int SizeOf(Key key, PatchHistory history) =>
         EntryOverhead + key.Grain.Key.Value.Length + (history.Base?.Plain.Length ?? 0);
 
-    private void Remove_NeedsGate(Key key)
+    private void Remove_Locked(Key key)
     {
         if (_entries.Remove(key, out var entry))
         {

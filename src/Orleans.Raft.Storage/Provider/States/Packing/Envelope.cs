@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Records;
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>A state as its serializer wrote it.</summary>
-internal readonly record struct PlainState(SerializerMark Serializer, ReadOnlyMemory<byte> Bytes)
+internal readonly record struct PlainState(SerializerId Serializer, ReadOnlyMemory<byte> Bytes)
 {
     /// <summary>The first block of its envelope, unpacked. Without a patch, it is the array of <see cref="Bytes"/>.</summary>
     public byte[]? Base { get; init; }
@@ -14,7 +14,7 @@ internal readonly record struct PlainState(SerializerMark Serializer, ReadOnlyMe
 
 /// <summary>
 /// The payload of a packed state (docs/internals/safety.md#packing). Its operation has
-/// <see cref="SerializerMark.Packed"/>, so code that does not unpack it finds no serializer for it.
+/// <see cref="SerializerId.Packed"/>, so code that does not unpack it finds no serializer for it.
 /// </summary>
 /// <remarks>
 /// Little-endian: a <see cref="PackedBlock"/>, an optional patch, and a trailer. A patch is
@@ -60,26 +60,28 @@ internal static class Envelope
         writer.Byte(Format);
         return plain with
         {
-            Operation = plain.Operation.With(SerializerMark.Packed),
+            Operation = plain.Operation.With(SerializerId.Packed),
             Checksum = GrainCommand.ChecksumOf(payload),
             Payload = payload,
         };
     }
 
     /// <summary>What the end of a payload says of the plain state; null if it is no trailer.</summary>
-    public static (SerializerMark Serializer, int Length, ulong Checksum)? TrailerOf(ReadOnlyMemory<byte> payload)
+    public static (SerializerId Serializer, int Length, ulong Checksum)? TrailerOf(ReadOnlyMemory<byte> payload)
     {
         var reader = new ByteReader(payload[Math.Max(0, payload.Length - TrailerSize)..]);
-        var mark = new SerializerMark(unchecked((uint)reader.Int32()));
+        var serializerId = new SerializerId(unchecked((uint)reader.Int32()));
         var length = reader.Int32();
         var checksum = reader.UInt64();
-        return reader.Byte() == Format && length is >= 0 and <= PackedBlock.MaxBytes ? (mark, length, checksum) : null;
+        return reader.Byte() == Format && length is >= 0 and <= PackedBlock.MaxBytes
+            ? (serializerId, length, checksum)
+            : null;
     }
 
     /// <summary>Unpacks a payload; null unless the result has the length and checksum that its writer noted.</summary>
     public static PlainState? TryOpen(ReadOnlyMemory<byte> payload)
     {
-        if (TrailerOf(payload) is not var (mark, length, checksum))
+        if (TrailerOf(payload) is not var (serializerId, length, checksum))
         {
             return null;
         }
@@ -94,7 +96,7 @@ internal static class Envelope
         var state = patch.IsEmpty ? first : GC.AllocateUninitializedArray<byte>(length);
         var isBuilt = patch.IsEmpty ? first.Length == length : TryApply(first, patch, state);
         return isBuilt && GrainCommand.ChecksumOf(state) == checksum
-            ? new PlainState(mark, state) { Base = first, Spent = new ByteReader(patch).Int32() }
+            ? new PlainState(serializerId, state) { Base = first, Spent = new ByteReader(patch).Int32() }
             : null;
     }
 

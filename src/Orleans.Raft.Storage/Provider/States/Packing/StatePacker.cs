@@ -28,7 +28,7 @@ internal sealed class StatePacker(string provider, GroupRouter router, BaseCache
     )
     {
         var answer = await SendAsync(mustStayPlain ? new(plain) : Pack(id.GrainId, id.StateName, plain));
-        return answer.Verdict is GrainVerdict.NoBase ? await SendAsync(PatchPolicy.Pack(plain, history: null)) : answer;
+        return answer.Result is GrainResult.NoBase ? await SendAsync(PatchPolicy.Pack(plain, history: null)) : answer;
 
         async Task<GrainAnswer> SendAsync(PackedWrite write)
         {
@@ -49,7 +49,7 @@ internal sealed class StatePacker(string provider, GroupRouter router, BaseCache
         var history = cache.Find((provider, id.GrainId, id.StateName));
         if (history?.Base?.Id != record.BaseId)
         {
-            history = new(new KnownBase(record.BaseId, record.Payload, plain.Spent == 0 ? [.. bytes] : bytes));
+            history = new(new KnownPatchBase(record.BaseId, record.Payload, plain.Spent == 0 ? [.. bytes] : bytes));
         }
 
         cache.Set((provider, id.GrainId, id.StateName), history with { Spent = plain.Spent, Version = record.Version });
@@ -65,7 +65,7 @@ internal sealed class StatePacker(string provider, GroupRouter router, BaseCache
 
         // A record of another version, or that of a lost write, may have another base.
         var history = cache.Find((provider, grain, state));
-        var isCurrent = plain.Expectation.Operations.IsEmpty && plain.Expectation.Version == history?.Version;
+        var isCurrent = plain.Precondition.Operations.IsEmpty && plain.Precondition.Version == history?.Version;
         return PatchPolicy.Pack(plain, isCurrent ? history : null);
     }
 
@@ -82,7 +82,7 @@ internal sealed class StatePacker(string provider, GroupRouter router, BaseCache
 
         var form = write.Command switch
         {
-            _ when answer.Verdict is GrainVerdict.NoBase => "refused",
+            _ when answer.Result is GrainResult.NoBase => "refused",
             { Base.IsNew: true } => "base",
             { Base: not null } => "patch",
             { Operation.Serializer.IsPacked: true } => "compressed",

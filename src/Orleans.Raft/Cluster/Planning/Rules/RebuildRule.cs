@@ -59,7 +59,7 @@ internal static class RebuildRule
     {
         if (group is { IsOpen: true, IsMoving: false })
         {
-            var choice = TargetChoice.For(draft, StepKind.Repair, group, group.Staying);
+            var choice = ReplicaTargetChoice.For(draft, StepKind.Repair, group, group.Staying);
             if (choice.Silo is { } target)
             {
                 draft.Move(StepKind.Rebuild, group, [target], [], "a damaged replica has left it");
@@ -125,7 +125,7 @@ internal static class RebuildRule
             return;
         }
 
-        var choice = TargetChoice.For(draft, StepKind.Repair, group, [.. group.Staying.Except([silo])]);
+        var choice = ReplicaTargetChoice.For(draft, StepKind.Repair, group, [.. group.Staying.Except([silo])]);
         if (choice.Silo is { } target)
         {
             draft.Move(StepKind.Rebuild, group, [target], [silo], reason);

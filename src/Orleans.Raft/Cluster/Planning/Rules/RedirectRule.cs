@@ -26,7 +26,7 @@ internal static class RedirectRule
     private static void Redirect(PlanDraft draft, PlannedGroup group, PlannedSilo lost)
     {
         var reason = $"{lost.Name} was to get a replica, and {(lost.IsDead ? "is lost" : "its disk is full")}";
-        var choice = TargetChoice.For(draft, StepKind.Redirect, group, [.. group.Staying.Except([lost])]);
+        var choice = ReplicaTargetChoice.For(draft, StepKind.Redirect, group, [.. group.Staying.Except([lost])]);
         var leaving = group.Replicas.Where(static one => one.Placed.IsLeaving).ToArray();
         if (choice.Silo is { } target)
         {

@@ -69,7 +69,7 @@ internal static class ReplacementRules
     public static void Replace(PlanDraft draft, StepKind kind, PlannedGroup group, PlannedSilo silo, string reason)
     {
         PlannedSilo[] others = [.. group.Staying.Except([silo])];
-        var choice = TargetChoice.For(draft, kind, group, others);
+        var choice = ReplicaTargetChoice.For(draft, kind, group, others);
         var isSpare =
             group.Replicas.Count(one => one.Works && !one.Placed.IsLeaving && one.Silo != silo)
             >= CountNeeded(draft, kind, group);

@@ -32,7 +32,7 @@ internal static class SplitRule
     }
 
     /// <summary>Plans an operator's request. Returns the step, or the obstacle and whether waiting is of no use.</summary>
-    public static (PlannedStep? Step, string? Obstacle, bool IsLasting) Request(ClusterPicture picture, RaftGroupId id)
+    public static (PlannedStep? Step, string? Obstacle, bool IsLasting) Request(ObservedCluster picture, RaftGroupId id)
     {
         if (Array.Find(picture.Groups, one => one.Id == id) is not { } group)
         {
@@ -90,7 +90,7 @@ internal static class SplitRule
         var running = family.Unfinished.Count();
         var widest = slots.Max(static one => one.Count);
         var groups = draft.Groups.Where(group => group.Family == family.Name).ToArray();
-        NoteWaiting(draft, family, groups);
+        RecordWaiting(draft, family, groups);
         foreach (var group in groups.OrderByDescending(one => slots[one.Id.Index].Count).ThenBy(one => one.Id.Index))
         {
             // Only the widest groups are split for their number, so that all end up with about as many slots.
@@ -192,7 +192,7 @@ internal static class SplitRule
             ? $"the disk of {full.Name} has no room for a copy of half of it"
         : null;
 
-    private static void NoteWaiting(PlanDraft draft, CatalogFamily family, PlannedGroup[] groups)
+    private static void RecordWaiting(PlanDraft draft, CatalogFamily family, PlannedGroup[] groups)
     {
         foreach (var (source, target) in PairsOf(family, groups))
         {

@@ -28,7 +28,7 @@ internal static class ZoneRule
         PlannedSilo[] others = [.. group.Staying.Except([crowded])];
         var count = crowded.CountInZone(others);
         var zone = crowded.Binding.Zone;
-        var choice = TargetChoice.For(draft, StepKind.Spread, group, others);
+        var choice = ReplicaTargetChoice.For(draft, StepKind.Spread, group, others);
         if (choice.Silo is { } target && target.CountInZone(others) < count && !group.Placement.IsPinned)
         {
             if (group.IsAtEase && draft.HasSlot(crowded, StepKind.Spread))

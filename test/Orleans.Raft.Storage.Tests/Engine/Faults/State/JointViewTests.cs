@@ -23,7 +23,10 @@ public sealed class JointViewTests : IDisposable
         for (var round = 0; round < 12; round++)
         {
             await ChangeAsync();
-            var (views, expected) = (IJointViews.Open(store, Generations), IJointViews.Open(model, Generations));
+            var (views, expected) = (
+                IMultiViewStore.Open(store, Generations),
+                IMultiViewStore.Open(model, Generations)
+            );
             await ChangeAsync();
             foreach (var (view, rows) in views.Zip(expected))
             {

@@ -1,0 +1,56 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using Orleans.Raft.Hosting;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>A state with its value, as the HTTP API shows it.</summary>
+/// <param name="State">Which state it is.</param>
+/// <param name="Serializer">The serializer that wrote it, for people.</param>
+/// <param name="SerializerId">The same for the route that restores a state.</param>
+/// <param name="ValueType">The type that its grain declares.</param>
+/// <param name="Value">The state as JSON.</param>
+/// <param name="Note">Why there is no JSON.</param>
+/// <param name="Payload">The stored bytes.</param>
+internal sealed record StateValueView(
+    StateView State,
+    string Serializer,
+    uint SerializerId,
+    string? ValueType,
+    JsonElement? Value,
+    string? Note,
+    ReadOnlyMemory<byte>? Payload
+)
+{
+    /// <summary>Says that the key has another reading, which has a state too.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Ambiguity { get; init; }
+
+    /// <summary>The name and the time of the backup that it is from.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public object? Backup { get; init; }
+
+    /// <summary>Shows a record.</summary>
+    /// <param name="view">Which state it is.</param>
+    /// <param name="record">Its bytes.</param>
+    /// <param name="keys">Knows the grains' classes.</param>
+    /// <param name="isBrief">Leaves the bytes out if the JSON has all that they hold.</param>
+    public static StateValueView Of(StateView view, RaftStateRecord record, GrainKeys keys, bool isBrief = false)
+    {
+        var (value, type, note) = StateJson.Read(record, keys.ClassOf(view.Type));
+        var needsBytes =
+            !isBrief || value is null || (type is not null && JsonRoundTripCheck.WhyUnfit(type) is not null);
+        return new(
+            view with
+            {
+                Bytes = record.Payload.Length,
+            },
+            record.SerializerId.ToString(),
+            record.SerializerId.Value,
+            type?.ToString(),
+            value,
+            note,
+            needsBytes ? record.Payload : default(ReadOnlyMemory<byte>?)
+        );
+    }
+}

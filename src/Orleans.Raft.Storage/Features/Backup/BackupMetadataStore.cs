@@ -1,0 +1,9 @@
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Metadata;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>The ledger with the sections about backups.</summary>
+internal sealed class BackupMetadataStore(IFeatureHost raft, IOptions<RaftBackupOptions> options)
+    : MetadataStore<BackupMetadata>(raft, options.Value.WaitForRestore);

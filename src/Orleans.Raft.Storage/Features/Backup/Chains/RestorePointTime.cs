@@ -1,0 +1,95 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>
+/// The times with which operators choose a mark, and those that they are shown. No culture or time zone affects them.
+/// </summary>
+internal static partial class RestorePointTime
+{
+    /// <summary>Completes a help text or an error.</summary>
+    public const string Forms =
+        "a time with its zone, such as 2027-01-05T14:30:00Z or 2027-01-05T15:30+01:00; 'now'; or how long ago, such as "
+        + "90s, 10m, 2h30m or 1d";
+
+    private static readonly long[] UnitSeconds = [86_400, 3600, 60, 1];
+
+    /// <summary>Reads a time in one of the <see cref="Forms"/>.</summary>
+    /// <exception cref="ArgumentException">It has another form, is ambiguous, or is in the future.</exception>
+    public static DateTimeOffset Parse(string text, DateTimeOffset now)
+    {
+        text = text.Trim();
+        var time =
+            text.Equals("now", StringComparison.OrdinalIgnoreCase) ? now
+            : Ago().Match(text) is { Success: true, Length: > 0 } ago ? Before(now, ago)
+            : Absolute(text);
+        return time <= now
+            ? time
+            : throw new ArgumentException(
+                $"'{text}' is in the future, since it is {Show(now)} now. Check its zone. For the newest mark, give 'now'."
+            );
+    }
+
+    /// <summary>A time in UTC. It is rounded up to milliseconds, so that the text of a mark's time chooses that mark.</summary>
+    public static string Show(DateTimeOffset time) =>
+        RoundUp(time).UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+
+    /// <summary>The time that <see cref="Show(DateTimeOffset)"/> prints.</summary>
+    public static DateTimeOffset RoundUp(DateTimeOffset time) =>
+        DateTimeOffset.FromUnixTimeMilliseconds(
+            time.AddTicks(TimeSpan.TicksPerMillisecond - 1).ToUnixTimeMilliseconds()
+        );
+
+    /// <summary>A duration in its two largest units.</summary>
+    public static string Show(TimeSpan span) =>
+        span.Days > 0 ? $"{span.Days} d {span.Hours} h"
+        : span.Hours > 0 ? $"{span.Hours} h {span.Minutes} min"
+        : span.Minutes > 0 ? $"{span.Minutes} min {span.Seconds} s"
+        : string.Create(CultureInfo.InvariantCulture, $"{span.TotalSeconds:0.###} s");
+
+    private static DateTimeOffset Before(DateTimeOffset now, Match ago)
+    {
+        var seconds = UnitSeconds
+            .Select((unit, place) => unit * long.Parse($"0{ago.Groups[place + 1].Value}", CultureInfo.InvariantCulture))
+            .Sum();
+        return seconds <= now.ToUnixTimeSeconds()
+            ? now.AddSeconds(-seconds)
+            : throw new ArgumentException($"'{ago.Value}' ago is before the year 1970.");
+    }
+
+    private static DateTimeOffset Absolute(string text)
+    {
+        var match = Iso().Match(text);
+        var whole =
+            $"{Part("year")}-{Part("month")}-{Part("day")}T{Part("hour")}:{Part("minute")}:{Part("second", "00")}"
+            + $".{Part("fraction").PadRight(7, '0')[..7]}{Part("offset", "+00")}:{Part("minutes", "00")}";
+        return !match.Success ? throw new ArgumentException($"'{text}' is not a time. Give {Forms}.")
+            : Part("hour") is ""
+                ? throw new ArgumentException(
+                    $"'{text}' is a whole day, and not one moment. Add the time and its zone, as in 2027-01-05T14:30:00Z."
+                )
+            : Part("zone") is ""
+                ? throw new ArgumentException(
+                    $"'{text}' has no time zone, so it could mean moments that are hours apart. Add Z for UTC, or an "
+                        + "offset such as +01:00."
+                )
+            : DateTimeOffset.TryParseExact(whole, "o", CultureInfo.InvariantCulture, DateTimeStyles.None, out var time)
+                ? time
+            : throw new ArgumentException($"'{text}' names a day, time or offset that does not exist.");
+
+        string Part(string name, string otherwise = "") =>
+            match.Groups[name] is { Success: true } found ? found.Value : otherwise;
+    }
+
+    // In lower case only, because 1M may be meant as a month.
+    [GeneratedRegex(@"\A(?:([0-9]{1,9})d)?(?:([0-9]{1,9})h)?(?:([0-9]{1,9})m)?(?:([0-9]{1,9})s)?\z")]
+    private static partial Regex Ago();
+
+    [GeneratedRegex(
+        @"\A(?<year>[0-9]{4})-?(?<month>[0-9]{2})-?(?<day>[0-9]{2})"
+            + @"(?:[Tt ](?<hour>[0-9]{2}):?(?<minute>[0-9]{2})(?::?(?<second>[0-9]{2})(?:[.,](?<fraction>[0-9]+))?)?"
+            + @" ?(?<zone>[Zz]|(?<offset>[+-][0-9]{2})(?::?(?<minutes>[0-9]{2}))?)?)?\z"
+    )]
+    private static partial Regex Iso();
+}

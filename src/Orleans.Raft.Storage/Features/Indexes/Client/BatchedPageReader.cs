@@ -1,0 +1,183 @@
+using Google.Protobuf;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Indexes;
+
+/// <summary>
+/// Reads the pages of many groups with one request for each silo. This silo serves all groups that it can, and as few
+/// other silos as possible serve the rest. Each of them merges its groups' entries in one <see cref="MultiGroupReads"/>, and
+/// so reads only the states that it returns. A page is the same as the group's own answer could be.
+/// </summary>
+internal sealed class BatchedPageReader(string provider, IFeatureHost raft)
+{
+    private const int MaxBytes = 4 * RangeReading.PageBytes;
+
+    // Pages beyond it are left out of an answer to another silo. Only pending states can make it so large.
+    private const int MaxAnswerBytes = 8 << 20;
+
+    // As long as a read waits for a silent replica.
+    private static readonly TimeSpan AnswerLimit = TimeSpan.FromSeconds(1);
+
+    private readonly MultiGroupReads _reads = new(raft);
+
+    /// <summary>
+    /// Divides groups among few silos: the one with replicas of most groups gets those, and so on. A silo that would
+    /// serve a single group gets none, because that group's own read does as well.
+    /// </summary>
+    /// <param name="replicas">The silos that can serve each group, and the group's number.</param>
+    /// <param name="random">Chooses among equals, to spread the load.</param>
+    public static List<(string Silo, int[] Groups)> Divide(List<(string Silo, int Group)> replicas, Random random)
+    {
+        var shares = new List<(string, int[])>();
+        while (
+            replicas
+                .GroupBy(static one => one.Silo, static one => one.Group, StringComparer.Ordinal)
+                .MaxBy(silo => silo.Count() + (random.NextDouble() / 2))
+                is { } best
+            && best.Count() > 1
+        )
+        {
+            shares.Add((best.Key, [.. best]));
+            var taken = best.ToHashSet();
+            replicas = replicas.FindAll(one => !taken.Contains(one.Group));
+        }
+
+        return shares;
+    }
+
+    /// <summary>The page of each group; null where the caller has to ask the group itself.</summary>
+    /// <param name="groups">The groups, and how many slots each of them has.</param>
+    /// <param name="readOf">The query for so many slots.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="RaftException">A group could not answer.</exception>
+    public async Task<IndexPage?[]> ReadAsync(
+        (RaftGroupId Id, int Slots)[] groups,
+        Func<int, IndexRead> readOf,
+        CancellationToken cancellationToken
+    )
+    {
+        var pages = new IndexPage?[groups.Length];
+        await Task.WhenAll(Plan(groups).Select(share => ReadShareAsync(share.Silo, share.Groups)));
+        return pages;
+
+        async Task ReadShareAsync(string silo, int[] share)
+        {
+            var ids = Array.ConvertAll(share, at => groups[at].Id);
+            var read = readOf(share.Sum(at => groups[at].Slots)) with { MaxBytes = MaxBytes };
+            var found =
+                silo == raft.Silo
+                    ? await ReadHereAsync(ids, read, cancellationToken)
+                    : await AskAsync(silo, ids, read).WaitAsync(cancellationToken);
+            foreach (var (at, page) in share.Zip(found))
+            {
+                pages[at] = page;
+            }
+        }
+    }
+
+    /// <summary>Answers another silo.</summary>
+    public async Task<PeerAnswer> AnswerAsync(IndexPagesRequest request)
+    {
+        var ids = request
+            .Groups.Distinct()
+            .Where(static index => index >= 0)
+            .Select(index => new RaftGroupId(provider, index))
+            .ToArray();
+        if (
+            ids.Length != request.Groups.Count
+            || !IndexRead.TryDecode(request.Read.Memory, out var read)
+            || read.Kind is not (IndexReadKind.Entries or IndexReadKind.Count)
+        )
+        {
+            return new PeerAnswer { Failure = "it does not know this kind of query" };
+        }
+
+        try
+        {
+            var answer = new IndexPagesAnswer();
+            var bytes = 0L;
+            foreach (var page in await ReadHereAsync(ids, read, CancellationToken.None))
+            {
+                var encoded = bytes < MaxAnswerBytes ? page?.Encode() ?? [] : [];
+                answer.Pages.Add(UnsafeByteOperations.UnsafeWrap(encoded));
+                bytes += encoded.Length;
+            }
+
+            return new PeerAnswer { IndexPages = answer };
+        }
+        catch (RaftException exception)
+        {
+            return new PeerAnswer { Failure = exception.Message };
+        }
+    }
+
+    // The groups are given by their places in the list.
+    private List<(string Silo, int[] Groups)> Plan((RaftGroupId Id, int Slots)[] groups)
+    {
+        var own = new List<int>();
+        var others = new List<(string, int)>();
+        var mayAsk = raft.Groups.FeatureLevel >= FeatureLevels.LongValues;
+        foreach (var (at, (id, _)) in groups.Index())
+        {
+            if (!raft.TryFind(id, out var group))
+            {
+                continue;
+            }
+
+            if (MultiGroupReads.MayServe(group))
+            {
+                own.Add(at);
+            }
+            else if (mayAsk)
+            {
+                others.AddRange(group.Members.Where(MayServe).Select(member => (member.Silo, at)).Distinct());
+            }
+        }
+
+        var shares = Divide(others, Platform.Current.Random);
+        return own.Count > 1 ? [.. shares, (raft.Silo, own.ToArray())] : shares;
+
+        bool MayServe(GroupMember member) =>
+            !member.IsLeaving && member.Silo != raft.Silo && raft.Peers.IsAlive(member.Silo);
+    }
+
+    private Task<IndexPage?[]> ReadHereAsync(
+        RaftGroupId[] groups,
+        IndexRead read,
+        CancellationToken cancellationToken
+    ) =>
+        _reads.ReadAsync<IndexPage>(
+            groups,
+            rows => IndexReads.ReadTogether(rows, read),
+            IndexReads.ReachOf(read) is QueryScope.Ranges,
+            cancellationToken
+        );
+
+    // A silo that fails has served no group.
+    private async Task<IndexPage?[]> AskAsync(string silo, RaftGroupId[] groups, IndexRead read)
+    {
+        var request = new IndexPagesRequest
+        {
+            Provider = provider,
+            Groups = { groups.Select(static group => group.Index) },
+            Read = UnsafeByteOperations.UnsafeWrap(read.Encode()),
+        };
+        var reply = await raft.Peers.AskAsync(
+            silo,
+            new() { IndexPages = request },
+            static one => one.IndexPages,
+            AnswerLimit
+        );
+        return reply.Answer is { } served
+            ?
+            [
+                .. groups.Zip(served.Pages, static (group, page) =>
+                    page.IsEmpty ? null : IndexPage.Decode(group, page.Memory)
+                ),
+            ]
+            : [];
+    }
+}

@@ -1,0 +1,65 @@
+using System.IO.Hashing;
+using System.Reflection;
+using System.Text;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Storage.Records;
+
+/// <summary>
+/// Identifies the serializer that wrote a payload. The 20-bit number is stored in the write's
+/// operation id, so it takes no extra space and older releases preserve it. 0 comes from releases without
+/// marks; 1 to 15 are for Orleans' serializers and packed states; higher values are hashes of the serializer's name.
+/// Marks are on disk and must never change.
+/// </summary>
+internal readonly record struct SerializerId(uint Value)
+{
+    /// <summary>Bits of a mark.</summary>
+    public const int Bits = 20;
+
+    private const uint FirstOfNames = 16;
+
+    /// <summary>Orleans' binary serializer, the provider's default.</summary>
+    public static SerializerId Binary { get; } = new(1);
+
+    /// <summary>Stands in for the serializer of a packed payload, which names the real one itself.</summary>
+    public static SerializerId Packed { get; } = new(15);
+
+    public bool IsPacked => this == Packed;
+
+    /// <summary>True for what was written before serializers were noted.</summary>
+    public bool IsNone => Value == 0;
+
+    /// <summary>The mark of a serializer: by its <c>[Alias]</c> if it has one, else by its type's full name.</summary>
+    public static SerializerId Of(IGrainStorageSerializer serializer) =>
+        serializer switch
+        {
+            OrleansGrainStorageSerializer => Binary,
+            JsonGrainStorageSerializer => new SerializerId(2),
+            SystemTextJsonGrainStorageSerializer => new SerializerId(3),
+            _ => OfName(NameOf(serializer)),
+        };
+
+    /// <summary>The name that identifies a serializer across restarts.</summary>
+    public static string NameOf(IGrainStorageSerializer serializer) =>
+        serializer.GetType().GetCustomAttribute<AliasAttribute>()?.Alias ?? serializer.GetType().ToString();
+
+    /// <inheritdoc/>
+    public override string ToString() =>
+        Value switch
+        {
+            0 => "a serializer that was not noted",
+            1 => nameof(OrleansGrainStorageSerializer),
+            2 => nameof(JsonGrainStorageSerializer),
+            3 => nameof(SystemTextJsonGrainStorageSerializer),
+            _ => $"a serializer with mark {Value:x5}",
+        };
+
+    private static SerializerId OfName(string name) =>
+        new(FirstOfNames + (uint)(XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(name)) % ((1u << Bits) - FirstOfNames)));
+}
+
+/// <summary>The serializers with which a provider reads its records.</summary>
+internal interface IRecordSerializers
+{
+    T? Read<T>(RaftStateRecord record);
+}

@@ -1,0 +1,85 @@
+using System.Text.Json.Serialization;
+
+namespace Orleans.Raft.Storage.Metadata;
+
+/// <summary>
+/// The move of one provider's states, or of the reminders, as the <see cref="ClusterMetadata"/> have it.
+/// </summary>
+/// <param name="Phase">Which storage serves.</param>
+/// <param name="Epoch">Rises with each change of the phase. 0 until a move starts.</param>
+/// <param name="FirstEpoch">The epoch with which the latest move began.</param>
+/// <param name="IsOutward">Whether that move began in Raft.</param>
+internal sealed record MoveState(
+    RaftMovePhase Phase,
+    [property: JsonPropertyName("turn")] long Epoch,
+    [property: JsonPropertyName("firstTurn")] long FirstEpoch,
+    bool IsOutward
+) : MetadataObject
+{
+    /// <summary>The feature level from which the catalog may have such a note.</summary>
+    public const int Level = Wire.FeatureLevels.Moves;
+
+    public static MoveState InOther { get; } = new(RaftMovePhase.InOther, 0, 0, false) { IsSettled = true };
+
+    public static MoveState InRaft { get; } = new(RaftMovePhase.InRaft, 0, 0, true) { IsSettled = true };
+
+    /// <summary>That of the family's groups. When they are dropped, the note no longer applies.</summary>
+    public long Incarnation { get; init; }
+
+    /// <summary>Whether this epoch's work is done.</summary>
+    public bool IsSettled { get; init; }
+
+    /// <summary>How many listed states Raft has; null until one pass through the listing has had no failure.</summary>
+    public long? Copied { get; init; }
+
+    /// <summary>How many states of that pass did not exist.</summary>
+    public long Absent { get; init; }
+
+    /// <summary>How many states that pass has left out, because their keys may not be exact.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long Skipped { get; init; }
+
+    /// <summary>Whether the move began at <see cref="Wire.FeatureLevels.WatchedMoves"/>.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsWatched { get; init; }
+
+    /// <summary>Identifies the latest sign that the other storage has lost writes; null once a check has followed.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public Guid? Setback { get; init; }
+
+    /// <summary>Whether Raft serves kept copies, and their differences have yet to be settled.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsResumed { get; init; }
+
+    /// <summary>Whether the groups keep their records when the other storage serves.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool KeepsCopies { get; init; }
+
+    /// <summary>Whether Raft serves because the move was given up. A new declaration then begins anew.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsAbandoned { get; init; }
+
+    /// <summary>In a note of epoch 0, the last epoch of an abandoned move.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("formerTurn")]
+    public long FormerEpoch { get; init; }
+
+    /// <summary>The highest epoch that a group's gate can have. Recording a declaration takes one.</summary>
+    [JsonIgnore]
+    public long GateEpoch => Epoch == 0 ? FormerEpoch + 1 : Epoch;
+
+    /// <summary>Whether the groups have all states.</summary>
+    [JsonIgnore]
+    public bool IsWhole => Phase is RaftMovePhase.InRaft || (Phase is RaftMovePhase.Moving && IsOutward);
+
+    /// <summary>Whether calls wait, because neither storage serves.</summary>
+    [JsonIgnore]
+    public bool IsSwitching => Phase is RaftMovePhase.Starting or RaftMovePhase.Returning;
+
+    /// <summary>Whether the groups still have what they had when the other storage took over.</summary>
+    [JsonIgnore]
+    public bool HasCopies => Phase is RaftMovePhase.InOther && KeepsCopies;
+
+    /// <summary>The note of the next epoch.</summary>
+    public MoveState Then(RaftMovePhase phase) => this with { Phase = phase, Epoch = Epoch + 1, IsSettled = false };
+}

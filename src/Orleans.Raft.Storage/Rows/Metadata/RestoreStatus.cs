@@ -1,0 +1,42 @@
+using System.Text.Json.Serialization;
+
+namespace Orleans.Raft.Storage.Metadata;
+
+/// <summary>A restore.</summary>
+/// <param name="Backup">The backup's id.</param>
+/// <param name="Name">Its name.</param>
+/// <param name="Silo">The silo that has run the restore last.</param>
+/// <param name="Run">Tells that run from others.</param>
+/// <param name="Stage">How far it is.</param>
+/// <param name="Files">The files of the parts that it writes, separated by spaces.</param>
+/// <param name="Before">While it is closing, the note that applies again if it is given up.</param>
+internal sealed record RestoreStatus(
+    Guid Backup,
+    string Name,
+    string Silo,
+    Guid Run,
+    RestoreStage Stage,
+    string Files,
+    RestoreStatus? Before
+) : MetadataObject
+{
+    /// <summary>Where a later run continues; null at the first record.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public RestoreCheckpoint? Checkpoint { get; init; }
+}
+
+/// <summary>How far a restore has come (docs/internals/safety.md#resumed-restores).</summary>
+/// <param name="Records">So many of the first records are written, counted over all parts.</param>
+/// <param name="History">What must be unchanged for that to hold: the parts, and their groups' recoveries.</param>
+internal sealed record RestoreCheckpoint(long Records, string History) : MetadataObject;
+
+internal enum RestoreStage
+{
+    /// <summary>Grains are rejected, and nothing is written yet.</summary>
+    Closing = 0,
+
+    /// <summary>Grains are rejected, and the cluster was empty.</summary>
+    Writing = 1,
+
+    Complete = 2,
+}

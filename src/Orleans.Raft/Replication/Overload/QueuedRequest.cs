@@ -1,0 +1,35 @@
+namespace Orleans.Raft.Replication;
+
+/// <summary>A command or a read, as its <see cref="RequestQueue"/> sees it.</summary>
+internal abstract class QueuedRequest(int bytes, TimeSpan cameAt)
+{
+    public TaskCompletionSource<ReadOnlyMemory<byte>> Answer { get; } =
+        new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>The time of its call.</summary>
+    public TimeSpan CameAt { get; } = cameAt;
+
+    /// <summary>
+    /// True for a step of a series, such as an export or a split. These are few, a rejected one would end its series, and
+    /// callers may wait for a split.
+    /// </summary>
+    public bool SkipsLine { get; init; }
+
+    /// <inheritdoc cref="Pacer.IsBackground"/>
+    public bool IsBackground { get; } = Pacer.IsBackground;
+
+    /// <inheritdoc cref="Caller.IsUnrepeated"/>
+    public bool IsUnrepeated { get; set; }
+
+    /// <summary>Its size, and that of its expected answer.</summary>
+    public int Bytes { get; set; } = bytes;
+
+    /// <summary>When its budget ends, once it is under way.</summary>
+    public TimeSpan Deadline { get; set; }
+
+    /// <summary>When it is rejected if it is still in line.</summary>
+    public TimeSpan RejectAt { get; set; }
+
+    /// <summary>Its place in the line; null unless it waits there.</summary>
+    public LinkedListNode<QueuedRequest>? Place { get; set; }
+}
