@@ -34,7 +34,7 @@ await using (var silos = Cluster("new", waitsForRestore: true))
 {
     await silos.StartAsync();
     var mark = await backups.FindBackupAtAsync(beforeBug, cancellationToken: limit.Token);
-    Console.WriteLine($"The newest mark up to {beforeBug:O} is {mark!.Name}, as of {mark.Time:O}.");
+    Console.WriteLine($"The newest restore point up to {beforeBug:O} is {mark!.Name}, as of {mark.Time:O}.");
     await silos[0].GetRequiredService<IRaftBackups>().RestoreAsync(mark.Name, cancellationToken: limit.Token);
     Console.WriteLine($"After the restore, the price is {await PriceOfTea(silos).GetAsync()}.");
 }
@@ -53,7 +53,7 @@ ThreeSilos Cluster(string folder, bool waitsForRestore) =>
             })
     );
 
-// Waits for the next mark, because the moments between two marks cannot be restored.
+// Waits for the next restore point, because the moments between two restore points cannot be restored.
 async Task SetPriceAsync(ThreeSilos silos, int cents)
 {
     await PriceOfTea(silos).SetAsync(cents);

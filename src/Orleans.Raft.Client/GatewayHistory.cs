@@ -84,7 +84,7 @@ internal sealed class GatewayHistory(TimeProvider time)
     }
 
     /// <summary>
-    /// Notes a table, and returns the gateways of evicted silos. It names each repeatedly, since Orleans sends calls
+    /// Records a table, and returns the gateways of evicted silos. It names each repeatedly, since Orleans sends calls
     /// until it has applied the new list. A silo that has stopped itself is not among them: other gateways deliver the
     /// answers to the calls that it has forwarded.
     /// </summary>

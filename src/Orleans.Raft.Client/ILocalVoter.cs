@@ -23,7 +23,7 @@ internal interface ILocalVoter : ITableServer, IAsyncDisposable
     /// <summary>Whether the voter has a replica of the table and knows a leader.</summary>
     bool HasLeader { get; }
 
-    /// <summary>Whether it is a candidate that the group knows, and has no replica.</summary>
+    /// <summary>Whether it is an eligible silo that the group knows, and has no replica.</summary>
     bool IsSpare { get; }
 
     /// <summary>The table as applied here; null while this process has no replica of it.</summary>

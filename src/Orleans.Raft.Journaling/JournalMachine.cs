@@ -12,8 +12,8 @@ namespace Orleans.Raft.Journaling;
 /// </para>
 /// <para>
 /// A write that is too large for one command first <b>stages</b> its parts in a new run, which no reader looks at. One last
-/// command enters the run in the head, and so the write is atomic. A run that is in no head is <b>loose</b>, and has a mark
-/// that says when it may be deleted. The leader sweeps such runs in bounded steps.
+/// command enters the run in the head, and so the write is atomic. A run that is in no head is <b>loose</b>, and has a
+/// loose row that says when it may be deleted. The leader sweeps such runs in bounded steps.
 /// </para>
 /// </remarks>
 internal sealed class JournalMachine : IRowMachine
@@ -39,7 +39,9 @@ internal sealed class JournalMachine : IRowMachine
     /// <summary>Changes properties, and answers the head.</summary>
     public const byte Update = StoredTags.JournalCommands.Update;
 
-    /// <summary>Deletes parts of a loose run. The key is that of its mark, and the content is the mark as it was found.</summary>
+    /// <summary>
+    /// Deletes parts of a loose run. The key is that of its loose row, and the content is the loose row as it was found.
+    /// </summary>
     public const byte Sweep = StoredTags.JournalCommands.Sweep;
 
     /// <summary>The most bytes that a journal's properties take, encoded.</summary>
@@ -92,7 +94,7 @@ internal sealed class JournalMachine : IRowMachine
                 return RowAnswer.Of(RowResult.Done, head.Extent.ToByteArray());
             }
 
-            // Without a mark, an earlier copy of this write has entered the run in the head.
+            // Without a loose row, an earlier copy of this write has entered the run in the head.
             if (write.Run is { Parts: > 0 } staged && StagedParts(rows, JournalKeys.LooseOf(key, staged.Id)) > 0)
             {
                 Drop(rows, key, [staged]);
@@ -213,7 +215,7 @@ internal sealed class JournalMachine : IRowMachine
         return RowAnswer.Of(RowResult.Done, head.ToByteArray());
     }
 
-    // A mark that has changed since it was found due belongs to a writer that is still staging.
+    // A loose row that has changed since it was found due belongs to a writer that is still staging.
     private static RowResult SweepIfUnchanged(in SlotRows rows, ReadOnlySpan<byte> looseRow, ReadOnlySpan<byte> found)
     {
         if (rows.Get(looseRow) is not { } present || !found.SequenceEqual(present))

@@ -79,7 +79,7 @@ internal sealed class RowOwners(RaftMoveContext context)
         return at;
     }
 
-    // Whether a declared class fits a stored one. Notes the type arguments for which it does.
+    // Whether a declared class fits a stored one. Records the type arguments for which it does.
     private static bool Fits(Type declared, Type stored, Dictionary<Type, Type> arguments) =>
         declared switch
         {

@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Testing;
 
-/// <summary>Notes the durable jobs that were scheduled, which Orleans cannot list.</summary>
+/// <summary>Records the durable jobs that were scheduled, which Orleans cannot list.</summary>
 internal sealed class JobLog : IJobObserver
 {
     private readonly ConcurrentDictionary<string, Func<IServiceProvider, CancellationToken, Task>> _jobs = new();

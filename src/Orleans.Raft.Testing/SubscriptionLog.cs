@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Streams;
 
 namespace Orleans.Raft.Testing;
 
-/// <summary>Notes the explicit subscriptions of streams, which Orleans can list only for a stream that is known.</summary>
+/// <summary>Records the explicit subscriptions of streams, which Orleans can list only for a stream that is known.</summary>
 internal sealed class SubscriptionLog : IIncomingGrainCallFilter
 {
     private const string Rendezvous = "Orleans.Streams.IPubSubRendezvousGrain";

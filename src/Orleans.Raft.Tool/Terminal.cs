@@ -42,7 +42,7 @@ internal sealed record Terminal(TextReader Input, TextWriter Output, TextWriter 
 /// <summary>A text that has a colour on a terminal.</summary>
 internal sealed record Coloured(string Text, Color Colour)
 {
-    /// <summary>A verdict, or the state of a silo, group or job, in the colour of its meaning.</summary>
+    /// <summary>A health status, or the state of a silo, group or job, in the colour of its meaning.</summary>
     public static Coloured State(string word) =>
         new(
             word,

@@ -184,6 +184,7 @@ public sealed partial class DocumentsTests
     private static bool HasSection(string file, string target) =>
         target.Split('#') is not [_, var section]
         || File.ReadLines(file)
+            .Select(line => line.Split('"') is ["<a id=", var kept, _] ? $"#{kept}" : line)
             .Where(line => line.StartsWith('#'))
             .Select(Anchor)
             .Contains(section, StringComparer.OrdinalIgnoreCase);

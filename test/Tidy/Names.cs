@@ -20,6 +20,9 @@ internal static partial class Names
         ["Trim"] = "CompactTo or Reclaim",
         ["Rollback"] = "TruncateAfter",
         ["Ping"] = "MsgHeartbeat",
+        ["Ledger"] = "MetadataStore",
+        ["Noted"] = "Recorded",
+        ["Noting"] = "Recording",
     };
 
     /// <summary>Whole names that may not be declared.</summary>
@@ -36,6 +39,18 @@ internal static partial class Names
         ["PrevLogTerm"] = "LogSlice.Previous",
         ["PrevLogIndex"] = "LogSlice.Previous",
         ["PersistentState"] = "HardState",
+    };
+
+    /// <summary>Words with which no longer name may end. Alone, some of them are names in JSON.</summary>
+    private static readonly Dictionary<string, string> Endings = new()
+    {
+        ["_NeedsGate"] = "_Locked",
+        ["Watch"] = "Monitor",
+        ["Verdict"] = "Result or HealthLevel",
+        ["Note"] = "Metadata, State or ChangeRecord",
+        ["Notes"] = "Metadata, State or ChangeRecords",
+        ["Claim"] = "Lease, Setting, Offset or Request",
+        ["Terms"] = "IndexKeys",
     };
 
     public static IEnumerable<Finding> Banned(IEnumerable<SourceFile> source) =>
@@ -57,6 +72,15 @@ internal static partial class Names
         if (bare != "raft" && Whole.TryGetValue(bare, out var whole))
         {
             return whole;
+        }
+        if (
+            Endings.FirstOrDefault(ending =>
+                bare.EndsWith(ending.Key, StringComparison.Ordinal) && bare != ending.Key
+            ) is
+            { Value: { } instead }
+        )
+        {
+            return instead;
         }
         return Parts()
             .Matches(bare)

@@ -17,6 +17,8 @@ internal static partial class Wording
         (Heir(), "successor"),
         (Clerk(), "the class's name"),
         (Greeting(), "handshake"),
+        (Verdict(), "result of a command, health status of the cluster"),
+        (Noted(), "recorded"),
     ];
 
     /// <summary>Every place in a comment or a text that has one of the words.</summary>
@@ -79,4 +81,11 @@ internal static partial class Wording
 
     [GeneratedRegex(@"\bgreet(s|ed|ings?)?\b", RegexOptions.IgnoreCase)]
     private static partial Regex Greeting();
+
+    // Not the anchor of a rule, and not the name in JSON.
+    [GeneratedRegex(@"(?<![#""-])\bverdicts?\b", RegexOptions.IgnoreCase)]
+    private static partial Regex Verdict();
+
+    [GeneratedRegex(@"\bnot(ed|ing)\b", RegexOptions.IgnoreCase)]
+    private static partial Regex Noted();
 }

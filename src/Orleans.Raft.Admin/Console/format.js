@@ -6,7 +6,7 @@ export const capital = word => word.charAt(0).toUpperCase() + word.slice(1);
 export const clock = (time, hasSeconds = true) => new Date(time).toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit', second: hasSeconds ? '2-digit' : undefined });
 export const date = time => time ? `${new Date(time).toLocaleDateString('sv-SE')} ${clock(time)}` : '–';
 
-// As the tool prints a mark's time: in UTC, and rounded up to milliseconds, so that the text chooses that mark.
+// As the tool prints a restore point's time: in UTC, and rounded up to milliseconds, so that the text chooses that restore point.
 export const markTime = time => new Date(Date.parse(time.replace(/(\.\d{3})\d+/, '$1')) + (/\.\d{3}0*[1-9]/.test(time) ? 1 : 0)).toISOString();
 
 export function bytes(value) {

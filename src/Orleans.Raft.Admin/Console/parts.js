@@ -11,7 +11,7 @@ const tones = {
   bad: ['unavailable', 'dead', 'failed', 'faulted', 'down', 'unknown', 'damaged', 'disputed'],
 };
 
-/** The class that colours a verdict, or the state of a silo, group, replica or job. */
+/** The class that colours a health status, or the state of a silo, group, replica or job. */
 export const tone = word => Object.keys(tones).find(name => tones[name].includes(word)) ?? 'plain';
 export const badge = word => h(`span.badge.${tone(word)}`, capital(word));
 export const icon = path => h('svg.icon', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, h('path', { d: path }));

@@ -65,7 +65,7 @@ internal sealed class GroupUsage(string family, bool hasStates)
         }
     }
 
-    // False for the provider's own notes.
+    // False for the provider's own metadata rows.
     private bool TryEnterKind(byte[] rowKey)
     {
         var key = RecordRow.RecordKeyOf(rowKey).Span;

@@ -107,7 +107,7 @@ internal sealed class MoveRoutes : IAdminRoutes
             (RaftMovePhase.InOther, _, var other) => isOutward
                 ? $"{other} serves. The move is finished."
                 : $"{other} serves. The move can be started.",
-            (_, false, _) => "Raft serves, and the notes of the move are being deleted.",
+            (_, false, _) => "Raft serves, and the records of the move are being deleted.",
             _ => isOutward ? "Raft serves. The move can be started." : "Raft serves. The move is finished.",
         };
 

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Admin;
 
 /// <summary>
 /// Finds the full backup or increment for a time. The routes of backups take only names, so a caller works on exactly the
-/// mark that it was shown, however many are taken meanwhile.
+/// restore point that it was shown, however many are taken meanwhile.
 /// </summary>
 internal sealed class RestorePointRoutes : IAdminRoutes
 {
@@ -74,7 +74,7 @@ internal sealed class RestorePointRoutes : IAdminRoutes
         );
     }
 
-    // The first link of the mark's chain that is known to be damaged.
+    // The first link of the restore point's chain that is known to be damaged.
     private static string? FindDamage(RaftBackup restorePoint, BackupMetadata metadata) =>
         metadata.FaultOf(restorePoint.Increment?.Base ?? restorePoint.Name) is { } fault
         && fault.Number <= (restorePoint.Increment?.Number ?? 0)

@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Orleans.Raft.Admin;
 
-/// <summary>The verdict, the end of an upgrade, the caller's rights, the last hour and the metrics.</summary>
+/// <summary>The health status, the end of an upgrade, the caller's rights, the last hour and the metrics.</summary>
 internal sealed class StatusRoutes : IAdminRoutes
 {
     public IEnumerable<AdminRoute> Routes =>

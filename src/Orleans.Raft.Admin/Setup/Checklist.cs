@@ -19,7 +19,7 @@ internal sealed record ChecklistItem(string Name, string Goal, string Link, stri
 /// <summary>
 /// The part of the production checklist that the silos can know. A finding says that something is wrong now, while this
 /// advice says that a later failure would cost more than it must. A developer's cluster rightly ignores most of it, so it
-/// is computed only on request, and is no part of the verdict. An item is "ok" only if it is known of all its silos.
+/// is computed only on request, and is no part of the health status. An item is "ok" only if it is known of all its silos.
 /// </summary>
 /// <param name="status">The cluster's silos and groups.</param>
 /// <param name="setups">The answers, by silo.</param>

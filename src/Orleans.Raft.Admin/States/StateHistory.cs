@@ -173,7 +173,7 @@ internal sealed class StateHistory(IServiceProvider services, StateIdArguments c
         }
     }
 
-    // Each version with the first mark that has it.
+    // Each version with the first restore point that has it.
     private List<Version> VersionsOf(StateId id)
     {
         var restorePoints = _found
@@ -192,7 +192,7 @@ internal sealed class StateHistory(IServiceProvider services, StateIdArguments c
         return versions;
     }
 
-    /// <summary>The state at a mark. Without a length and a checksum, it did not exist.</summary>
+    /// <summary>The state at a restore point. Without a length and a checksum, it did not exist.</summary>
     private sealed record Version(string Mark, DateTimeOffset Time, Guid Cluster, int? Bytes, string? Checksum)
     {
         public Version With(RaftStateRecord record) =>

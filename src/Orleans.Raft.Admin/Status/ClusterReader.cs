@@ -116,7 +116,7 @@ internal sealed class ClusterReader(AdminSilo silo)
     /// <summary>The spares, best first; null if the membership table does not answer, and empty without Raft clustering.</summary>
     public async Task<IReadOnlyList<RaftClusteringSpare>?> TryReadSparesAsync()
     {
-        // A new leader of the voters needs a second to ask the candidates.
+        // A new leader of the voters needs a second to ask the eligible silos.
         using var limit = new CancellationTokenSource(VoterTimeout * 2, silo.Time);
         try
         {
@@ -148,7 +148,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             )
             : silo.Local.Opened.Groups.All.Select(group => group.Descriptor.Id);
 
-    /// <summary>Updates a survey with the groups' own reports, so that the verdict agrees with the table beside it.</summary>
+    /// <summary>Updates a survey with the groups' own reports, so that the health status agrees with the table beside it.</summary>
     public static ReplicaFindings WithGroups(ReplicaFindings copies, GroupView[] groups)
     {
         return copies with

@@ -63,7 +63,7 @@ internal sealed record ClusterStatus(
     SiloView[] Silos
 )
 {
-    /// <summary>The answering silo does not know the cluster yet, so another silo may have a better verdict.</summary>
+    /// <summary>The answering silo does not know the cluster yet, so another silo may have a better health status.</summary>
     public bool IsStarting { get; init; }
 
     /// <summary>Null unless an upgrade is under way, or held.</summary>

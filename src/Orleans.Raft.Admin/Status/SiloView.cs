@@ -44,7 +44,7 @@ internal sealed record SiloView(string Name, SiloState State, string? Address, i
     /// <summary>What draining the silo would do, to show before asking for confirmation.</summary>
     public string DrainEffect { get; init; } = "";
 
-    /// <summary>What the verdict needs to know of it.</summary>
+    /// <summary>What the health status needs to know of it.</summary>
     internal SiloHealthInput Judged =>
         new(Name, State)
         {

@@ -2,7 +2,7 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// Tells whether the current code runs for the delivery of a Raft stream's event (docs/internals/safety.md#cycles). The
-/// mark is in the request context, so it also reaches the grains that a subscriber calls. It is never stored with an
+/// flag is in the request context, so it also reaches the grains that a subscriber calls. It is never stored with an
 /// event.
 /// </summary>
 internal static class DeliveryContext
@@ -13,7 +13,7 @@ internal static class DeliveryContext
 
     public static void Set() => RequestContext.Set(Key, true);
 
-    /// <summary>A request context without the mark.</summary>
+    /// <summary>A request context without the flag.</summary>
     public static Dictionary<string, object>? Without(Dictionary<string, object>? context) =>
         context?.ContainsKey(Key) is true ? context.Where(static one => one.Key != Key).ToDictionary() : context;
 }

@@ -15,7 +15,7 @@ public sealed class RaftStateChange : IOnDeserialized
     /// <summary>With a grain type's name after it, the namespace of that type's <see cref="StreamOf">stream</see>.</summary>
     public const string NamespacePrefix = "raft-changes.";
 
-    // The mark of Orleans' binary serializer.
+    // The id of Orleans' binary serializer.
     private const uint Binary = 1;
 
     [Id(6)]
@@ -116,6 +116,6 @@ public sealed class RaftStateChange : IOnDeserialized
 /// <summary>The serializers of a grain storage provider. A service whose key is the provider's name.</summary>
 internal interface ISerializersById
 {
-    /// <summary>The serializer with a mark.</summary>
+    /// <summary>The serializer with an id.</summary>
     IGrainStorageSerializer SerializerOf(uint serializerId);
 }

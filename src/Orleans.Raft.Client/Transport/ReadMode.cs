@@ -21,6 +21,6 @@ internal enum ReadMode : byte
     /// </summary>
     LocalAlone = 3,
 
-    /// <summary>Instead of the table, the candidates without a vote, as the leader knows them.</summary>
+    /// <summary>Instead of the table, the eligible silos without a vote, as the leader knows them.</summary>
     Spares = 30,
 }

@@ -25,7 +25,7 @@ internal static class JournalKeys
 
     private const int DigestSize = 12;
 
-    /// <summary>The marks of all loose runs.</summary>
+    /// <summary>The loose rows of all loose runs.</summary>
     public static KeyRange AllLoose => KeyRange.OfPrefix([Loose]);
 
     /// <summary>The key of a journal's head.</summary>
@@ -90,7 +90,7 @@ internal static class JournalKeys
             BinaryPrimitives.ReadInt32BigEndian(part[^sizeof(int)..])
         );
 
-    /// <summary>The key of a run's mark.</summary>
+    /// <summary>The key of a run's loose row.</summary>
     public static byte[] LooseOf(ReadOnlySpan<byte> head, ulong run)
     {
         var key = Create(Loose, head, sizeof(ulong));
@@ -98,7 +98,7 @@ internal static class JournalKeys
         return key;
     }
 
-    /// <summary>The parts of the run that a mark is about.</summary>
+    /// <summary>The parts of the run that a loose row is about.</summary>
     public static KeyRange PartsOfLoose(ReadOnlySpan<byte> looseRow) => KeyRange.OfPrefix([Parts, .. looseRow[1..]]);
 
     private static byte[] Create(byte table, ReadOnlySpan<byte> head, int more)

@@ -102,7 +102,7 @@ public sealed class RaftEngineOptions
     }
 
     /// <summary>
-    /// Idle time after which the log writes a mark that all earlier batches are durable. Until then, a damaged last
+    /// Idle time after which the log writes a marker that all earlier batches are durable. Until then, a damaged last
     /// batch can't be distinguished from one that a crash interrupted.
     /// </summary>
     /// <value>Defaults to 50 ms.</value>

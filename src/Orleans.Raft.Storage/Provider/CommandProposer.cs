@@ -142,7 +142,7 @@ internal sealed partial class CommandProposer(
         EventId = 1,
         Level = LogLevel.Warning,
         Message = "{Group}: the outcome of {Kind} {Operation} of state '{State}' of grain {Grain} is unknown; its "
-            + "next write accepts either predecessor"
+            + "next write succeeds whether or not this one was applied"
     )]
     private partial void LogOutcomeUnknown(
         Exception exception,

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// The grain states of one group, as rows. Each command is decided when it is applied, from the rows as the preceding
-/// commands left them. So all replicas reach the same verdict, and two conflicting commands in one entry cannot both
+/// commands left them. So all replicas reach the same result, and two conflicting commands in one entry cannot both
 /// win (docs/internals/safety.md#verdicts, #overlay).
 /// </summary>
 /// <param name="origin">The group.</param>
@@ -90,7 +90,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
     public void ForgetSharedRows(IScannedRows rows) => IndexRows.Forget(rows);
 
     /// <inheritdoc/>
-    /// <remarks>The builder of an index changes only the terms in a record, and backups have no tombstones.</remarks>
+    /// <remarks>The builder of an index changes only the index keys in a record, and backups have no tombstones.</remarks>
     public bool AffectsBackups(ReadOnlyMemory<byte> command) => TagOf(command) is not (Tags.IndexCommand or Tags.Purge);
 
     /// <inheritdoc/>
@@ -110,7 +110,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         && (part?.Fits(stored) ?? stored is not { BaseBytes: > 0 });
 
     /// <inheritdoc/>
-    /// <remarks>The terms say which entries of indexes the command must delete.</remarks>
+    /// <remarks>The index keys say which entries of indexes the command must delete.</remarks>
     public byte[] ExcerptOf(byte[] row) => RecordRow.Decode(row).IndexKeys.ToArray();
 
     /// <inheritdoc/>
@@ -214,7 +214,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
     {
         var facts = _facts.Of(rows);
 
-        // Format 1 carries the number of groups. Its verdicts must never change, because old logs are replayed.
+        // Format 1 carries the number of groups. Its results must never change, because old logs are replayed.
         if (!facts.Owns(command.Slot) || (command.Groups != 0 && command.Groups != facts.Groups))
         {
             return new GrainAnswer(GrainResult.NotOwned, facts.Groups, null);

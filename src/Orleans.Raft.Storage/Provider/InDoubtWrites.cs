@@ -49,7 +49,7 @@ internal sealed class InDoubtWrites(GroupRouter router)
         state.ETag = command.Precondition.OrWrittenBy(command.Operation, deletes).ToETag();
     }
 
-    /// <summary>Notes that a state object's last command is in doubt.</summary>
+    /// <summary>Records that a state object's last command is in doubt.</summary>
     public void Add(object state) => _states.AddOrUpdate(state, state);
 
     /// <summary>A later command or a read has shown what is stored.</summary>

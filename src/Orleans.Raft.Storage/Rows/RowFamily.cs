@@ -46,7 +46,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
         }
     }
 
-    /// <summary>Lets the group of a command's key decide it. The verdict is <c>Done</c> or <c>NoMatch</c>.</summary>
+    /// <summary>Lets the group of a command's key decide it. The result is <c>Done</c> or <c>NoMatch</c>.</summary>
     /// <exception cref="OutcomeUnknownException">It may have been applied.</exception>
     /// <exception cref="RaftException">Nothing was changed.</exception>
     public ValueTask<RowAnswer> ProposeAsync(RowCommand command, CancellationToken cancellationToken) =>

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Testing;
 /// <summary>Remembers the last exception that a test's own code has thrown.</summary>
 /// <remarks>
 /// A test that fails early leaves its faults unused. The cluster's disposal reports those, and that exception replaces
-/// the test's. A disposal can't see what it replaces, so exceptions are noted as they are thrown.
+/// the test's. A disposal can't see what it replaces, so exceptions are recorded as they are thrown.
 /// </remarks>
 internal sealed class TestErrors
 {

@@ -24,7 +24,7 @@ internal sealed class BackupChoice
     public bool IsLocal(ParseResult parsed) =>
         parsed.GetValue(From) is not null || BackupPlace.IsPath(parsed.GetValue(Name) ?? "");
 
-    /// <summary>The backup that the command line names, or the mark for its time, which is then shown.</summary>
+    /// <summary>The backup that the command line names, or the restore point for its time, which is then shown.</summary>
     public async Task<ChosenBackup> ReadAsync(Session session)
     {
         var name = session.Get(Name);
@@ -67,7 +67,7 @@ internal sealed record ChosenBackup(string Name, string? Id, IRaftBackupSink? Si
             ? throw new CommandException(ExitCode.Misused, $"'{Name}' is not a valid name of a backup.")
             : $"backups/{Uri.EscapeDataString(Name)}";
 
-    /// <summary>The newest mark up to a time, in a place or on the silos.</summary>
+    /// <summary>The newest restore point up to a time, in a place or on the silos.</summary>
     public static async Task<ChosenBackup> AtAsync(Session session, RestorePointOptions time, string? place)
     {
         var sink = place is null ? null : BackupPlace.Open(place);

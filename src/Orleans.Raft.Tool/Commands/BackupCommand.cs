@@ -264,7 +264,7 @@ internal sealed class BackupCommand : IRemoteCommand
         [
             .. all.Items("spans")
                 .Select(span =>
-                    $"Restorable with --at: {Figure.Of(span.Number("marks"))} marks from {ExactTime(span, "from")} to "
+                    $"Restorable with --at: {Figure.Of(span.Number("marks"))} restore points from {ExactTime(span, "from")} to "
                     + $"{ExactTime(span, "until")} (cluster: {ClusterOf(span, all)})."
                     + (
                         all["cluster"] is null || ClusterOf(span, all) == "this"

@@ -165,7 +165,7 @@ internal sealed class MoveCommand : IRemoteCommand
             }
             catch (CommandException exception)
             {
-                // Grain keys need a further right. The verdict stands without them.
+                // Grain keys need a further right. The result stands without them.
                 session.Note($"The states cannot be listed: {exception.Message}");
             }
         }

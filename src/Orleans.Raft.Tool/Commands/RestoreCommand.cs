@@ -71,7 +71,7 @@ internal sealed class RestoreCommand : IRemoteCommand
                     : $"{sink} has no folder '{name}' with a {BackupManifest.Complete}."
             ),
 
-            // The mark may be before an increment that cannot be read. Otherwise the restore fails before it writes.
+            // The restore point may be before an increment that cannot be read. Otherwise the restore fails before it writes.
             [var backup, ..]
                 when backup["problem"] is { } problem && !ChainListing.IsRefused(RestorePointResolver.Of(backup)) =>
                 throw new CommandException(ExitCode.Failed, $"{problem} Nothing was restored."),
@@ -104,8 +104,8 @@ internal sealed class RestoreCommand : IRemoteCommand
             + $"the cluster '{serviceId}', which must be empty.";
         if (full.Chain is { } chain && chain.Until > (increment ?? full).Time)
         {
-            yield return $"Its chain has later marks, until {RestorePointTime.Show(chain.Until)}. Their changes are not restored. "
-                + "For the newest mark, use --at now.";
+            yield return $"Its chain has later restore points, until {RestorePointTime.Show(chain.Until)}. Their changes are not restored. "
+                + "For the newest restore point, use --at now.";
         }
 
         if ((increment ?? full).Encryption is { } encryption)

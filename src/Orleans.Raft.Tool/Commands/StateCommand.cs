@@ -35,7 +35,7 @@ internal sealed class StateCommand : IRemoteCommand
     private readonly RestorePointOptions _time = new();
     private readonly Option<string> _since = Text(
         "--since",
-        $"Skip the backups whose last mark is before {RestorePointTime.Forms}."
+        $"Skip the backups whose last restore point is before {RestorePointTime.Forms}."
     );
     private readonly Option<string> _backupId = Text("--backup-id", "The backup's id, if several have the same name.");
     private readonly Option<string> _file = Text("--file", "The file with the JSON. Default: standard input.");
@@ -255,7 +255,7 @@ internal sealed class StateCommand : IRemoteCommand
         await new JobMonitor(session, job) { IsStep = true }.RunAsync(showResult: null);
         return session.Show(await session.Client.PostAsync($"jobs/{job.Text("id")}/state"), found =>
         {
-            session.Note($"State {NameOf(found["state"]!)}, with the first mark that has each version:");
+            session.Note($"State {NameOf(found["state"]!)}, with the first restore point that has each version:");
             session.Rows(
                 found.Items("versions"),
                 "No backup has it.",
@@ -263,12 +263,12 @@ internal sealed class StateCommand : IRemoteCommand
                 ("bytes", version => version.Number("bytes") is { } bytes ? Figure.Of(bytes) : "deleted"),
                 ("checksum", version => version.Text("checksum", "-")),
                 ("cluster", version => Lineage.Show((Guid)version["cluster"]!)),
-                ("mark", version => version.Text("mark"))
+                ("restore point", version => version.Text("mark"))
             );
             Array.ForEach(found.Items("unread"), problem => session.Note($"Versions may be missing. {problem}"));
             session.Note(
                 (found.Is("hasMore") ? "Older versions are not listed. " : "")
-                    + "'state get' shows a version, and 'state restore' puts it back. Give them --from MARK."
+                    + "'state get' shows a version, and 'state restore' puts it back. Give them --from NAME."
             );
         });
     }

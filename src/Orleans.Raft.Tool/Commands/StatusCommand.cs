@@ -5,7 +5,7 @@ using static Orleans.Raft.Tool.RemoteCommands;
 
 namespace Orleans.Raft.Tool;
 
-/// <summary><c>orleans-raft status</c>: the verdict, the problems and the silos.</summary>
+/// <summary><c>orleans-raft status</c>: the health status, the problems and the silos.</summary>
 internal sealed class StatusCommand : IRemoteCommand
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);

@@ -13,9 +13,12 @@ internal sealed class RestorePointOptions
         RemoteCommands.Text("--cluster", "With --at: the cluster whose data is wanted, as 'backup list' shows it.");
 
     public Option<bool> AcceptOlder { get; } =
-        new("--accept-older") { Description = "With --at: use an older mark if the newest one cannot be restored." };
+        new("--accept-older")
+        {
+            Description = "With --at: use an older restore point if the newest one cannot be restored.",
+        };
 
-    /// <summary>Whether the mark is to fill the cluster, whose own marks then have no precedence.</summary>
+    /// <summary>Whether the restore point is to fill the cluster, whose own restore points then have no precedence.</summary>
     public bool IsForRestore { get; init; }
 
     public Symbol[] All => [At, Cluster, AcceptOlder];

@@ -10,11 +10,11 @@ internal static class RestorePointResolver
     /// <summary>A manifest as the HTTP API has it.</summary>
     public static RaftBackup Of(JsonNode manifest) => manifest.Deserialize<RaftBackup>(JsonSerializerOptions.Web)!;
 
-    /// <summary>Finds the newest mark up to a time, and shows it.</summary>
+    /// <summary>Finds the newest restore point up to a time, and shows it.</summary>
     /// <param name="session">The command's session.</param>
     /// <param name="options">Have the time.</param>
     /// <param name="sink">Where to look; null for the silos, whose clock then says what time it is.</param>
-    /// <exception cref="CommandException">The time is invalid, there is no such mark, or the choice is not
+    /// <exception cref="CommandException">The time is invalid, there is no such restore point, or the choice is not
     /// clear.</exception>
     public static async Task<RaftBackup> ChooseAsync(
         Session session,
@@ -74,7 +74,7 @@ internal static class RestorePointResolver
         return restorePoint;
     }
 
-    /// <summary>Asks the silos for a mark, and shows what they say about it.</summary>
+    /// <summary>Asks the silos for a restore point, and shows what they say about it.</summary>
     public static async Task<RaftBackup> AskAsync(Session session, params (string Name, string? Value)[] arguments)
     {
         var answer = await session.Client.GetAsync("backups/mark", arguments);

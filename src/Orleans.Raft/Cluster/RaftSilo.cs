@@ -11,7 +11,7 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 internal sealed partial class RaftSilo
 {
-    // How long CloseAsync waits for background work and for replicas to end, and for its last notes to be written.
+    // How long CloseAsync waits for background work and for replicas to end, and for its last records to be written.
     private static readonly TimeSpan BackgroundLimit = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReplicaLimit = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan MetadataLimit = TimeSpan.FromSeconds(1);
@@ -372,7 +372,7 @@ internal sealed partial class RaftSilo
         }
         finally
         {
-            // The log gets its closing mark even if the state store can't be closed.
+            // The log gets its closing marker even if the state store can't be closed.
             await _store.DisposeAsync();
             LogClosed(_settings.Logger, _settings.Silo);
         }

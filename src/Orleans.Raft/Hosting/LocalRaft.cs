@@ -140,7 +140,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     }
 
     /// <summary>
-    /// What is wrong in this silo, and the verdict on the cluster by the findings of a survey. The status, the check
+    /// What is wrong in this silo, and the health status of the cluster by the findings of a survey. The status, the check
     /// <c>raft</c> and the gauge behind the alerts all show this result.
     /// </summary>
     public RaftHealth Judge(ReplicaFindings cluster)

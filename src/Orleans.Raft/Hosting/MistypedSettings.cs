@@ -14,7 +14,7 @@ namespace Orleans.Configuration;
 /// <para>
 /// Such a value is never corrected, because a cluster may run with it: without its quotes, a path names an empty directory.
 /// Nor is it always refused, because that cluster must still restart, replace a disk and add workers. So validators only
-/// note it here, which puts it into the log and the status. A silo that would found a cluster then fails to start.
+/// record it here, which puts it into the log and the status. A silo that would found a cluster then fails to start.
 /// </para>
 /// </summary>
 internal sealed partial class MistypedSettings(IOptions<SiloOptions> silo, ILogger<RaftHost> logger) : IHealthFindings
@@ -41,7 +41,7 @@ internal sealed partial class MistypedSettings(IOptions<SiloOptions> silo, ILogg
         );
     }
 
-    /// <summary>Notes the mistake in a setting, or with null that a reload has corrected it.</summary>
+    /// <summary>Records the mistake in a setting, or with null that a reload has corrected it.</summary>
     public void Record(string setting, string? mistake)
     {
         if (mistake is null)

@@ -12,7 +12,7 @@ public static class RaftHealthChecksBuilderExtensions
     /// Adds three checks. <c>raft</c>, tagged <c>live</c>, fails when a restart may help: the log store has failed, the
     /// disk hangs, or a replica of this silo has faulted. It is degraded until the silo has joined, when a replica
     /// would fault again, while any group of the cluster lacks a working copy or a majority, while groups have fewer
-    /// copies than configured although there are silos enough, and while replicas are on silos that are no holders.
+    /// copies than configured although there are enough silos, and while replicas are on silos that are not holders.
     /// <c>raft-ready</c>, tagged <c>ready</c>, fails besides before the cluster has begun and until every replica
     /// of this silo is a caught-up voter of a group with a leader: take the next silo down only then. It also fails
     /// while the cluster waits for the restore of a backup.

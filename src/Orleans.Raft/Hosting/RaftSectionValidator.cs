@@ -149,7 +149,7 @@ internal sealed partial class RaftSectionValidator(
         options.GetProperty(name)!.PropertyType is var type
         && (Nullable.GetUnderlyingType(type) ?? type) == typeof(TimeSpan);
 
-    // Only silos keep these notes.
+    // Only silos keep these records.
     private void Record(IConfigurationSection key, Func<string?, string?> find) =>
         services.GetService<MistypedSettings>()?.Record(key.Path, find(key.Value));
 

@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Wire;
 
 /// <summary>
-/// What binaries can read, as one number. A format or a verdict that differs from what older binaries know gets the
+/// What binaries can read, as one number. A format or a result that differs from what older binaries know gets the
 /// next number, is read from then on, and is written only where the catalog's level has come to it: when every silo in
 /// service reads it (docs/internals/safety.md#feature-levels).
 /// </summary>
@@ -26,14 +26,14 @@ internal static class FeatureLevels
     public const int PiecesOfRows = 4;
 
     /// <summary>
-    /// The catalog notes how slots follow from grains (<see cref="SlotRule"/>), and commands of grain states have
+    /// The catalog records how slots follow from grains (<see cref="SlotRule"/>), and commands of grain states have
     /// optional parts. Every silo with this release's protocol between silos knows it, so the first family with
     /// such a rule raises the catalog's level to it.
     /// </summary>
     public const int SlotsOfGrains = 5;
 
     /// <summary>
-    /// The control group takes <see cref="CatalogChange"/>s. The catalog notes which silos are holders, and forgets
+    /// The control group takes <see cref="CatalogChange"/>s. The catalog records which silos are holders, and forgets
     /// silos that have left.
     /// </summary>
     public const int Holders = 6;
@@ -46,7 +46,7 @@ internal static class FeatureLevels
     /// <summary>Replicas are compared on a schedule, and the catalog records which of them are damaged.</summary>
     public const int Audits = 8;
 
-    /// <summary>Leaders hold writes for a backup, and the catalog keeps notes about backups and restores.</summary>
+    /// <summary>Leaders hold writes for a backup, and the catalog keeps metadata about backups and restores.</summary>
     public const int Backups = 8;
 
     /// <summary>Groups split: the catalog lists splits, and groups take their commands.</summary>
@@ -67,7 +67,7 @@ internal static class FeatureLevels
     /// <summary>Groups of grain states keep indexes: writes carry terms, and builders have commands of their own.</summary>
     public const int Indexes = 10;
 
-    /// <summary>Groups note which rows change, and the catalog records a chain of increments.</summary>
+    /// <summary>Groups record which rows change, and the catalog records a chain of increments.</summary>
     public const int Increments = 11;
 
     /// <summary>If a restore or a split leaves an outbox lane beyond its limits, they count from there.</summary>

@@ -13,8 +13,8 @@ using Xunit.Abstractions;
 namespace Orleans.Raft.Cluster.Tests.Backups;
 
 /// <summary>
-/// A <see cref="Bank"/> on three processes sends encrypted increments to an S3 server, and loses all silos and disks. It is
-/// restored as <c>docs/backup.md</c> says. Where the tool gets a URL it runs as a process, with the server's variables.
+/// A <see cref="Bank"/> on three processes sends encrypted increments to an S3 server, and loses all silos and disks.
+/// It is restored as <c>docs/backup.md</c> says. Where the tool gets a URL it runs as a process, with the server's variables.
 /// </summary>
 [Trait("Pace", "Alone")]
 [Trait("Verdict", "Safety")]
@@ -91,7 +91,7 @@ public sealed class LostClusterTests(ITestOutputHelper output)
         return tool.Output;
     }
 
-    // Returns marks with the transfers that were complete before and after each.
+    // Returns restore points with the transfers that were complete before and after each.
     private async Task<List<(RaftBackup Mark, int[] Before, int[] After)>> RunBankAsync(
         KeyValuePair<string, string?>[] settings,
         IRaftBackupSink sink

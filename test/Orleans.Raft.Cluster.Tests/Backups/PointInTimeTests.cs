@@ -77,7 +77,7 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         _acceptsUnencrypted = true;
         await RestartAsync(fresh, ("renamed", _first), ("second", _second));
         await fresh.ExpectAsync($"state get basket alice --from {PathOf("plain")}/plain", 0, "tea");
-        output.WriteLine($"{await fresh.ExpectAsync(restore, 1, "Its chain has later marks", input: "no\n")}");
+        output.WriteLine($"{await fresh.ExpectAsync(restore, 1, "Its chain has later restore points", input: "no\n")}");
         await fresh.ExpectAsync(
             $"{restore} --yes",
             0,
@@ -196,7 +196,11 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
             $"in the backup '{late.Name}'"
         );
         await scene.ExpectAsync($"state get basket bob {RestorePoints.At(early)} --from {Sink}", 0, "jam");
-        await scene.ExpectAsync("state get basket alice --at 1d", 1, "The marks on the running silos reach from");
+        await scene.ExpectAsync(
+            "state get basket alice --at 1d",
+            1,
+            "The restore points on the running silos reach from"
+        );
         await scene.ExpectAsync(
             $"state get basket alice --at now --from {Sink}/{late.Name}",
             1,
@@ -228,7 +232,7 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         await File.AppendAllTextAsync(keys, $"first={_first}\r\n", Encoding.Unicode);
         await scene.ExpectAsync($"{verify} --key-file {keys}", 0, "is intact");
 
-        // Damage in a link costs the marks from there on, and no earlier one.
+        // Damage in a link costs the restore points from there on, and no earlier one.
         var file = Path.Combine($"{Sink}", late.Name, late.Parts[^1].File);
         var whole = await File.ReadAllBytesAsync(file);
         await File.WriteAllBytesAsync(file, [.. whole[..^1], (byte)~whole[^1]]);

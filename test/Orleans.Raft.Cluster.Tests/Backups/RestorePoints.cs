@@ -5,7 +5,7 @@ using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Cluster.Tests.Backups;
 
-/// <summary>What tests of increments share: settings, keys, and the wait for a mark.</summary>
+/// <summary>What tests of increments share: settings, keys, and the wait for a restore point.</summary>
 internal static class RestorePoints
 {
     public const string Section = "Orleans:Raft:Backup";
@@ -47,6 +47,6 @@ internal static class RestorePoints
             : throw new TimeoutException($"No increment has followed {restorePoint?.Name} since {now:O}.");
     }
 
-    /// <summary>The option that chooses a mark by its time.</summary>
+    /// <summary>The option that chooses a restore point by its time.</summary>
     public static string At(RaftBackup restorePoint) => $"--at {RestorePointTime.Show(restorePoint.Time)}";
 }

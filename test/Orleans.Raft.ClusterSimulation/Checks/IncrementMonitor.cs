@@ -5,7 +5,7 @@ namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
 /// Checks the promises of docs/internals/safety.md#increments: the chain of each increment has exactly the records of a
-/// full backup at its mark, increments continue after the faults, and no notes are left behind.
+/// full backup at its restore point, increments continue after the faults, and no change records are left behind.
 /// </summary>
 internal sealed class IncrementMonitor
 {
@@ -27,7 +27,7 @@ internal sealed class IncrementMonitor
 
     public ChainState Chain => BackupMetadata.Parse(_cluster.Catalog?.BackupMetadata ?? "").ChainOrNone;
 
-    /// <summary>How many notes of the rounds before one all replicas have together.</summary>
+    /// <summary>How many change records of the rounds before one all replicas have together.</summary>
     public int CountNotes(uint before = uint.MaxValue) =>
         _cluster
             .Active.SelectMany(static silo => silo.Replicas)
@@ -35,7 +35,7 @@ internal sealed class IncrementMonitor
                 replica.Rows?.Scan(ChangeKeys.ChangeRecordOf(0, []), ChangeKeys.ChangeRecordOf(before, [])).Count() ?? 0
             );
 
-    /// <summary>Waits for an increment whose mark is later than this call, and returns it.</summary>
+    /// <summary>Waits for an increment whose restore point is later than this call, and returns it.</summary>
     public async Task<ChainLink> NextAsync()
     {
         var begun = _cluster.Sink.Names.ToHashSet();
@@ -45,17 +45,19 @@ internal sealed class IncrementMonitor
         return Chain.Last!;
     }
 
-    /// <summary>Requires that a healthy cluster takes an increment, and then deletes the notes that it no longer needs.</summary>
+    /// <summary>
+    /// Requires that a healthy cluster takes an increment, and then deletes the change records that it no longer needs.
+    /// </summary>
     public async Task AwaitProgressAsync()
     {
         await NextAsync();
         var kept = Chain.Kept;
-        await _world.UntilAsync("old notes of changes are not deleted", Health.Limit, () =>
+        await _world.UntilAsync("old change records are not deleted", Health.Limit, () =>
             CountNotes(before: kept) is > 0 and var count ? $"{count} are left" : null
         );
     }
 
-    /// <summary>Compares each increment's chain with the full backup at its mark.</summary>
+    /// <summary>Compares each increment's chain with the full backup at its restore point.</summary>
     public async Task CompareAsync()
     {
         var keys = _cluster.Mix.GetKeys();
@@ -73,7 +75,7 @@ internal sealed class IncrementMonitor
                 if (!merged.SequenceEqual(whole))
                 {
                     throw new ViolationException(
-                        $"the chain of {name} differs from a full backup at its mark: in {part.Name} it lacks "
+                        $"the chain of {name} differs from a full backup at its restore point: in {part.Name} it lacks "
                             + $"[{string.Join(", ", whole.Except(merged))}], and has [{string.Join(", ", merged.Except(whole))}]"
                     );
                 }

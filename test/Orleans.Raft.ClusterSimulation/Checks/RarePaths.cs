@@ -17,7 +17,7 @@ internal static class RarePaths
     public const string BackupExpired = "the schedule deletes a file";
     public const string IncrementCompared = "an increment is compared with a full backup";
     public const string IncrementRestored = "an increment is restored";
-    public const string LeaseLost = "a silo loses its claim on backups";
+    public const string LeaseLost = "a silo loses its lease on backups";
     public const string BarrierDelayed = "a request of a backup's barrier is late";
     public const string BackupMeetsSplit = "a backup waits for a split to seal";
     public const string DriverPaused = "the driver of a split pauses";

@@ -70,7 +70,7 @@ internal sealed class RetentionMonitor
             { IsFinished: true } when Notes.Chain?.Last?.Base == IncrementName.BaseOf(name) =>
                 "the current increments need it",
             { IsFinished: true } when file == BackupManifest.Complete && FindPromised(name) is { } mark =>
-                $"the mark {mark} needs it, and is within KeepIncrements",
+                $"the restore point {mark} needs it, and is within KeepIncrements",
             { IsFinished: true }
                 when file == BackupManifest.Complete
                     && !_backups.Keys.Any(IsComplete)
@@ -102,7 +102,7 @@ internal sealed class RetentionMonitor
         && lease.Run != written.LeaseAtEnd
         && _cluster[_world.Running.Name].Silo!.Services.GetRequiredService<BackupContext>().Runs.ContainsKey(lease.Run);
 
-    // A mark of the same chain that is recent by the clock of the deleting silo.
+    // A restore point of the same chain that is recent by the clock of the deleting silo.
     private string? FindPromised(string name) =>
         _backups.Keys.FirstOrDefault(mark =>
             _cluster.Mix.HasIncrements

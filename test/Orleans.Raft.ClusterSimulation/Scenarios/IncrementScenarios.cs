@@ -226,7 +226,7 @@ internal static class IncrementScenarios
         // The new provider's groups know themselves that they lack the chain's earlier rounds.
         await silos.UntilAsync(
             () => Task.FromResult(watch.Chain.Lease?.Failure ?? ""),
-            static failure => failure.Contains("has not noted all changes", StringComparison.Ordinal)
+            static failure => failure.Contains("has not recorded all changes", StringComparison.Ordinal)
         );
         await RequireNewChainAsync();
 

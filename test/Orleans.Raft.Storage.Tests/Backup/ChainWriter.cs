@@ -46,7 +46,7 @@ internal sealed class ChainWriter : IDisposable
 
     /// <summary>Writes an increment after a link, or a full backup.</summary>
     /// <param name="previous">The link; null for a full backup.</param>
-    /// <param name="minute">Its mark, from <see cref="Start"/>. Its name has a time two seconds earlier.</param>
+    /// <param name="minute">Its restore point, from <see cref="Start"/>. Its name has a time two seconds earlier.</param>
     /// <param name="records">Its content.</param>
     public async Task<RaftBackup> WriteAsync(RaftBackup? previous, int minute, params RaftStateRecord[] records)
     {
@@ -99,7 +99,7 @@ internal sealed class ChainWriter : IDisposable
         return backup;
     }
 
-    /// <summary>What a restore of a mark would write, as "key=value" in order.</summary>
+    /// <summary>What a restore of a restore point would write, as "key=value" in order.</summary>
     public async Task<string[]> MergeAsync(RaftBackup mark)
     {
         var keys = new BackupKeys(Options);

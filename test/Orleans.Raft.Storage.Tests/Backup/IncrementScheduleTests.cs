@@ -123,7 +123,7 @@ public sealed class IncrementScheduleTests
                     .Where(one => now - (one.Chain?.Until ?? one.Time) <= options.KeepIncrements)
                     .Append(taken[^1]);
                 var periods = taken.Select(PeriodOf).Distinct().TakeLast(options.Keep).ToArray();
-                Assert.True(promised.All(stored.Contains), $"seed {seed} loses a promised mark");
+                Assert.True(promised.All(stored.Contains), $"seed {seed} loses a promised restore point");
                 Assert.True(periods.All(stored.Select(PeriodOf).Contains), $"seed {seed} loses a period");
                 Assert.True(
                     stored.All(one => promised.Contains(one) || periods.Contains(PeriodOf(one))),

@@ -122,7 +122,7 @@ public sealed class IndexBuildTests : IDisposable
             Assert.Equal(0, RowsIn(_model[0]));
             Assert.Empty(await _plain.Management.ListAsync());
 
-            // The records still list their terms.
+            // The records still list their index keys.
             await _knowing.BuildAsync();
             Assert.Equal(await _plain.ListAsync(), await _knowing.QueryAsync(size: 1000));
         });

@@ -56,10 +56,10 @@ function restoreAt(view, data) {
   let found;
   confirm(view, {
     title: 'Restore to a time',
-    text: 'Give a time with its zone, such as 2027-01-05T14:30:00Z, or how long ago, such as 10m. The next step shows the newest mark up to then, and asks before it restores.',
+    text: 'Give a time with its zone, such as 2027-01-05T14:30:00Z, or how long ago, such as 10m. The next step shows the newest restore point up to then, and asks before it restores.',
     fields: [{ name: 'at', label: 'Time', placeholder: 'now' },
       { name: 'cluster', label: 'Cluster (only if several have written backups)', placeholder: '5d0c91e2' }],
-    verb: 'Find the mark',
+    verb: 'Find the restore point',
     run: async ({ at = 'now', cluster }) => {
       found = await get('backups/mark', { at, cluster, forRestore: true });
       return { message: `Found ${found.mark.name}.` };
@@ -85,7 +85,7 @@ const incrementFacts = (view, { intervalSeconds, keepSeconds, last, isOverdue })
 const spans = data => table(data.spans, span => `${span.cluster} ${span.from}`, [
   { title: 'From', cell: span => h('div.wrap', markTime(span.from), ' ', span.cluster !== data.cluster && h('span.tag', `Other cluster ${shortId(span)}`)) },
   { title: 'Until', cell: span => h('div.wrap', markTime(span.until)) },
-  { title: 'Marks', cell: span => number(span.marks), isNumber: true },
+  { title: 'Restore points', cell: span => number(span.marks), isNumber: true },
 ]);
 
 const summary = (view, { lastGood, isOverdue, intervalSeconds, keep, increments, encryptWith, place, included, leftOut }) => facts(

@@ -62,12 +62,12 @@ function restoreVersion(view, { id }, { mark, time }) {
 }
 
 const renderHistory = ({ state, versions, hasMore, unread }, view) => [
-  heading(h('span.key', visible(state.key)), `The versions of “${visible(state.name)}” in the kept backups, each with the first mark that has it.`),
+  heading(h('span.key', visible(state.key)), `The versions of “${visible(state.name)}” in the kept backups, each with the first restore point that has it.`),
   h('div', unread.map(problem => h('p.notice.warn', `Versions may be missing. ${problem}`))),
   card(null, table(versions, version => version.mark, [
     { title: 'As of', cell: version => markTime(version.time) },
     { title: 'Size', cell: version => version.checksum ? bytes(version.bytes) : 'Deleted', isNumber: true },
-    { title: 'Mark', cell: version => h('div.key', version.mark), isMinor: true },
+    { title: 'Restore point', cell: version => h('div.key', version.mark), isMinor: true },
     { title: 'Actions', cell: version => h('div.actions', version.checksum && action(view, 'Restore…', () => restoreVersion(view, state, version), 'risky')) },
   ])),
   hasMore && h('p.soft', 'Older versions are not listed.'),

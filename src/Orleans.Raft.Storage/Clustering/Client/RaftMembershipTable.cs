@@ -308,7 +308,7 @@ internal sealed partial class RaftMembershipTable(
 
     [LoggerMessage(
         Level = LogLevel.Warning,
-        Message = "Membership table: this silo is stopping and no majority of voters answers, so its end is noted "
+        Message = "Membership table: this silo is stopping and no majority of voters answers, so its end is recorded "
             + "here only. {Reason}"
     )]
     private partial void LogAlone(string reason);

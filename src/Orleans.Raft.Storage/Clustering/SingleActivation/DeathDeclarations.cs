@@ -12,10 +12,10 @@ internal sealed class DeathDeclarations(TimeProvider clock)
     private readonly ConcurrentDictionary<SiloAddress, (long Known, TimeSpan Hold)> _silos = new();
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Completes when the next declaration is noted.</summary>
+    /// <summary>Completes when the next declaration is recorded.</summary>
     public Task Changed => Volatile.Read(ref _changed).Task;
 
-    /// <summary>Notes a declaration that is stored in the table. Only the first call for a silo counts.</summary>
+    /// <summary>Records a declaration that is stored in the table. Only the first call for a silo counts.</summary>
     public void Record(SiloAddress silo, LeaseRecord leaseRecord)
     {
         if (_silos.TryAdd(silo, (clock.GetTimestamp(), leaseRecord.Hold)))
@@ -28,7 +28,7 @@ internal sealed class DeathDeclarations(TimeProvider clock)
 
     /// <summary>
     /// Time until the silo's status may become <c>Dead</c>: 0 when its lease is surely over, infinite if no declaration
-    /// is noted.
+    /// is recorded.
     /// </summary>
     public TimeSpan Remaining(SiloAddress silo)
     {

@@ -28,7 +28,7 @@ internal readonly record struct LeaseRecord(int Value)
     /// <summary>True for a silo that was declared dead, and gets no further lease.</summary>
     public bool IsDeclaredDead => Value < 0;
 
-    /// <summary>This mark, changed to say that the silo was declared dead.</summary>
+    /// <summary>This record, changed to say that the silo was declared dead.</summary>
     public LeaseRecord DeclaredDead => new(-Math.Abs(Value));
 
     /// <summary>
@@ -41,7 +41,7 @@ internal readonly record struct LeaseRecord(int Value)
             * (int.IsOddInteger(Value) ? ReaderFactor : ClockRates.MaxRatio)
         ) + Resolution;
 
-    /// <summary>The mark of a live silo with a lease of this length.</summary>
+    /// <summary>The record of a live silo with a lease of this length.</summary>
     public static LeaseRecord Of(TimeSpan lease) =>
         new((int)Math.Ceiling(lease.TotalMilliseconds * ClockRates.MaxRatio / ReaderFactor) | 1);
 }

@@ -5,10 +5,10 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
-/// Lets Orleans see a silo as dead only when that silo has stopped serving. An evicted silo is first declared dead by a
-/// mark in its row, which stops the renewal of its lease; its status becomes <c>Dead</c> once the lease is surely over.
-/// So whatever Orleans frees on that status (directory entries, directory ranges, connections) is really free, on any
-/// silo and at any later time. A silo that stops itself refuses calls before it updates its row.
+/// Lets Orleans see a silo as dead only when that silo has stopped serving. An evicted silo is first declared dead by an
+/// eviction flag in its row, which stops the renewal of its lease; its status becomes <c>Dead</c> once the lease is
+/// surely over. So whatever Orleans frees on that status (directory entries, directory ranges, connections) is really
+/// free, on any silo and at any later time. A silo that stops itself refuses calls before it updates its row.
 /// </summary>
 internal sealed partial class LeasedMembershipTable : IMembershipTable
 {
@@ -46,7 +46,7 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
         _logger = logger;
     }
 
-    /// <summary>Asks the <see cref="EvictionGate"/> before a mark, which the table below does not take for a vote.</summary>
+    /// <summary>Asks the <see cref="EvictionGate"/> before an eviction flag, which the table below does not take for a vote.</summary>
     public Func<MembershipEntry, TableVersion, bool> Admits { get; init; } = static (_, _) => true;
 
     /// <inheritdoc/>
@@ -224,7 +224,7 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
             .ToList();
         foreach (var row in declared)
         {
-            // Notes all declarations before the first wait, so that the waits overlap.
+            // Records all declarations before the first wait, so that the waits overlap.
             _declarations.Record(row.SiloAddress, new LeaseRecord(row.FaultZone));
             LogDeclared(row.SiloName, row.SiloAddress, _declarations.Remaining(row.SiloAddress));
         }

@@ -139,7 +139,7 @@ internal sealed partial class SiloLease
         }
     }
 
-    /// <summary>Notes why there was no confirmation.</summary>
+    /// <summary>Records why there was no confirmation.</summary>
     public void RecordFailure(string failure)
     {
         lock (_lock)

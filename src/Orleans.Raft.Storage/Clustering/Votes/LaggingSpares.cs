@@ -15,7 +15,7 @@ internal sealed class LaggingSpares
         StringComparer.Ordinal
     );
 
-    /// <summary>Notes that a move to a silo was undone.</summary>
+    /// <summary>Records that a move to a silo was undone.</summary>
     public void Add(SiloBinding silo, TimeSpan now)
     {
         var earlier =

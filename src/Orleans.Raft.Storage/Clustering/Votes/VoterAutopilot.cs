@@ -9,14 +9,15 @@ using Schema = Orleans.Raft.Wire.TableSchema;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// A candidate's part in deciding which silos vote. Every candidate reports its list. The one that leads the voters' group
-/// collects the reports, runs <see cref="VoterPlanner"/>, and proposes its steps. A leader has a majority, or soon steps
-/// down, and its timers start when it takes over: a partition or a full restart therefore makes no voter dead.
+/// An eligible silo's part in deciding which silos vote. Every eligible silo reports its list. The one that leads the
+/// voters' group collects the reports, runs <see cref="VoterPlanner"/>, and proposes its steps. A leader has a
+/// majority, or soon steps down, and its timers start when it takes over: a partition or a full restart therefore makes
+/// no voter dead.
 /// </summary>
 /// <param name="settings">The voter's settings.</param>
 /// <param name="own">The settings of its group.</param>
 /// <param name="silo">Runs the group.</param>
-/// <param name="node">Knows the other candidates.</param>
+/// <param name="node">Knows the other eligible silos.</param>
 internal sealed partial class VoterAutopilot(
     VoterSettings settings,
     RaftSiloSettings own,
@@ -24,7 +25,7 @@ internal sealed partial class VoterAutopilot(
     ClusteringNode node
 )
 {
-    // Moves that wait to be noted among the autopilot's events. A silo without Raft storage never takes them.
+    // Moves that wait to be recorded among the autopilot's events. A silo without Raft storage never takes them.
     private const int MaxMoves = 16;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
@@ -38,7 +39,7 @@ internal sealed partial class VoterAutopilot(
     private volatile Round? _last;
     private volatile VoterSurvey? _survey;
 
-    /// <summary>What the last round has found of the other candidates; null if this one knew a leader.</summary>
+    /// <summary>What the last round has found of the other eligible silos; null if this one knew a leader.</summary>
     public VoterSurvey? Survey => _survey;
 
     /// <summary>Plans until the voter stops.</summary>
@@ -51,7 +52,7 @@ internal sealed partial class VoterAutopilot(
             stopping
         );
 
-    /// <summary>Adds what the planners need to know of this candidate.</summary>
+    /// <summary>Adds what the planners need to know of this eligible silo.</summary>
     public void Complete(VoteReport report)
     {
         var list = settings.ReadList();
@@ -87,7 +88,7 @@ internal sealed partial class VoterAutopilot(
     {
         if (_last is not { Picture: var picture })
         {
-            return Answer.Busy("the leader has not asked the candidates yet");
+            return Answer.Busy("the leader has not asked the eligible silos yet");
         }
 
         var listed = settings.ReadList().Candidates;

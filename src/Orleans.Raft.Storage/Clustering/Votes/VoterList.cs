@@ -8,14 +8,14 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <param name="Count">How many of them are to vote.</param>
 internal sealed record VoterList(ImmutableSortedDictionary<string, string> Candidates, int Count)
 {
-    /// <summary>The candidates' names within the group, in order.</summary>
+    /// <summary>The eligible silos' names within the group, in order.</summary>
     public IEnumerable<string> Keys => Candidates.Keys.Select(static name => name.ToLowerInvariant());
 
     /// <summary>The list of validated options.</summary>
     public static VoterList Of(RaftClusteringOptions options) =>
         Of(ClusteringNodeSettings.Sorted(options.Voters), options.VoterCount);
 
-    /// <summary>A list. Without a count, it has the most voters that its candidates allow.</summary>
+    /// <summary>A list. Without a count, it has the most voters that its eligible silos allow.</summary>
     public static VoterList Of(ImmutableSortedDictionary<string, string> candidates, int? count) =>
         new(candidates, count ?? LargestCount(candidates.Count));
 

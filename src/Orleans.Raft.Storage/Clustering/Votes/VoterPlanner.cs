@@ -8,12 +8,12 @@ namespace Orleans.Raft.Storage.Clustering;
 /// Decides which silos vote (docs/internals/safety.md#moving-votes). A pure function of the catalog of the voters'
 /// group and of what the silos have reported.
 /// <para>
-/// Every silo that its own <c>Voters</c> name is a candidate: it listens, and introduces itself to the group. A
-/// candidate with a replica of the group is a voter, and any other one is a spare. A vote moves as any replica does: the
-/// planner changes the catalog, and the group's leader carries that out. There are two reasons for a move. A dead voter
-/// is replaced by any spare, whatever the lists say. All other moves follow the configuration, and wait until the silos
-/// have agreed on it for <c>SettleTime</c>. A voter keeps its vote unless a spare is strictly better, so a group at rest
-/// gets no step.
+/// Every silo that its own <c>Voters</c> name is an eligible silo: it listens, and introduces itself to the group. An
+/// eligible silo with a replica of the group is a voter, and any other one is a spare. A vote moves as any replica
+/// does: the planner changes the catalog, and the group's leader carries that out. There are two reasons for a move. A
+/// dead voter is replaced by any spare, whatever the lists say. All other moves follow the configuration, and wait
+/// until the silos have agreed on it for <c>SettleTime</c>. A voter keeps its vote unless a spare is strictly better,
+/// so a group at rest gets no step.
 /// </para>
 /// </summary>
 internal static class VoterPlanner

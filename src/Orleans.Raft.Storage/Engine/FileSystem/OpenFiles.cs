@@ -42,7 +42,7 @@ internal static class OpenFiles
     /// <summary>Reads the limit. A store calls it when it opens.</summary>
     public static void ReadLimit() => _limits = File.Exists(Limits) ? File.ReadAllLines(Limits) : [];
 
-    /// <summary>Whether an error has the system's words for EMFILE or ENFILE. If so, it notes the shortage.</summary>
+    /// <summary>Whether an error has the system's words for EMFILE or ENFILE. If so, it records the shortage.</summary>
     public static bool RecordIfNamedBy(string error)
     {
         var isNamed =
@@ -56,7 +56,7 @@ internal static class OpenFiles
         return isNamed;
     }
 
-    /// <summary>Whether no descriptor is to be had right now. If so, it notes the shortage.</summary>
+    /// <summary>Whether no descriptor is to be had right now. If so, it records the shortage.</summary>
     public static bool IsRefused(string directory)
     {
         try

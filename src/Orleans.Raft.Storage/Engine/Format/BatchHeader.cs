@@ -14,7 +14,7 @@ internal enum BatchFlags : uint
     /// <summary>Holds no records; marks everything before as durable.</summary>
     Marker = 2,
 
-    /// <summary>A mark written by a clean close.</summary>
+    /// <summary>A marker written by a clean close.</summary>
     Close = 4,
 }
 

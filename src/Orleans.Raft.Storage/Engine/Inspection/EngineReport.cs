@@ -12,7 +12,7 @@ public sealed record EngineReport
     /// <summary>The directory.</summary>
     public required string Directory { get; init; }
 
-    /// <summary>The verdict: the worst of what was found.</summary>
+    /// <summary>The result: the worst of what was found.</summary>
     public EngineCondition Condition { get; init; }
 
     /// <summary>What is wrong: file, offset, expected, found, and what can be done.</summary>
@@ -36,7 +36,7 @@ public sealed record EngineReport
     /// <summary>Sequence of the last whole batch of the log.</summary>
     public long LastSequence { get; init; }
 
-    /// <summary>True if the log ends with the mark of a clean close.</summary>
+    /// <summary>True if the log ends with the marker of a clean close.</summary>
     public bool IsCleanlyClosed { get; init; }
 
     /// <summary>Files of the log, oldest first.</summary>

@@ -96,7 +96,7 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
         Take();
     }
 
-    /// <summary>Writer: notes an entry's metadata in the active segment.</summary>
+    /// <summary>Writer: records an entry's metadata in the active segment.</summary>
     public void Record(in IndexItem item) => _items.Add(item);
 
     /// <summary>

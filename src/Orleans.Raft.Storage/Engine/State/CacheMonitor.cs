@@ -54,7 +54,7 @@ internal sealed class CacheMonitor(long cacheBytes)
 
         _dueAt = Environment.TickCount64 + WindowMilliseconds;
 
-        // The estimate changes with each compaction, and each change of the verdict leaves a cache with the wrong rows.
+        // The estimate changes with each compaction, and each change of the result leaves a cache with the wrong rows.
         _heads = liveBytes() > (_heads is null ? cacheBytes : cacheBytes / 2) ? _table ??= CreateTable() : null;
         var misses = Interlocked.Exchange(ref _misses, 0);
         var lookups = Interlocked.Exchange(ref _lookups, 0);

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// <summary>Changed rows of one generation, each once, with the last value that it got.</summary>
 /// <remarks>
 /// A row is normally overwritten in place. A <see cref="PendingView"/> must still see the value of its own moment, so
-/// each row notes the moment at which it was changed, and opening a view begins the next moment. A change of a row that
+/// each row records the moment at which it was changed, and opening a view begins the next moment. A change of a row that
 /// an open view can see keeps the former version, and links to it.
 /// </remarks>
 internal sealed class PendingRows

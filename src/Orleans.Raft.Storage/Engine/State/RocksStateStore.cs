@@ -435,7 +435,7 @@ internal sealed partial class RocksStateStore
         var ownerRow = database.Get(StateKeys.Owner);
         var found = ownerRow switch
         {
-            null => IsUnused(database, tables) ? null : $"no mark of a store, and {tables} files of rows",
+            null => IsUnused(database, tables) ? null : $"no store id, and {tables} files of rows",
             var owner => new Guid(owner) == storeId ? null : $"that of store {new Guid(owner):N}",
         };
         return found is null

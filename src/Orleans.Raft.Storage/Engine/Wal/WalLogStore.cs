@@ -26,7 +26,7 @@ internal sealed class WalLogStore : ILogStore
     private long _activeSince;
 
     // Writer only: the writes taken from the queue, how many of them are answered, and whether the log ends with a
-    // durability mark.
+    // durability marker.
     private readonly List<PendingWrite> _gathered = [];
     private int _answered;
     private bool _endsWithMarker;
@@ -58,7 +58,7 @@ internal sealed class WalLogStore : ILogStore
         var opener = new WalOpener(files, settings.Directory, options);
         (_log, _directoryLock) = opener.Open(settings.ServiceId, settings.SiloName);
         _cutTail = opener.CutTail;
-        // Callers rely on what recovery found from now on, so a mark follows as after any write.
+        // Callers rely on what recovery found from now on, so a marker follows as after any write.
         _endsWithMarker = opener.EndsWithMarker;
         _room = new FreeSpaceMonitor(files, settings.Directory, options.ReserveBytes);
         _room.Look();
@@ -159,7 +159,7 @@ internal sealed class WalLogStore : ILogStore
     }
 
     /// <summary>
-    /// Writes what is queued and a closing mark, then releases the directory. A disk that hangs delays the caller no
+    /// Writes what is queued and a closing marker, then releases the directory. A disk that hangs delays the caller no
     /// longer than <see cref="CloseTimeout"/>.
     /// </summary>
     public async ValueTask DisposeAsync()

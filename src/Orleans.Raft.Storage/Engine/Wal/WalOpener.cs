@@ -8,7 +8,7 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
     /// <summary>What was cut off the end, or null.</summary>
     public string? CutTail { get; private set; }
 
-    /// <summary>True if the log ends with a mark that everything before it is durable.</summary>
+    /// <summary>True if the log ends with a marker that everything before it is durable.</summary>
     public bool EndsWithMarker { get; private set; }
 
     /// <summary>

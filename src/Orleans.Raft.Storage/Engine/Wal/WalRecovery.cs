@@ -32,7 +32,7 @@ internal sealed class WalRecovery(
     /// <summary>True if the last batch marks everything before it as durable.</summary>
     public bool EndsWithMarker { get; private set; }
 
-    /// <summary>True if the last batch is the mark of a clean close.</summary>
+    /// <summary>True if the last batch is the marker of a clean close.</summary>
     public bool IsCleanlyClosed { get; private set; }
 
     /// <summary>Segments that are in use: up to the last one that holds a batch.</summary>

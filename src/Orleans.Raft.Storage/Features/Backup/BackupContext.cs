@@ -52,7 +52,7 @@ internal sealed class BackupContext(
     /// <summary>The cluster's identity; empty while this silo has no catalog.</summary>
     public Guid Cluster => Catalog?.Cluster ?? Guid.Empty;
 
-    /// <summary>The claims, backups and restores that this silo is running, each with the id of what it works on.</summary>
+    /// <summary>The leases, backups and restores that this silo is running, each with the id of what it works on.</summary>
     public ConcurrentDictionary<Guid, Guid> Runs { get; } = new();
 
     /// <summary>The configured directory or object store, or the registered sink; null if there is none.</summary>

@@ -78,7 +78,7 @@ internal static partial class BackupEvents
     [LoggerMessage(
         16,
         LogLevel.Warning,
-        "No increment has been taken for {StallLimit}, so the groups stop noting changes. Increments continue after the next "
+        "No increment has been taken for {StallLimit}, so the groups stop recording changes. Increments continue after the next "
             + "scheduled full backup"
     )]
     public static partial void LogChainStalled(ILogger logger, TimeSpan stallLimit);
@@ -90,7 +90,7 @@ internal static partial class BackupEvents
     )]
     public static partial void LogNoChain(ILogger logger, string reason);
 
-    [LoggerMessage(18, LogLevel.Debug, "The old notes of changes in the group {Group} will be deleted later")]
+    [LoggerMessage(18, LogLevel.Debug, "The old change records in the group {Group} will be deleted later")]
     public static partial void LogNotSwept(ILogger logger, Exception exception, RaftGroupId group);
 
     [LoggerMessage(19, LogLevel.Debug, "The backup '{Name}' keeps a file that is no longer needed")]
@@ -103,7 +103,7 @@ internal static partial class BackupEvents
     )]
     public static partial void LogNoRecord(ILogger logger, Exception exception, IRaftBackupSink? sink);
 
-    [LoggerMessage(21, LogLevel.Debug, "The states at the mark of '{Name}' were not counted")]
+    [LoggerMessage(21, LogLevel.Debug, "The states at the restore point of '{Name}' were not counted")]
     public static partial void LogNotCounted(ILogger logger, Exception exception, string name);
 
     [LoggerMessage(22, LogLevel.Warning, "The kept backups could not be checked; the next check tries again")]

@@ -37,7 +37,7 @@ internal sealed class BackupGroups(BackupContext silo)
         return [.. groups];
     }
 
-    /// <summary>Why the views of a mark don't have all rows; null if they do.</summary>
+    /// <summary>Why the views of a barrier entry don't have all rows; null if they do.</summary>
     /// <exception cref="RaftException">A view is gone.</exception>
     public async Task<string?> WhyIncompleteAsync(
         RaftGroupId[] groups,
@@ -68,7 +68,7 @@ internal sealed class BackupGroups(BackupContext silo)
         return null;
     }
 
-    /// <summary>Reads a group's view at a mark.</summary>
+    /// <summary>Reads a group's view at a barrier entry.</summary>
     public BarrierView Open(
         RaftGroupId id,
         Guid barrierId,

@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Metadata;
 
 namespace Orleans.Raft.Storage.Backup;
 
-/// <summary>The cluster's notes with the sections about backups.</summary>
+/// <summary>The cluster's metadata with the sections about backups.</summary>
 /// <param name="LastGood">The newest complete backup.</param>
 /// <param name="Lease">The latest scheduled backup.</param>
 internal sealed record BackupMetadata(
@@ -28,7 +28,7 @@ internal sealed record BackupMetadata(
     public ChainState ChainOrNone => Chain ?? ChainState.None;
 
     /// <summary>
-    /// Where the cluster's data came from. Silos of 0.3.0 drop this when they change the notes; its
+    /// Where the cluster's data came from. Silos of 0.3.0 drop this when they change the metadata; its
     /// <see cref="ClusterLineageFile"/> then still has it.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
@@ -41,7 +41,7 @@ internal sealed record BackupMetadata(
     [JsonIgnore]
     public BackupCheckState CheckOrNone => Check ?? BackupCheckState.None;
 
-    /// <summary>Marks that the schedule has completed, and that the silos' places must have.</summary>
+    /// <summary>Restore points that the schedule has completed, and that the silos' places must have.</summary>
     [JsonIgnore]
     public IEnumerable<(string Name, DateTimeOffset Time)> RestorePoints =>
         CheckOrNone
@@ -69,7 +69,7 @@ internal sealed record BackupMetadata(
 
     public RaftBackupOrigin? OriginOf(Guid cluster) => Lineage?.Cluster == cluster ? Lineage.Origin : null;
 
-    /// <summary>The notes with the cluster's identity. An offline recovery changes that, and keeps the notes.</summary>
+    /// <summary>The metadata with the cluster's identity. An offline recovery changes that, and keeps the metadata.</summary>
     public BackupMetadata Of(Guid cluster, DateTimeOffset now) =>
         Lineage?.Cluster == cluster
             ? this
@@ -110,7 +110,7 @@ internal sealed record BackupMetadata(
     public bool IsUnusable(string full) => FaultOf(full) is { Number: 0 };
 
     /// <summary>
-    /// The notes with the result of a check. Damage ends the current chain, and may change the last good backup.
+    /// The metadata with the result of a check. Damage ends the current chain, and may change the last good backup.
     /// </summary>
     /// <param name="check">The result.</param>
     /// <param name="own">The cluster's complete backups.</param>
@@ -130,7 +130,7 @@ internal sealed record BackupMetadata(
         return repaired is null ? metadata : metadata.With(repaired, now);
     }
 
-    /// <summary>The notes after all records of a full backup and its increments were read.</summary>
+    /// <summary>The metadata after all records of a full backup and its increments were read.</summary>
     public BackupMetadata WithVerified(RaftBackup full, DateTimeOffset time) =>
         this with
         {
@@ -144,7 +144,7 @@ internal sealed record BackupMetadata(
         return this with { Damaged = string.Join(' ', isDamaged ? others.Append(name).TakeLast(MaxDamaged) : others) };
     }
 
-    /// <summary>The notes after a backup or increment was lost. If increments build on it, their chain ends.</summary>
+    /// <summary>The metadata after a backup or increment was lost. If increments build on it, their chain ends.</summary>
     public BackupMetadata WithoutChainOf(string lost) =>
         Chain?.Last?.Base == IncrementName.BaseOf(lost) ? this with { Chain = Chain.Drop() } : this;
 
@@ -155,14 +155,14 @@ internal sealed record BackupMetadata(
         && attempt.Base == last.Base
         && attempt.Number > last.Number;
 
-    /// <summary>The notes with the newest usable one of some backups as the last good one, in place of a lost one.</summary>
+    /// <summary>The metadata with the newest usable one of some backups as the last good one, in place of a lost one.</summary>
     public BackupMetadata Without(string lost, IEnumerable<RaftBackup> backups)
     {
         var next = backups.Where(one => one.Problem is null && !IsUnusable(one.Name)).MaxBy(static one => one.Time);
         return LastGood?.Name == lost ? this with { LastGood = next is null ? null : CompletedBackup.Of(next) } : this;
     }
 
-    /// <summary>The notes with a backup as the last good one, unless a newer one is known.</summary>
+    /// <summary>The metadata with a backup as the last good one, unless a newer one is known.</summary>
     public BackupMetadata With(RaftBackup backup, DateTimeOffset now) =>
         // A time in the future is from a clock that was wrong, and would hide that backups fail.
         LastGood?.Time > backup.Time
@@ -183,10 +183,10 @@ internal sealed record CompletedBackup(Guid Id, string Name, DateTimeOffset Time
     public static CompletedBackup Of(RaftBackup backup) => new(backup.Id, backup.Name, backup.Time, backup.Silo);
 }
 
-/// <summary>A silo's claim to take the backup of one period.</summary>
+/// <summary>A silo's exclusive right to take the backup of one period.</summary>
 /// <param name="Period">When the period began.</param>
 /// <param name="Silo">The silo.</param>
-/// <param name="Run">Tells the claim from the silo's others.</param>
+/// <param name="Run">Tells the lease from the silo's others.</param>
 /// <param name="Ended">When the backup succeeded or failed; null while it runs, or if the silo has died.</param>
 /// <param name="Failure">Why the latest scheduled backup that has ended has failed; null if it succeeded.</param>
 internal sealed record BackupLease(DateTimeOffset Period, string Silo, Guid Run, DateTimeOffset? Ended, string? Failure)
@@ -196,7 +196,7 @@ internal sealed record BackupLease(DateTimeOffset Period, string Silo, Guid Run,
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int Extras { get; init; }
 
-    /// <summary>How many claims in a row have failed, up to the latest one that has ended.</summary>
+    /// <summary>How many leases in a row have failed, up to the latest one that has ended.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int Failures { get; init; }
 
@@ -204,7 +204,7 @@ internal sealed record BackupLease(DateTimeOffset Period, string Silo, Guid Run,
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Undeleted { get; init; }
 
-    /// <summary>The claim after its end.</summary>
+    /// <summary>The lease after its end.</summary>
     public BackupLease End(DateTimeOffset now, string? failure) =>
         this with
         {
@@ -213,6 +213,6 @@ internal sealed record BackupLease(DateTimeOffset Period, string Silo, Guid Run,
             Failures = failure is null ? 0 : Failures + 1,
         };
 
-    /// <summary>Whether a period is later than this claim's. The silo's clock may have been set back during the claim.</summary>
+    /// <summary>Whether a period is later than this lease's. The silo's clock may have been set back during the lease.</summary>
     public bool IsBefore(DateTimeOffset period) => period > Period || period > Ended;
 }

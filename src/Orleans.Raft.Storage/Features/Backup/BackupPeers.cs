@@ -26,7 +26,7 @@ internal sealed class BackupPeers(BackupContext silo)
 {
     private const int ChunkBytes = 512 * 1024;
 
-    // In a request for a time, asks for traces in place of marks. Silos of 0.3.0 ignore it.
+    // In a request for a time, asks for traces in place of restore points. Silos of 0.3.0 ignore it.
     private const string WithTraces = "traces";
     private const string WithThoroughTraces = "thorough-traces";
 
@@ -84,12 +84,12 @@ internal sealed class BackupPeers(BackupContext silo)
         return holder == silo.Name ? silo.RequireSink() : new PeerSink(this, holder, IncrementName.BaseOf(name));
     }
 
-    /// <summary>The mark for a time, among those of all running silos.</summary>
+    /// <summary>The restore point for a time, among those of all running silos.</summary>
     /// <param name="query">What is asked for.</param>
-    /// <param name="isForRestore">Whether the mark is to fill this cluster, whose own marks and service then
-    /// have no precedence.</param>
+    /// <param name="isForRestore">Whether the restore point is to fill this cluster, whose own restore points and
+    /// service then have no precedence.</param>
     /// <param name="cancellationToken">Ends the search.</param>
-    /// <exception cref="RaftException">The choice is not clear, the newest mark is lost, or a silo could not
+    /// <exception cref="RaftException">The choice is not clear, the newest restore point is lost, or a silo could not
     /// look.</exception>
     public async Task<RestorePointChoice> FindAtAsync(
         RaftBackupQuery query,
@@ -192,7 +192,7 @@ internal sealed class BackupPeers(BackupContext silo)
             ),
         };
 
-    // A silo of 0.3.0 answers with its marks alone.
+    // A silo of 0.3.0 answers with its restore points alone.
     private static IEnumerable<RestorePointSearchResult> TracesIn(ByteString answer) =>
         answer.Span is [(byte)'[', ..]
             ? JsonSerializer
@@ -225,7 +225,7 @@ internal sealed class BackupPeers(BackupContext silo)
         CancellationToken cancellationToken
     )
     {
-        // The notes first, so that the places have had all that they name. The own sink is asked directly, so that its
+        // The metadata first, so that the places have had all that it names. The own sink is asked directly, so that its
         // failure is reported.
         var metadata = silo.MetadataStore.Known;
         var traces = silo.Sink is { } sink
@@ -294,7 +294,7 @@ internal sealed class BackupPeers(BackupContext silo)
             return AnswerOf(new SearchAnswer(traces));
         }
 
-        // A silo of 0.3.0 takes the newest mark that it is told, so the choice is made here.
+        // A silo of 0.3.0 takes the newest restore point that it is told, so the choice is made here.
         var query = new RaftBackupQuery { Time = time, ServiceId = silo.ServiceId };
         return AnswerOf<RaftBackup[]>(
             RestorePointChoice.Of(traces, query, silo.Cluster).RestorePoint is { } restorePoint ? [restorePoint] : []

@@ -35,10 +35,10 @@ internal sealed class BackupRun(
     private RaftGroupId[] _groups = [];
     private volatile int _done;
 
-    // The families whose records another storage has at the mark.
+    // The families whose records another storage has at the barrier entry.
     private string[] _elsewhere = [];
 
-    /// <summary>Counts the states at an increment's mark.</summary>
+    /// <summary>Counts the states at an increment's barrier entry.</summary>
     public ChainRecordCounter? Tally { get; init; }
 
     public async Task<RaftBackup> RunAsync(string name, bool isScheduled, CancellationToken cancellationToken)
@@ -205,7 +205,7 @@ internal sealed class BackupRun(
         var failure = await silo.RetryAsync(TryAsync, progress, cancellationToken);
         return moment
             ?? throw new RaftUnavailableException(
-                $"No backup was taken, because all attempts within {silo.Options.RetryTimeout} to mark one moment in all "
+                $"No backup was taken, because all attempts within {silo.Options.RetryTimeout} to put a barrier entry into all "
                     + $"groups failed. In the last one, {failure}. Every group needs a leader. If all have one, raise "
                     + $"{nameof(RaftBackupOptions)}.{nameof(RaftBackupOptions.MaxHold)}, which is "
                     + $"{silo.Options.MaxHold.TotalMilliseconds} ms."

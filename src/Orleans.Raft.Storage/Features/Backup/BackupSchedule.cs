@@ -13,7 +13,7 @@ internal static class BackupSchedule
     public static DateTimeOffset PeriodOf(DateTimeOffset now, RaftBackupOptions options) =>
         IncrementSchedule.PeriodOf(now - options.Offset, options.Interval!.Value) + options.Offset;
 
-    /// <summary>Whether a silo should claim a backup, after one that has ended.</summary>
+    /// <summary>Whether a silo should acquire the lease for a backup, after one that has ended.</summary>
     public static bool IsDue(BackupLease last, string silo, DateTimeOffset now, RaftBackupOptions options)
     {
         var interval = options.Interval!.Value;

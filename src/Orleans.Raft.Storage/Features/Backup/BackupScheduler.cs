@@ -121,7 +121,7 @@ internal sealed class BackupScheduler(BackupContext silo, BackupPeers peers) : L
         {
             var cluster = (await Silo.RequireLevelAsync(cancellationToken)).Cluster;
 
-            // The current chain may get another mark after the listing, and end before the notes are read.
+            // The current chain may get another restore point after the listing, and end before the metadata is read.
             var extended = Silo.MetadataStore.Known.Chain?.Last?.Base;
             var listing = await ChainListing.ReadAsync(sink, cancellationToken).WaitAsync(cancellationToken);
             var all = await listing.ListAsync(cancellationToken).WaitAsync(cancellationToken);
@@ -152,7 +152,7 @@ internal sealed class BackupScheduler(BackupContext silo, BackupPeers peers) : L
             await RetireAsync(deleted, expired, own, cancellationToken);
             foreach (var backup in deleted)
             {
-                // If this silo has lost its claim, the list may have the backup that its successor is writing.
+                // If this silo has lost its lease, the list may have the backup that its successor is writing.
                 if ((await Silo.MetadataStore.ReadAsync(cancellationToken)).Lease != own)
                 {
                     break;

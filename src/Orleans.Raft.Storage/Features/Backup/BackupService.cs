@@ -342,7 +342,7 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
         var now = silo.Time.GetUtcNow();
         foreach (var backup in copies.Where(one => one.Problem is null && one.Cluster == silo.Catalog?.Cluster))
         {
-            // An operator may give up the intact marks of a damaged chain. The schedule keeps them.
+            // An operator may give up the intact restore points of a damaged chain. The schedule keeps them.
             if (
                 metadata.FaultOf(backup.Name) is null
                 && IncrementSchedule.IsPromised(backup, metadata, now, silo.Options.KeepIncrements)
@@ -351,7 +351,7 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
                 throw new RaftException(
                     backup.Name == metadata.Chain?.Last?.Base
                         ? $"The current increments build on '{backup.Name}'. It can be deleted after the next scheduled backup."
-                        : $"The backup '{backup.Name}' has marks of the last {silo.Options.KeepIncrements}, which stay "
+                        : $"The backup '{backup.Name}' has restore points of the last {silo.Options.KeepIncrements}, which stay "
                             + $"restorable. To delete it, lower {RaftBackupOptionsValidator.Section}:KeepIncrements."
                 );
             }
@@ -379,7 +379,7 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
         }
     }
 
-    // A backup needs no majority in the control group, and is good without the note.
+    // A backup needs no majority in the control group, and is good without the record.
     private async Task RecordAsync(string name, Func<BackupMetadata, BackupMetadata> change)
     {
         try

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// A family of groups that is part of every backup. A family joins by registering this service; its state machine only
-/// has to note its changes, and answer queries from the view whose id is <see cref="BarrierView.BarrierId"/>. The moment,
+/// has to record its changes, and answer queries from the view whose id is <see cref="BarrierView.BarrierId"/>. The moment,
 /// the manifest, checksums, sinks and the schedule are the same for all families.
 /// </summary>
 internal interface IBackupFamily
@@ -23,7 +23,7 @@ internal interface IBackupFamily
     /// <summary>The call with which this silo leaves the records to another storage unless a move says otherwise.</summary>
     string? MoveCall => null;
 
-    /// <summary>False if this silo serves the records from Raft whatever the note of a former move says.</summary>
+    /// <summary>False if this silo serves the records from Raft whatever the state of a former move says.</summary>
     bool FollowsMoves => true;
 
     /// <summary>Writes the groups' records in a form that does not depend on the number of groups.</summary>
@@ -72,8 +72,8 @@ internal interface IBackupFamily
 }
 
 /// <summary>
-/// Reads from a group's view at a backup's mark. All replicas have the same view under the same id, so a page can come
-/// from any of them, and the loss of a replica costs nothing that was read before.
+/// Reads from a group's view at a backup's barrier entry. All replicas have the same view under the same id, so a page
+/// can come from any of them, and the loss of a replica costs nothing that was read before.
 /// </summary>
 internal sealed class BarrierView(IReplicaReads group, Guid barrierId, TimeProvider time)
 {

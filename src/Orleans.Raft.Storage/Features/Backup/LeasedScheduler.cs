@@ -5,14 +5,15 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// Lets one silo at a time do scheduled work. It runs on every silo that has a schedule. When the work is due, the silos
-/// try to write a <see cref="BackupLease"/> into the catalog, and the one that succeeds does it. A claim has no lease: another
-/// silo takes it over only if its owner says that it is not running it, or membership has declared the owner dead.
+/// try to write a <see cref="BackupLease"/> into the catalog, and the one that succeeds does it. A lease is not
+/// renewed: another silo takes it over only if its owner says that it is not running it, or membership has declared the
+/// owner dead.
 /// </summary>
 internal abstract class LeasedScheduler(BackupContext silo, BackupPeers peers)
 {
     private const int MaxFailureLength = 500;
 
-    // The latest claim, and since when this silo has known it.
+    // The latest lease, and since when this silo has known it.
     private (BackupLease? Lease, long Since) _seen;
 
     protected BackupContext Silo => silo;
@@ -32,26 +33,26 @@ internal abstract class LeasedScheduler(BackupContext silo, BackupPeers peers)
             stopping
         );
 
-    /// <summary>What a claim says about a failure. The catalog has no room for a long text.</summary>
+    /// <summary>What a lease says about a failure. The catalog has no room for a long text.</summary>
     protected static string Shorten(Exception failure) =>
         failure.Message[..Math.Min(failure.Message.Length, MaxFailureLength)];
 
-    /// <summary>The latest claim for this work.</summary>
+    /// <summary>The latest lease for this work.</summary>
     protected abstract BackupLease? LeaseOf(BackupMetadata metadata);
 
     /// <summary>When this work has last succeeded.</summary>
     protected abstract DateTimeOffset? LastRestorePointOf(BackupMetadata metadata);
 
-    /// <summary>The notes with a new claim.</summary>
+    /// <summary>The metadata with a new lease.</summary>
     protected abstract BackupMetadata WithHolderSetting(BackupMetadata metadata, BackupLease own);
 
     /// <summary>Whether the work is due, provided that no silo is doing it.</summary>
     protected abstract bool IsDue(BackupMetadata metadata, DateTimeOffset now);
 
-    /// <summary>The claim that this silo makes after another one.</summary>
+    /// <summary>The lease that this silo makes after another one.</summary>
     protected abstract BackupLease After(BackupLease? last, DateTimeOffset now);
 
-    /// <summary>Does the work, and records its end in the claim.</summary>
+    /// <summary>Does the work, and records its end in the lease.</summary>
     protected abstract Task TakeAsync(BackupLease own, CancellationToken stopping);
 
     private async Task RunOnceAsync(CancellationToken stopping)
@@ -74,7 +75,7 @@ internal abstract class LeasedScheduler(BackupContext silo, BackupPeers peers)
         await AcquireAndTakeAsync(last, stopping);
     }
 
-    // A claim has ended in the future, so one of two clocks is wrong. Its owner finds each claim of this silo outdated at
+    // A lease has ended in the future, so one of two clocks is wrong. Its owner finds each lease of this silo outdated at
     // once. If this silo did the same, their backups would displace all earlier ones. So it only fills gaps.
     private bool MustWaitBehind(BackupLease last, TimeSpan? sinceRestorePoint) =>
         last.Silo != silo.Name
@@ -85,8 +86,8 @@ internal abstract class LeasedScheduler(BackupContext silo, BackupPeers peers)
                 : sinceRestorePoint >= TimeSpan.Zero && sinceRestorePoint < Interval
         );
 
-    /// <summary>Does the work now, unless another silo claims it first.</summary>
-    /// <param name="last">The latest claim, which no silo is running.</param>
+    /// <summary>Does the work now, unless another silo acquires the lease first.</summary>
+    /// <param name="last">The latest lease, which no silo is running.</param>
     /// <param name="stopping">Ends the work.</param>
     public async Task AcquireAndTakeAsync(BackupLease? last, CancellationToken stopping)
     {

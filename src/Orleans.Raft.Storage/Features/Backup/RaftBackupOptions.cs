@@ -42,9 +42,9 @@ public sealed class RaftBackupOptions
     public TimeSpan? IncrementInterval { get; set; }
 
     /// <summary>
-    /// For how long the marks of increments stay restorable, from <see cref="IncrementInterval"/> to ten years. The full
-    /// backups that they need are kept, even beyond <see cref="Keep"/>, and older backups lose their increments. Null, the
-    /// default, keeps increments for as long as their full backup.
+    /// For how long the restore points of increments stay restorable, from <see cref="IncrementInterval"/> to ten
+    /// years. The full backups that they need are kept, even beyond <see cref="Keep"/>, and older backups lose their
+    /// increments. Null, the default, keeps increments for as long as their full backup.
     /// </summary>
     public TimeSpan? KeepIncrements { get; set; }
 

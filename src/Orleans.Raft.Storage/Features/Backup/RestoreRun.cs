@@ -6,8 +6,8 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// Restores one backup or increment into an empty cluster (docs/internals/safety.md#restoring). It verifies the backup,
-/// notes the restore in the catalog, waits until every silo rejects grains, checks that the cluster is still empty,
-/// writes all records, and notes that it is complete. The note outlasts this silo, so grains stay away until some run
+/// records the restore in the catalog, waits until every silo rejects grains, checks that the cluster is still empty,
+/// writes all records, and records that it is complete. The status outlasts this silo, so grains stay away until some run
 /// has finished. A later run of the same backup writes what is missing.
 /// </summary>
 internal sealed class RestoreRun(
@@ -23,7 +23,7 @@ internal sealed class RestoreRun(
 
     private readonly Guid _run = Platform.Current.NewGuid();
 
-    /// <summary>Admits grains again when a restore has ended without writing anything, and has left its note.</summary>
+    /// <summary>Admits grains again when a restore has ended without writing anything, and has left its status.</summary>
     public static Task WatchAsync(BackupContext silo, BackupPeers peers, CancellationToken stopping) =>
         RoundLoop.RunAsync(
             WatchInterval,

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>
 /// The switch that stops all expiry in the cluster (docs/internals/safety.md#expiry-pause). It is stored in the
-/// catalog, beside the note of the last restore, which pauses expiry by its mere presence.
+/// catalog, beside the status of the last restore, which pauses expiry by its mere presence.
 /// </summary>
 internal sealed class ExpiryPause(IFeatureHost raft, ClusterMetadataStore metadataStore, ExpiryPeers peers)
 {
@@ -48,7 +48,7 @@ internal sealed class ExpiryPause(IFeatureHost raft, ClusterMetadataStore metada
     /// <exception cref="RaftException">Some silos run an earlier release.</exception>
     public async Task PauseAsync(string reason, CancellationToken cancellationToken)
     {
-        // An earlier release would drop the pause when it next changes the notes of its backups.
+        // An earlier release would drop the pause when it next changes the metadata of its backups.
         if (!await Deadline.After(LevelLimit, raft.Time).UntilAsync(() => IsSupported, LevelPause, cancellationToken))
         {
             throw new RaftException(

@@ -152,7 +152,7 @@ internal sealed class StateExpiry(
             return false;
         }
 
-        // The stored term spares most reads a second deserialization. Only the selector can say that a state is overdue.
+        // The stored index key spares most reads a second deserialization. Only the selector can say that a state is overdue.
         if (StateIndexKeys.Find(record.IndexKeys, expiry.Id) is { IsPending: false } indexKeys)
         {
             var only = indexKeys.GetEnumerator();

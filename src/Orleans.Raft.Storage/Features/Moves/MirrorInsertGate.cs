@@ -67,7 +67,7 @@ internal sealed class MirrorInsertGate(ProviderMove move)
     }
 
     /// <summary>
-    /// Notes an insert's failure. If the state has waited for an earlier insert until the last round, the cause is reported
+    /// Records an insert's failure. If the state has waited for an earlier insert until the last round, the cause is reported
     /// for as long as it waits again. A single failure does not show that the move is stuck.
     /// </summary>
     public void OnFailed(RaftStateId id, ulong number, string cause) =>

@@ -56,7 +56,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
 
         return _pass.Report;
 
-        // Without marks, a repair also writes the records that follow the state.
+        // Without expected versions, a repair also writes the records that follow the state.
         string? ObjectionTo(RaftStateId id) =>
             sharesRow is not null && (!moveState.IsWatched || sharesRow(id))
                 ? $"States with similar ids share a row in '{move.Other.Name}', so a repair could replace the "

@@ -8,7 +8,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
-/// Carries out the phase that a move's note names, on the leader of the control group. Each step can be repeated, and has
+/// Carries out the phase that a move's state names, on the leader of the control group. Each step can be repeated, and has
 /// no effect once a later epoch has begun. So drivers may stop anywhere and overlap, and no switch waits for an operator.
 /// </summary>
 internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
@@ -41,7 +41,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
     /// <summary>Why this silo's last step has failed; null if it has not.</summary>
     public string? Failure => _failure;
 
-    /// <summary>The note whose work keeps failing on this silo; null if there is none.</summary>
+    /// <summary>The move state whose work keeps failing on this silo; null if there is none.</summary>
     public MoveState? Stuck => _stuck is { } moveState && Drives(moveState) ? moveState : null;
 
     /// <summary>
@@ -132,7 +132,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
         }
     }
 
-    // Returns the note that follows.
+    // Returns the move state that follows.
     private Task<MoveState> CarryOutAsync(MoveState moveState, CancellationToken cancellationToken) =>
         moveState.Phase switch
         {
@@ -237,7 +237,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
         // A second write of the same content by a former leader's mirror would cause a needless conflict.
         await peers.AwaitQuietAsync().WaitAsync(cancellationToken);
 
-        // The silos have also checked their counters. A setback has changed the note, so this step then runs again.
+        // The silos have also checked their counters. A setback has changed the move state, so this step then runs again.
         var isIntact =
             moveState.Setback is null
             && (await move.Other.ReadMarkerAsync(cancellationToken)).Turn == moveState.FirstEpoch;

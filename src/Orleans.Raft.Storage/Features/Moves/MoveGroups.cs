@@ -59,7 +59,7 @@ internal sealed class MoveGroups(GroupRouter router)
         return answer.Result is GrainResult.NotOwned ? null : RecordOf(location, answer);
     }
 
-    /// <summary>Replaces the mark that a state was found with. False if that has changed.</summary>
+    /// <summary>Replaces the expected version that a state was found with. False if that has changed.</summary>
     public async Task<bool> TryMarkAsync(MovedRecord found, ExpectedVersion next, CancellationToken cancellationToken)
     {
         byte[] body = [.. found.PendingVersion.Encode(), .. next.Encode(), .. found.Location.Key];
@@ -74,7 +74,7 @@ internal sealed class MoveGroups(GroupRouter router)
     /// <exception cref="RaftUnavailableException">The state or the gate has changed.</exception>
     public async Task OverwriteAsync(MovedRecord found, CancellationToken cancellationToken)
     {
-        // Without marks, the smallest unit is the page of a sweep that begins at the state.
+        // Without expected versions, the smallest unit is the page of a sweep that begins at the state.
         var page = new MoveMessage(
             MoveMessageKind.Sweep,
             found.Location.Slot,

@@ -6,7 +6,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Moves;
 
-/// <summary>The operator's commands. They check and change the note, and then wait for the <see cref="MoveDriver"/>.</summary>
+/// <summary>The operator's commands. They check and change the move state, and then wait for the <see cref="MoveDriver"/>.</summary>
 internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaftMoveManagement
 {
     private const string AwaitedInserts =
@@ -424,8 +424,8 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             await AwaitInsertsAsync(cancellationToken);
         }
 
-        // The copy may have ended meanwhile, which changes the note within its epoch. The check has not covered a later
-        // setback, for which the driver gives the switch up.
+        // The copy may have ended meanwhile, which changes the move state within its epoch. The check has not covered a
+        // later setback, for which the driver gives the switch up.
         var next = goal is RaftMovePhase.InOther ? RaftMovePhase.Returning : goal;
         await move.UpdateAsync(
             now =>

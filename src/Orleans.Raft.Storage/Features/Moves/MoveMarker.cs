@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Provider;
 [Alias("Orleans.Raft.MoveMarker")]
 internal sealed class MoveMarker
 {
-    /// <summary>The epoch of the note for which it was written. It never falls. Serializers store this name.</summary>
+    /// <summary>The epoch of the move state for which it was written. It never falls. Serializers store this name.</summary>
     [Id(0)]
     public long Turn { get; set; }
 

@@ -8,8 +8,8 @@ namespace Orleans.Raft.Storage.Moves;
 /// <summary>
 /// Notices that the other storage has gone back in time, or lets rows expire (docs/internals/safety.md#move-checks). After
 /// its mirror has written, a silo raises a counter in that storage, and remembers the number. A lower one, or a missing
-/// marker, is a <b>setback</b>, which the note keeps until all states have been compared. The counter has a row of its
-/// own, because a marker that is rewritten would never expire.
+/// marker, is a <b>setback</b>, which the move state keeps until all states have been compared. The counter has a row
+/// of its own, because a marker that is rewritten would never expire.
 /// </summary>
 internal sealed partial class MoveMonitor(ProviderMove move)
 {

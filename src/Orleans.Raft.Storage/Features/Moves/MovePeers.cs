@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>A question to a silo about a provider's move.</summary>
 /// <param name="Provider">The Raft provider.</param>
-/// <param name="Follows">Whether the silo first reads the note.</param>
+/// <param name="Follows">Whether the silo first reads the move state.</param>
 /// <param name="AwaitsQuiet">Whether it then waits until it has no call of the other storage under way.</param>
 /// <param name="Hurries">Whether its mirror omits a rest.</param>
 /// <param name="Checks">Whether it lastly checks its counter in the other storage, or loads the ETags for that.</param>
@@ -58,10 +58,10 @@ internal sealed class MovePeers(string provider, FeaturePeers peers)
     /// <summary>Each silo's activity, or why it has not told any.</summary>
     public Task<MoveReply[]> AskAsync() => AskAsync(new(provider));
 
-    /// <summary>Tells the silos that the note has changed. One that misses this learns it from the catalog.</summary>
+    /// <summary>Tells the silos that the move state has changed. One that misses this learns it from the catalog.</summary>
     public void Announce() => AskAsync(new(provider, Follows: true)).Ignore();
 
-    /// <summary>Returns when each silo knows the note and has no call of the other storage under way, or after a limit.</summary>
+    /// <summary>Returns when each silo knows the move state and has no call of the other storage under way, or after a limit.</summary>
     public Task AwaitQuietAsync() => AskAsync(new(provider, Follows: true, AwaitsQuiet: true, Checks: true));
 
     /// <summary>Returns when each silo has recorded any setback that it can see, or after a limit.</summary>

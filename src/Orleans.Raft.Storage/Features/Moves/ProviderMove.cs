@@ -16,15 +16,16 @@ namespace Orleans.Raft.Storage.Moves;
 /// <remarks>
 /// <para>
 /// A move takes a provider's states from another grain storage into Raft, or out of it, while grains use them. A
-/// <see cref="MoveState"/> in the catalog has its phase. <see cref="MoveManagement"/> changes the note for an operator, and
-/// the <see cref="MoveDriver"/> carries each phase out. <c>MovingGrainStorage</c> sends the grains' calls to the
-/// storage that serves.
+/// <see cref="MoveState"/> in the catalog has its phase. <see cref="MoveManagement"/> changes the move state for an
+/// operator, and the <see cref="MoveDriver"/> carries each phase out. <c>MovingGrainStorage</c> sends the grains' calls
+/// to the storage that serves.
 /// </para>
 /// <para>
-/// A silo may have an outdated note, so safety does not depend on it. The groups have gates (<see cref="MoveRows"/>), and
-/// the other storage has a marker (<see cref="NonRaftStorage"/>). While Raft serves, <see cref="StateTransfer"/> copies each
-/// state before its first use, and the <see cref="MoveMirror"/> writes each change back. Neither the other storage nor its
-/// listing is trusted: <see cref="MoveMonitor"/> notices lost writes, and <see cref="MoveCheck"/> compares before the end.
+/// A silo may have an outdated move state, so safety does not depend on it. The groups have gates
+/// (<see cref="MoveRows"/>), and the other storage has a marker (<see cref="NonRaftStorage"/>). While Raft serves,
+/// <see cref="StateTransfer"/> copies each state before its first use, and the <see cref="MoveMirror"/> writes each
+/// change back. Neither the other storage nor its listing is trusted: <see cref="MoveMonitor"/> notices lost writes,
+/// and <see cref="MoveCheck"/> compares before the end.
 /// </para>
 /// </remarks>
 internal sealed class ProviderMove
@@ -32,7 +33,7 @@ internal sealed class ProviderMove
     /// <summary>The weight of the work on one state for the pacer.</summary>
     public const double StateWeight = 1.0 / MovePass.DefaultParallelism;
 
-    /// <summary>Failures that have gone on for so long are reported in the verdict.</summary>
+    /// <summary>Failures that have gone on for so long are reported in the health status.</summary>
     public static readonly TimeSpan StuckLimit = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromMilliseconds(250);
@@ -117,7 +118,7 @@ internal sealed class ProviderMove
 
     public TimeProvider Time => _host.Time;
 
-    /// <summary>The note as this silo knows it. Before the first move, the declaration says which storage serves.</summary>
+    /// <summary>The move state as this silo knows it. Before the first move, the declaration says which storage serves.</summary>
     public MoveState State => StateIn(_host.IsOpen ? MetadataStore.Known : new());
 
     /// <summary>Whether <see cref="RequireEmptyAsync"/> has passed on this silo.</summary>
@@ -132,16 +133,16 @@ internal sealed class ProviderMove
     public Task RestAsync(long began, Func<bool>? isUrgent, CancellationToken cancellationToken) =>
         Pacer.RestAsync(Time.GetElapsedTime(began), StateWeight, isUrgent, cancellationToken);
 
-    /// <summary>Notes a failed call of a grain, for the health check.</summary>
+    /// <summary>Records a failed call of a grain, for the health check.</summary>
     public void OnFailed(TimeSpan waited, string error) => _host.Groups.OnFailed(Provider, waited, error);
 
     public void CountOpenCalls(int change) => Interlocked.Add(ref _openCalls, change);
 
-    /// <summary>The note as decided by now.</summary>
+    /// <summary>The move state as decided by now.</summary>
     public async Task<MoveState> ReadMoveStateAsync(CancellationToken cancellationToken) =>
         StateIn(await MetadataStore.ReadAsync(cancellationToken));
 
-    /// <summary>Replaces the note if it is still the given one. Returns whether it has reached the new epoch.</summary>
+    /// <summary>Replaces the move state if it is still the given one. Returns whether it has reached the new epoch.</summary>
     public async Task<bool> TryChangeAsync(MoveState from, MoveState to, CancellationToken cancellationToken)
     {
         // Recording the declaration changes nothing that a command has checked.
@@ -155,7 +156,7 @@ internal sealed class ProviderMove
         return now.Epoch > to.Epoch || (now.Epoch == to.Epoch && now.Phase == to.Phase);
     }
 
-    /// <summary>Changes the note atomically, and returns it. The function must leave its own result as it is.</summary>
+    /// <summary>Changes the move state atomically, and returns it. The function must leave its own result as it is.</summary>
     public async Task<MoveState> UpdateAsync(Func<MoveState, MoveState> change, CancellationToken cancellationToken)
     {
         var (metadata, _) = await MetadataStore.ChangeAsync(
@@ -194,7 +195,7 @@ internal sealed class ProviderMove
         return true;
     }
 
-    /// <summary>Begins to read the note, for calls that wait. If that fails, a later pause of theirs begins it again.</summary>
+    /// <summary>Begins to read the move state, for calls that wait. If that fails, a later pause of theirs begins it again.</summary>
     public void Refresh()
     {
         if (_refresh.IsCompleted)
@@ -230,7 +231,7 @@ internal sealed class ProviderMove
     /// <summary>Requires that a provider which has never moved is empty, since its states would be hidden and then lost.</summary>
     public async Task RequireEmptyAsync(CancellationToken cancellationToken)
     {
-        // The note is read afterwards, because a move that this silo does not know of yet has states too.
+        // The move state is read afterwards, because a move that this silo does not know of yet has states too.
         if (
             await FamilyMetadata.FindStatesAsync(Router, cancellationToken) is not []
             && (await ReadMoveStateAsync(cancellationToken)).Epoch == 0

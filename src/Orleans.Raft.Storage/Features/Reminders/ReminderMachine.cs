@@ -4,7 +4,7 @@ namespace Orleans.Raft.Storage.Reminders;
 
 /// <summary>
 /// Applies the reminders' commands. Whether a removal finds its reminder is decided here, so every replica comes to the
-/// same verdict.
+/// same result.
 /// </summary>
 internal sealed class ReminderMachine : IRowMachine
 {

@@ -196,8 +196,8 @@ internal sealed partial class SiloStreamAdapter
 
     private QueueCache? CacheOf(StreamId stream) => AgentOf(stream)?.Cache;
 
-    // An agent knows only the streams of which it has read an entry. Without a mark, a subscriber that rewinds a silent
-    // stream would get nothing until the next event.
+    // An agent knows only the streams of which it has read an entry. Without an announcement, a subscriber that rewinds
+    // a silent stream would get nothing until the next event.
     private async Task AnnounceAsync(StreamId stream)
     {
         using var pace = new PeriodicTimer(AnnounceInterval, _queues.Time);

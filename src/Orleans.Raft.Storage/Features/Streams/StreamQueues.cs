@@ -78,7 +78,7 @@ internal sealed class StreamQueues(
         return new QueueEntry(time.GetUtcNow(), stream, payload).Encode();
     }
 
-    /// <summary>Adds a payload to its stream; an empty one is a mark.</summary>
+    /// <summary>Adds a payload to its stream; an empty one is an announcement.</summary>
     /// <exception cref="OutcomeUnknownException">It may have been added, or may yet be.</exception>
     /// <exception cref="RaftException">It was not added.</exception>
     public async Task PublishAsync(StreamId stream, byte[] payload, CancellationToken cancellationToken)

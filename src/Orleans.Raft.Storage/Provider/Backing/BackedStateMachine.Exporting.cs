@@ -9,8 +9,8 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <content>
 /// Exports. A view shows the engine's rows as of one index, but the storage has only the newest payloads. So before a
-/// payload that a view may still show is overwritten, it is copied to a replica-local note in the engine. These notes
-/// are dropped when the last view closes.
+/// payload that a view may still show is overwritten, it is copied to a replica-local metadata row in the engine. These
+/// metadata rows are dropped when the last view closes.
 /// </content>
 internal sealed partial class BackedStateMachine
 {
@@ -231,7 +231,7 @@ internal sealed partial class BackedStateMachine
         }
         catch (Exception exception) when (exception is LogStoreException or ObjectDisposedException)
         {
-            // The state store has stopped; the next start drops the notes.
+            // The state store has stopped; the next start drops the metadata rows.
         }
     }
 }

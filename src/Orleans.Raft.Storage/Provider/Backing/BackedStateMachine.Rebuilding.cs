@@ -103,7 +103,7 @@ internal sealed partial class BackedStateMachine
         await place.Rows.SetMetadataAsync(CompletenessRow.Key, CompletenessRow.Partial).ConfigureAwait(false);
         if (wasWhole)
         {
-            // A crash must not bring the old note back: the next start samples the first rows, which are restored
+            // A crash must not bring the old metadata row back: the next start samples the first rows, which are restored
             // first.
             await place.Rows.FlushAsync(_stopping.Token).ConfigureAwait(false);
         }

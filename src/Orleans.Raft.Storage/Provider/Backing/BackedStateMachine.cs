@@ -22,18 +22,18 @@ namespace Orleans.Raft.Storage.Provider;
 /// </para>
 /// <para>
 /// A batch of commands is applied in three steps. <see cref="Apply"/> decides each command.
-/// <see cref="ProjectAsync(ReplicaRowsLocation, IReadOnlyList{DecidedRow})"/> writes the resulting payloads to the storage, and
-/// retries until it has taken all. Only then does the engine store its rows, from which <see cref="Reduce"/> has removed
-/// the payloads, and the applied index. After a crash the Raft log therefore still has every payload that the storage may
-/// lack. Payloads that are too large for the storage stay in the engine. So do those with a base, which only silos
-/// without a backing storage write.
+/// <see cref="ProjectAsync(ReplicaRowsLocation, IReadOnlyList{DecidedRow})"/> writes the resulting payloads to the
+/// storage, and retries until it has taken all. Only then does the engine store its rows, from which
+/// <see cref="Reduce"/> has removed the payloads, and the applied index. After a crash the Raft log therefore still has
+/// every payload that the storage may lack. Payloads that are too large for the storage stay in the engine. So do those
+/// with a base, which only silos without a backing storage write.
 /// </para>
 /// <para>
 /// A read takes the payload from the storage, and uses it only if its version and checksum match the engine's row.
 /// Otherwise the read goes to another replica, and this replica starts a rebuild: it checks its rows in the background,
 /// and fetches missing payloads from the other replicas. A snapshot carries only the engine's rows, so it is followed by
-/// a rebuild too. A <see cref="ReplicaRowsLocation"/> names the generation of rows that a snapshot replaces; it is part of each
-/// key in the storage, so late writes for an old generation can't damage the new one.
+/// a rebuild too. A <see cref="ReplicaRowsLocation"/> names the generation of rows that a snapshot replaces; it is part
+/// of each key in the storage, so late writes for an old generation can't damage the new one.
 /// </para>
 /// <para>This file applies commands. The class's other files read, query indexes, rebuild and export.</para>
 /// </remarks>
@@ -152,7 +152,7 @@ internal sealed partial class BackedStateMachine(
     /// <inheritdoc/>
     public async Task ProjectAsync(ReplicaRowsLocation place, IReadOnlyList<DecidedRow> rows)
     {
-        // A row that comes without its payload has only got new terms from the builder of an index.
+        // A row that comes without its payload has only got new index keys from the builder of an index.
         var decided = rows.Where(row => RecordRow.IsRecord(row.Key))
             .Where(row => row.Value is null || !RecordRow.LacksPayload(row.Value))
             .ToDictionary(

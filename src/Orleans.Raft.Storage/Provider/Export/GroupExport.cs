@@ -18,7 +18,7 @@ internal static class GroupExport
         CancellationToken cancellationToken
     ) => ViewReader.ReadAsync(group, new Format(pageBytes), cancellationToken);
 
-    /// <summary>The pages of a group's states at a backup's mark.</summary>
+    /// <summary>The pages of a group's states at a backup's barrier entry.</summary>
     public static IAsyncEnumerable<ExportPage> ReadAsync(
         BarrierView group,
         int pageBytes,

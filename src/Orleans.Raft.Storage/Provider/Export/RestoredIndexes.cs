@@ -11,7 +11,7 @@ internal sealed class RestoredIndexes(IndexGroups groups, LocalIndexes indexes, 
 {
     private const int Parallelism = 16;
 
-    /// <summary>Builds the indexes in the empty groups. A group ignores the terms of an index that it lacks.</summary>
+    /// <summary>Builds the indexes in the empty groups. A group ignores the index keys of an index that it lacks.</summary>
     public async Task DefineAsync(CancellationToken cancellationToken)
     {
         var parts = (await groups.OwnersAsync(cancellationToken)).PartsOf(SlotMap.All);
@@ -75,7 +75,7 @@ internal sealed class RestoredIndexes(IndexGroups groups, LocalIndexes indexes, 
         }
         catch (RaftException)
         {
-            // The state is restored without terms. A builder meets the same failure, and reports it.
+            // The state is restored without index keys. A builder meets the same failure, and reports it.
             return default;
         }
 

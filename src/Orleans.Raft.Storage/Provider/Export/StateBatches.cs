@@ -2,7 +2,7 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>A state of a backup, with the terms of its index entries.</summary>
+/// <summary>A state of a backup, with the index keys of its index entries.</summary>
 internal readonly record struct RestoredState(RaftStateRecord Record, ReadOnlyMemory<byte> IndexKeys);
 
 /// <summary>Sorts states by their groups, and sends each group's as <see cref="StateBatchCommand"/>s.</summary>

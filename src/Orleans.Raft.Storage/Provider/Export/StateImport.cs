@@ -26,7 +26,7 @@ internal sealed class StateImport(
     /// <summary>The fences that its commands name.</summary>
     public PurgeFenceCache Fences { get; init; } = router.Fences;
 
-    /// <summary>The index terms of the state, if the import writes only one.</summary>
+    /// <summary>The index keys of the state, if the import writes only one.</summary>
     public ReadOnlyMemory<byte> IndexKeys { get; init; }
 
     /// <summary>The command that writes a state if it has no record.</summary>

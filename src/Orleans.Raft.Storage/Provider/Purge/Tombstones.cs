@@ -12,9 +12,9 @@ namespace Orleans.Raft.Storage.Provider;
 /// <remarks>
 /// <para>
 /// A clear leaves a <b>tombstone</b>, which rejects a first write that arrives late. A <b>pass</b> begins with a
-/// <b>mark</b> in the log, waits for the retention, and then deletes the tombstones from before the mark, a page with
-/// each command. A group's first pass reads all its records. From then on each clear also leaves a <b>note</b>, so
-/// later passes read only those. Passes and notes stay behind in a split, and the new group begins with a first pass.
+/// <b>cutoff</b> in the log, waits for the retention, and then deletes the tombstones from before the cutoff, a page with
+/// each command. A group's first pass reads all its records. From then on each clear also leaves a <b>purge row</b>, so
+/// later passes read only those. Passes and purge rows stay behind in a split, and the new group begins with a first pass.
 /// </para>
 /// <para>
 /// A <b>fence</b> takes the place of the purged tombstones of one grain type and state name. It is a number that each
@@ -139,7 +139,7 @@ internal sealed class Tombstones(IRowLayout layout)
     private static bool MayPurge(GroupConstants facts, MoveGate gate) =>
         !facts.Slots.IsEmpty && gate.Stage is MoveStage.Open;
 
-    // A move copies tombstones without notes, so a first pass follows it.
+    // A move copies tombstones without purge rows, so a first pass follows it.
     private static PurgePass? PassOf(byte[]? row, MoveGate gate) =>
         row is not null && PurgePass.Parser.ParseFrom(row) is var pass && pass.MoveEpoch == gate.Epoch ? pass : null;
 
@@ -169,7 +169,7 @@ internal sealed class Tombstones(IRowLayout layout)
             && RecordRow.Decode(row) is { Exists: false } record
         )
         {
-            // A record of another incarnation came with a split, and so before any mark of this group.
+            // A record of another incarnation came with a split, and so before any cutoff of this group.
             if (record.Version.Incarnation == facts.Incarnation && record.Version.Index >= cutoff)
             {
                 OnCleared(rows, key, record.Version.Index);

@@ -8,12 +8,12 @@ namespace Orleans.Raft.Storage.Records;
 /// <summary>
 /// Identifies the serializer that wrote a payload. The 20-bit number is stored in the write's
 /// operation id, so it takes no extra space and older releases preserve it. 0 comes from releases without
-/// marks; 1 to 15 are for Orleans' serializers and packed states; higher values are hashes of the serializer's name.
-/// Marks are on disk and must never change.
+/// serializer ids; 1 to 15 are for Orleans' serializers and packed states; higher values are hashes of the serializer's
+/// name. Serializer ids are on disk and must never change.
 /// </summary>
 internal readonly record struct SerializerId(uint Value)
 {
-    /// <summary>Bits of a mark.</summary>
+    /// <summary>Bits of a serializer id.</summary>
     public const int Bits = 20;
 
     private const uint FirstOfNames = 16;
@@ -26,10 +26,10 @@ internal readonly record struct SerializerId(uint Value)
 
     public bool IsPacked => this == Packed;
 
-    /// <summary>True for what was written before serializers were noted.</summary>
+    /// <summary>True for what was written before serializers were recorded.</summary>
     public bool IsNone => Value == 0;
 
-    /// <summary>The mark of a serializer: by its <c>[Alias]</c> if it has one, else by its type's full name.</summary>
+    /// <summary>The id of a serializer: by its <c>[Alias]</c> if it has one, else by its type's full name.</summary>
     public static SerializerId Of(IGrainStorageSerializer serializer) =>
         serializer switch
         {
@@ -47,11 +47,11 @@ internal readonly record struct SerializerId(uint Value)
     public override string ToString() =>
         Value switch
         {
-            0 => "a serializer that was not noted",
+            0 => "a serializer that was not recorded",
             1 => nameof(OrleansGrainStorageSerializer),
             2 => nameof(JsonGrainStorageSerializer),
             3 => nameof(SystemTextJsonGrainStorageSerializer),
-            _ => $"a serializer with mark {Value:x5}",
+            _ => $"a serializer with id {Value:x5}",
         };
 
     private static SerializerId OfName(string name) =>

@@ -4,26 +4,26 @@ using Orleans.Raft.Storage.Records;
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>
-/// The serializer marks on which all silos must agree; the first write of each note decides it. Notes are stored as
+/// The serializer ids on which all silos must agree; the first write of each row decides it. The rows are stored as
 /// ordinary states, so that every release preserves them, under a reserved grain type that listings and exports skip.
 /// </summary>
 internal sealed class FamilyMetadata(GroupRouter router)
 {
     private static readonly GrainType Type = GrainType.Create("orleans-raft-serializer");
 
-    /// <summary>Names the serializer for writes if the options name none; one note per provider.</summary>
+    /// <summary>Names the serializer for writes if the options name none; one metadata row per provider.</summary>
     private const string Chosen = "chosen";
 
-    /// <summary>Names the serializer that wrote a group's unmarked states; one note in each group.</summary>
+    /// <summary>Names the serializer that wrote a group's unmarked states; one metadata row in each group.</summary>
     private const string Unmarked = "unmarked";
 
-    /// <summary>Whether a state is such a note.</summary>
+    /// <summary>Whether a state is such a metadata row.</summary>
     public static bool IsMetadata(GrainId grain) => grain.Type == Type;
 
     /// <summary>Returns the serializer for writes, and decides it if no silo has done so yet.</summary>
     /// <param name="preferred">Chosen if the provider has no states, or if it wrote the first state of any group.
     /// Otherwise the provider keeps the serializer of its existing states.</param>
-    /// <param name="serializerIdOf">Determines the mark of an unmarked payload.</param>
+    /// <param name="serializerIdOf">Determines the serializer id of an unmarked payload.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     public async Task<SerializerId> ChooseAsync(
         SerializerId preferred,
@@ -47,18 +47,18 @@ internal sealed class FamilyMetadata(GroupRouter router)
         return await DecideAsync(location, choice, cancellationToken);
     }
 
-    /// <summary>Which serializer wrote the unmarked states of a state's group; null if that was never noted.</summary>
+    /// <summary>Which serializer wrote the unmarked states of a state's group; null if that was never recorded.</summary>
     public Task<SerializerId?> FindUnmarkedAsync(
         StateLocation state,
         RaftReadOptions options,
         CancellationToken cancellationToken
     ) => ReadAsync(state with { Key = UnmarkedKey }, options, cancellationToken);
 
-    /// <summary>Notes which serializer wrote the unmarked states of a state's group.</summary>
+    /// <summary>Records which serializer wrote the unmarked states of a state's group.</summary>
     public Task RecordUnmarkedAsync(StateLocation state, SerializerId serializer) =>
         DecideAsync(state with { Key = UnmarkedKey }, serializer, CancellationToken.None);
 
-    /// <summary>The key of that note, which is the same in every group, whatever its slots.</summary>
+    /// <summary>The key of that metadata row, which is the same in every group, whatever its slots.</summary>
     public static byte[] UnmarkedKey { get; } =
         RecordKey.Create(GrainId.Create(Type, IdSpan.Create(Unmarked)), Unmarked);
 
@@ -85,11 +85,11 @@ internal sealed class FamilyMetadata(GroupRouter router)
             ? serializerId
             : await ReadAsync(place, RaftReadOptions.Linearizable, cancellationToken)
                 ?? throw new RaftException(
-                    $"Group {place.Group.Id} answered {answer.Result} to the note of a serializer."
+                    $"Group {place.Group.Id} answered {answer.Result} to the metadata row of a serializer."
                 );
     }
 
-    /// <summary>The first state that is no note of each group that has one.</summary>
+    /// <summary>The first state that is no metadata row of each group that has one.</summary>
     public static async Task<GrainRecord[]> FindStatesAsync(GroupRouter router, CancellationToken cancellationToken)
     {
         var owners = await router.OwnersAsync(cancellationToken);
@@ -113,7 +113,7 @@ internal sealed class FamilyMetadata(GroupRouter router)
         record.Payload.Length == sizeof(uint)
             ? new SerializerId(BinaryPrimitives.ReadUInt32LittleEndian(record.Payload.Span))
             : throw new RaftException(
-                $"Group {group}: the note of a serializer has {record.Payload.Length} bytes instead of {sizeof(uint)}. "
+                $"Group {group}: the metadata row of a serializer has {record.Payload.Length} bytes instead of {sizeof(uint)}. "
                     + "Upgrade this silo."
             );
 }

@@ -34,7 +34,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     /// <summary>Whether all replicas know the parts of a command that concern indexes.</summary>
     public bool TakesIndexKeys => _catalog.FeatureLevel >= FeatureLevels.Indexes;
 
-    /// <summary>Whether all silos know the terms of long values.</summary>
+    /// <summary>Whether all silos know the index keys of long values.</summary>
     public bool TakesLongIndexKeys => _catalog.FeatureLevel >= FeatureLevels.LongValues;
 
     /// <summary>How writes are packed now: as configured, once all silos can read that.</summary>
@@ -44,11 +44,11 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         init;
     }
 
-    /// <summary>Compresses a plain write, if that is allowed and worth it. Its operation then has another mark.</summary>
+    /// <summary>Compresses a plain write, if that is allowed and worth it. Its operation then has another serializer id.</summary>
     public GrainCommand Pack(in GrainCommand plain) =>
         Packing is RaftStatePacking.None ? plain : Envelope.Compress(plain);
 
-    /// <summary>Tells the verdict of a state that can't be deserialized.</summary>
+    /// <summary>Tells the result of a state that can't be deserialized.</summary>
     public void OnUnreadable(GrainId grain, string stateName) =>
         _catalog.OnUnreadable(providerName, $"state '{stateName}' of the grain type {grain.Type}", $"{grain.Key}");
 
@@ -71,7 +71,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         return new StateLocation(slot, family.NamedGroups, key, family.Owners[slot]);
     }
 
-    /// <summary>Notes a grain's request. Returns a failed task if it would be rejected for overload; else null.</summary>
+    /// <summary>Records a grain's request. Returns a failed task if it would be rejected for overload; else null.</summary>
     public Task? RejectEarly(GrainId grainId, string stateName, bool isRead)
     {
         Busy?.Record(new(providerName, grainId, stateName), isRead);
@@ -94,11 +94,11 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         return _catalog.Reject(group, kind) is { } busy ? Task.FromException(busy) : null;
     }
 
-    /// <summary>Notes that a grain has got its state.</summary>
+    /// <summary>Records that a grain has got its state.</summary>
     public void OnRead(GrainId grainId) => _followed?.OnRead(grainId);
 
     /// <summary>Reads a record, from the group that owns its slot by now.</summary>
-    /// <exception cref="RaftException">No group owns the slot, or the answer has an unexpected verdict.</exception>
+    /// <exception cref="RaftException">No group owns the slot, or the answer has an unexpected result.</exception>
     public async ValueTask<GrainRecord?> ReadAsync(
         StateLocation location,
         RaftReadOptions options,

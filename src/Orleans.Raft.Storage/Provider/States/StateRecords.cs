@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.States;
 /// <summary>Turns the records of a provider's groups into the states that listings, exports and queries return.</summary>
 internal sealed class StateRecords(GroupRouter router, StateSerializers serializers)
 {
-    /// <summary>Null for a family note, which is not a grain's state.</summary>
+    /// <summary>Null for a family metadata row, which is not a grain's state.</summary>
     /// <exception cref="RaftException">The record is damaged, or its serializer could not be found out.</exception>
     public async ValueTask<RaftStateRecord?> ToRecordAsync(
         RaftGroupId group,

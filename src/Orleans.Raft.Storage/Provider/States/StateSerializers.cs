@@ -12,7 +12,7 @@ using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.States;
 
-/// <summary>A serializer with its mark.</summary>
+/// <summary>A serializer with its id.</summary>
 internal sealed record StateSerializer(SerializerId SerializerId, IGrainStorageSerializer Serializer)
 {
     public StateSerializer(IGrainStorageSerializer serializer)
@@ -31,7 +31,7 @@ internal sealed record StateSerializer(SerializerId SerializerId, IGrainStorageS
 /// <summary>
 /// Chooses the serializer for writing a provider's states, and finds the serializer for reading each state. The writer
 /// follows from the options and, for the silo's serializer, from whether the provider already had states when that was
-/// chosen. The reader follows from the mark stored with the state.
+/// chosen. The reader follows from the serializer id stored with the state.
 /// </summary>
 internal sealed partial class StateSerializers : IRecordSerializers, ISerializersById
 {
@@ -44,7 +44,7 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
     private readonly StateSerializer? _silo;
     private readonly Lazy<StateSerializer[]> _registered;
 
-    // By group: which serializer wrote payloads without a mark. Read once.
+    // By group: which serializer wrote payloads without a serializer id. Read once.
     private readonly ConcurrentDictionary<RaftGroupId, StateSerializer> _unmarked = new();
     private readonly ConcurrentDictionary<RaftGroupId, bool> _recording = new();
     private volatile StateSerializer? _writer;
@@ -105,9 +105,9 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
     }
 
     /// <summary>
-    /// The mark for an unmarked payload, from a user-made backup or an earlier release. Normally the writer's mark; but
-    /// a payload that parses completely as an object of Orleans' binary serializer gets the binary mark, since it
-    /// predates a change of the writer.
+    /// The serializer id for an unmarked payload, from a user-made backup or an earlier release. Normally the writer's
+    /// serializer id; but a payload that parses completely as an object of Orleans' binary serializer gets the binary
+    /// serializer id, since it predates a change of the writer.
     /// </summary>
     public SerializerId SerializerIdOf(StateSerializer writer, ReadOnlyMemory<byte> payload)
     {
@@ -158,7 +158,7 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
                     + $"{string.Join(", ", _registered.Value.Select(Describe))}."
             );
 
-    /// <summary>The serializer that wrote a state that has no mark, as earlier releases left them.</summary>
+    /// <summary>The serializer that wrote a state that has no serializer id, as earlier releases left them.</summary>
     public async ValueTask<StateSerializer> OfUnmarkedAsync(
         StateLocation location,
         ReadOnlyMemory<byte> payload,
@@ -171,16 +171,16 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
             return known;
         }
 
-        // Without a note the options decide, as they did when the state was written. MarkOf covers options that were
-        // changed from the binary serializer together with the upgrade.
+        // Without a metadata row the options decide, as they did when the state was written. SerializerIdOf covers
+        // options that were changed from the binary serializer together with the upgrade.
         return await _metadata.FindUnmarkedAsync(location, options, cancellationToken) is { } recorded
             ? _unmarked[location.Group.Id] = Of(recorded)
             : Of(SerializerIdOf(_silo ?? _own, payload));
     }
 
     /// <summary>
-    /// Called after a serializer has read an unmarked state: notes that serializer for the group, so that the option
-    /// may be changed later. The read does not wait for the note, since the group may have no majority.
+    /// Called after a serializer has read an unmarked state: records that serializer for the group, so that the option
+    /// may be changed later. The read does not wait for the metadata row, since the group may have no majority.
     /// </summary>
     public void Confirm(StateSerializer serializer, StateLocation location)
     {
@@ -238,7 +238,7 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
         return all.GroupBy(serializer => serializer.SerializerId).FirstOrDefault(same => same.Count() > 1) is { } twins
             ? throw new RaftException(
                 $"Raft grain storage '{_provider}': the serializers {string.Join(" and ", twins.Select(Describe))} have the "
-                    + "same mark. Give the newer one an [Alias]."
+                    + "same id. Give the newer one an [Alias]."
             )
             : all;
     }
@@ -271,7 +271,7 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
     [LoggerMessage(
         EventId = 5,
         Level = LogLevel.Information,
-        Message = "{Group}: which serializer wrote its unmarked states could not be noted; tried again with the next one "
+        Message = "{Group}: which serializer wrote its unmarked states could not be recorded; tried again with the next one "
             + "that is read"
     )]
     private partial void LogNotNoted(Exception exception, RaftGroupId group);

@@ -4,7 +4,7 @@ namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
 /// The keys of <see cref="ChangeRecords"/>, which must never change. They begin with 0, so no listing or export meets them.
-/// A note's key is 0, 4, its round (4, big-endian) and the key of the changed row.
+/// A change record's key is 0, 4, its round (4, big-endian) and the key of the changed row.
 /// </summary>
 internal static class ChangeKeys
 {
@@ -14,7 +14,7 @@ internal static class ChangeKeys
     /// <summary>The row with the group's rounds. It sorts before the others.</summary>
     public static byte[] Rounds { get; } = [StoredTags.GroupRows.Own, StoredTags.OwnRows.ChangeRounds];
 
-    /// <summary>The row with the key before which no note is left to be deleted.</summary>
+    /// <summary>The row with the key before which no change record is left to be deleted.</summary>
     public static byte[] Swept { get; } = [StoredTags.GroupRows.Own, StoredTags.OwnRows.ChangesSwept];
 
     public static byte[] ChangeRecordOf(uint round, ReadOnlySpan<byte> key)
@@ -26,10 +26,10 @@ internal static class ChangeKeys
         return changeRecord;
     }
 
-    /// <summary>The key of the row that a note is about.</summary>
+    /// <summary>The key of the row that a change record is about.</summary>
     public static ReadOnlySpan<byte> RowOf(ReadOnlySpan<byte> changeRecord) => changeRecord[RememberHeader..];
 
-    /// <summary>A family's layout with these rows: a split moves each note with its row, and copies the rounds.</summary>
+    /// <summary>A family's layout with these rows: a split moves each change record with its row, and copies the rounds.</summary>
     public static IRowLayout AddTo(IRowLayout layout) => new Layout(layout);
 
     private sealed class Layout(IRowLayout family) : IRowLayout

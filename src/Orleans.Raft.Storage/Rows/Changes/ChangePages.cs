@@ -6,17 +6,17 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
-/// The rows that <see cref="ChangeRecords"/> name, as of a backup's mark. The notes of all rounds are merged, so the rows
-/// come in the order of their keys, and each once.
+/// The rows that <see cref="ChangeRecords"/> name, as of a backup's barrier entry. The change records of all rounds are
+/// merged, so the rows come in the order of their keys, and each once.
 /// </summary>
 internal static class ChangePages
 {
-    // A page looks at about so many notes, in all rounds together.
+    // A page looks at about so many change records, in all rounds together.
     private const int MaxChangeRecords = 1024;
     private const int LeastChangeRecordsPerRound = 16;
 
     /// <summary>Reads all pages of a group, at least one.</summary>
-    /// <exception cref="RaftException">The view is gone, or its notes are not complete.</exception>
+    /// <exception cref="RaftException">The view is gone, or its change records are not complete.</exception>
     public static IAsyncEnumerable<ChangePage> ReadAsync(
         BarrierView group,
         uint since,
@@ -45,11 +45,11 @@ internal static class ChangePages
     }
 
     /// <summary>Makes one page, on a replica.</summary>
-    /// <param name="view">The view at the mark.</param>
+    /// <param name="view">The view at the barrier entry.</param>
     /// <param name="query">What is asked for.</param>
     /// <param name="lastRound">The view's round.</param>
     /// <param name="layout">The family's layout.</param>
-    /// <param name="owns">Whether the group owns a row. It may still have notes of slots that it has given up.</param>
+    /// <param name="owns">Whether the group owns a row. It may still have change records of slots that it has given up.</param>
     public static ChangePage Read(
         QueryView view,
         ChangeQuery query,
@@ -98,7 +98,7 @@ internal static class ChangePages
         return true;
     }
 
-    // If the notes of a round are cut off, the keys are known only up to the last one that was read there.
+    // If the change records of a round are cut off, the keys are known only up to the last one that was read there.
     private static (IEnumerable<byte[]> Keys, bool IsAll) NextKeys(QueryView view, ChangeQuery query, uint lastRound)
     {
         var perRound = Math.Max(LeastChangeRecordsPerRound, MaxChangeRecords / (lastRound - query.Since + 1L));
@@ -139,6 +139,6 @@ internal static class ChangePages
         public ViewPage<ChangePage> DecodePage(RaftGroupId group, ReadOnlyMemory<byte> answer) =>
             ChangeCodec.ReadAnswer(answer).Page is { } page
                 ? new(page, page.Next.Memory, page.IsLast)
-                : throw new RaftException($"Group {group} has not noted all changes since the last backup.");
+                : throw new RaftException($"Group {group} has not recorded all changes since the last backup.");
     }
 }

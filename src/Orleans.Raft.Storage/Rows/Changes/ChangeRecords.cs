@@ -10,14 +10,15 @@ namespace Orleans.Raft.Storage.Rows;
 /// </summary>
 /// <remarks>
 /// <para>
-/// A command that changes a row also writes a <b>note</b>: a row whose key is the current <b>round</b> and the changed
-/// row's key. A row that changes often therefore has one note in each round. Rounds are numbered alike in all groups,
-/// and the silo that takes a backup raises the number just before its mark. The next increment reads the notes from
-/// that round on. Afterwards the earlier rounds are no longer <b>kept</b>, and their notes are deleted.
+/// A command that changes a row also writes a <b>change record</b>: a row whose key is the current <b>round</b> and the
+/// changed row's key. A row that changes often therefore has one change record in each round. Rounds are numbered alike
+/// in all groups, and the silo that takes a backup raises the number just before its barrier entry. The next increment
+/// reads the change records from that round on. Afterwards the earlier rounds are no longer <b>kept</b>, and their
+/// change records are deleted.
 /// </para>
 /// <para>
-/// Notes are replicated state, so they outlast elections, restarts and snapshots, and move in splits. A group that
-/// has never been asked to note changes has none of these rows.
+/// Change records are replicated state, so they outlast elections, restarts and snapshots, and move in splits. A group that
+/// has never been asked to record changes has none of these rows.
 /// </para>
 /// </remarks>
 /// <param name="machine">The family's own state machine, which gets all other commands.</param>
@@ -115,7 +116,8 @@ internal sealed class ChangeRecords(ISlotMachine machine)
         var changeRecords =
             from.AsSpan().SequenceCompareTo(end) < 0 ? rows.Scan(from, end, SweptChangeRecords, long.MaxValue) : [];
 
-        // The notes of slots that the group has given up may not have reached the target yet. The split deletes them.
+        // The change records of slots that the group has given up may not have reached the target yet. The split
+        // deletes them.
         foreach (
             var changeRecord in changeRecords.Where(changeRecord => Owns(facts, ChangeKeys.RowOf(changeRecord.Key)))
         )

@@ -42,7 +42,7 @@ internal static class RangeReading
         CancellationToken cancellationToken
     ) => ViewReader.ReadAsync(group, new Format(ranges, isExport), cancellationToken);
 
-    /// <summary>All rows of a group at a backup's mark, in at least one page.</summary>
+    /// <summary>All rows of a group at a backup's barrier entry, in at least one page.</summary>
     public static IAsyncEnumerable<RowAnswer> ReadPagesAsync(BarrierView group, CancellationToken cancellationToken) =>
         ViewReader.ReadAsync(group, new Format([KeyRange.All], isExport: true), cancellationToken);
 

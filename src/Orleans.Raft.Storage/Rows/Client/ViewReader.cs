@@ -52,7 +52,7 @@ internal static class ViewReader
         }
     }
 
-    /// <summary>Reads the view at a backup's mark, which the backup has opened on all replicas and closes itself.</summary>
+    /// <summary>Reads the view at a backup's barrier entry, which the backup has opened on all replicas and closes itself.</summary>
     public static async IAsyncEnumerable<TPage> ReadAsync<TPage>(
         BarrierView group,
         IViewFormat<TPage> format,

@@ -20,7 +20,7 @@ internal enum RowResult : byte
 internal readonly record struct Row(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value);
 
 /// <summary>
-/// An answer. Format 1, little-endian: format byte, verdict byte, view (16), index (8), then of each row its key and
+/// An answer. Format 1, little-endian: format byte, result byte, view (16), index (8), then of each row its key and
 /// its value (4 + n each).
 /// </summary>
 /// <param name="Result">What became of it.</param>

@@ -12,7 +12,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
     /// <summary>The most commands that one search for work returns.</summary>
     public const int MaxWork = 64;
 
-    // The verdicts of families without slots must stay what they were, since logs are applied again.
+    // The results of families without slots must stay what they were, since logs are applied again.
     private readonly bool _hasSlots = origin.SlotRule is not SlotRule.State;
 
     /// <inheritdoc/>

@@ -3,11 +3,11 @@ using Orleans.Raft.Hosting;
 
 namespace Orleans.Raft.Storage.Metadata;
 
-/// <summary>The ledger for the features that have no sections of their own.</summary>
+/// <summary>The metadata store for the features that have no sections of their own.</summary>
 internal sealed class ClusterMetadataStore(IFeatureHost raft, bool waitsForRestore)
     : MetadataStore<ClusterMetadata>(raft, waitsForRestore)
 {
-    /// <summary>The silo's ledger; null where a test supplies the groups, and there is no catalog.</summary>
+    /// <summary>The silo's metadata store; null where a test supplies the groups, and there is no catalog.</summary>
     public static ClusterMetadataStore? Of(IServiceProvider services) =>
         CustomGroupFactoryAdapter.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster
             ? services.GetService<ClusterMetadataStore>()

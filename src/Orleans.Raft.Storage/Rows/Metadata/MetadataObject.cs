@@ -4,8 +4,8 @@ using System.Text.Json.Serialization;
 namespace Orleans.Raft.Storage.Metadata;
 
 /// <summary>
-/// A JSON object in the cluster's notes. Each change rewrites all notes, so an object keeps the members that it does not
-/// know, which belong to another feature or to a later release.
+/// A JSON object in the cluster's metadata. Each change rewrites all metadata, so an object keeps the members that it
+/// does not know, which belong to another feature or to a later release.
 /// </summary>
 internal abstract record MetadataObject
 {

@@ -19,7 +19,7 @@ internal abstract class MetadataStore<TMetadata>(IFeatureHost raft, bool waitsFo
 
     private volatile Parsed _parsed = new("", [], ClusterMetadata.Parse<TMetadata>(""));
 
-    /// <summary>The notes as this silo knows them.</summary>
+    /// <summary>The metadata as this silo knows it.</summary>
     /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
     public TMetadata Known
     {
@@ -71,7 +71,7 @@ internal abstract class MetadataStore<TMetadata>(IFeatureHost raft, bool waitsFo
 
     public bool HasLevel(int level) => raft.Catalog?.FeatureLevel >= level;
 
-    /// <summary>The first note of a family's move.</summary>
+    /// <summary>The first state of a family's move.</summary>
     /// <exception cref="RaftUnavailableException">The family's groups do not exist yet.</exception>
     public MoveState BeginMove(string family, RaftMovePhase phase, long epoch, bool isOutward) =>
         new(phase, epoch, epoch, isOutward)
@@ -80,13 +80,13 @@ internal abstract class MetadataStore<TMetadata>(IFeatureHost raft, bool waitsFo
                 ?? throw new RaftUnavailableException($"The groups of '{family}' do not exist yet. Try again."),
         };
 
-    /// <summary>The notes as decided by now.</summary>
+    /// <summary>The metadata as decided by now.</summary>
     public async Task<TMetadata> ReadAsync(CancellationToken cancellationToken) =>
         MetadataOf(await raft.ReadCatalogAsync(cancellationToken));
 
-    /// <summary>Changes the notes atomically, and returns them with the catalog's version.</summary>
-    /// <param name="change">Computes the new notes. It is applied until it changes nothing, so it must recognize its own
-    /// result.</param>
+    /// <summary>Changes the metadata atomically, and returns it with the catalog's version.</summary>
+    /// <param name="change">Computes the new metadata. It is applied until it changes nothing, so it must recognize its
+    /// own result.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     public async Task<(TMetadata Metadata, long Version)> ChangeAsync(
         Func<TMetadata, TMetadata> change,
@@ -118,7 +118,7 @@ internal abstract class MetadataStore<TMetadata>(IFeatureHost raft, bool waitsFo
             var metadata = MetadataOf(catalog);
             var next = change(metadata);
             return new(
-                // The notes hold lists, which records compare by reference.
+                // The metadata holds lists, which records compare by reference.
                 result: next == metadata || next.Encode() == metadata.Encode()
                     ? new((metadata, catalog.Version))
                     : new(null, [new CatalogStep.SetBackupMetadata(next.Encode())])

@@ -16,14 +16,14 @@ internal sealed record MoveState(
     bool IsOutward
 ) : MetadataObject
 {
-    /// <summary>The feature level from which the catalog may have such a note.</summary>
+    /// <summary>The feature level from which the catalog may have such a state.</summary>
     public const int Level = Wire.FeatureLevels.Moves;
 
     public static MoveState InOther { get; } = new(RaftMovePhase.InOther, 0, 0, false) { IsSettled = true };
 
     public static MoveState InRaft { get; } = new(RaftMovePhase.InRaft, 0, 0, true) { IsSettled = true };
 
-    /// <summary>That of the family's groups. When they are dropped, the note no longer applies.</summary>
+    /// <summary>That of the family's groups. When they are dropped, the move state no longer applies.</summary>
     public long Incarnation { get; init; }
 
     /// <summary>Whether this epoch's work is done.</summary>
@@ -59,7 +59,7 @@ internal sealed record MoveState(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsAbandoned { get; init; }
 
-    /// <summary>In a note of epoch 0, the last epoch of an abandoned move.</summary>
+    /// <summary>In a state of epoch 0, the last epoch of an abandoned move.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     [JsonPropertyName("formerTurn")]
     public long FormerEpoch { get; init; }
@@ -80,6 +80,6 @@ internal sealed record MoveState(
     [JsonIgnore]
     public bool HasCopies => Phase is RaftMovePhase.InOther && KeepsCopies;
 
-    /// <summary>The note of the next epoch.</summary>
+    /// <summary>The state of the next epoch.</summary>
     public MoveState Then(RaftMovePhase phase) => this with { Phase = phase, Epoch = Epoch + 1, IsSettled = false };
 }

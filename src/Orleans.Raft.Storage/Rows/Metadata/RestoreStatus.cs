@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Metadata;
 /// <param name="Run">Tells that run from others.</param>
 /// <param name="Stage">How far it is.</param>
 /// <param name="Files">The files of the parts that it writes, separated by spaces.</param>
-/// <param name="Before">While it is closing, the note that applies again if it is given up.</param>
+/// <param name="Before">While it is closing, the status that applies again if it is given up.</param>
 internal sealed record RestoreStatus(
     Guid Backup,
     string Name,

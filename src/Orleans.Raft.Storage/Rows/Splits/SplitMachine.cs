@@ -9,7 +9,8 @@ namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
 /// Lets a group take part in splits, whatever its family stores. It applies the commands of a <see cref="SplitDriver"/>,
-/// which explains the steps, and passes all others on, through the group's <see cref="ChangeRecords"/>. Rows keep their content, so ETags stay valid.
+/// which explains the steps, and passes all others on, through the group's <see cref="ChangeRecords"/>. Rows keep their
+/// content, so ETags stay valid.
 /// </summary>
 /// <param name="origin">The group.</param>
 /// <param name="machine">The family's own state machine.</param>
@@ -322,7 +323,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         : origin.Taken is null ? new SplitProgress()
         : new SplitProgress { Stage = SplitStage.Receiving };
 
-    /// <summary>Rows that note each change in the slots that are being copied.</summary>
+    /// <summary>Rows that record each change in the slots that are being copied.</summary>
     private sealed class RecordingRows(IScannedRows rows, IRowLayout layout, SplitProgress progress)
         : ChangeTrackingRows(rows)
     {

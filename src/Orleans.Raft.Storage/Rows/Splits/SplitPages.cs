@@ -6,10 +6,10 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
-/// Reads the pages of a split. The source's <b>notes</b> of changed rows are rows themselves, whose keys are 255, the
-/// round (4, big-endian) and the changed row's key. They sort after all other rows and by round, so one cursor passes
-/// over the rows and then over each round. A page for a note has the row as it is now, which is at least as new as the
-/// end of that round. Only closed rounds are read, so no note is ever added behind the cursor.
+/// Reads the pages of a split. The source's <b>change records</b> of changed rows are rows themselves, whose keys are
+/// 255, the round (4, big-endian) and the changed row's key. They sort after all other rows and by round, so one cursor
+/// passes over the rows and then over each round. A page for a change record has the row as it is now, which is at
+/// least as new as the end of that round. Only closed rounds are read, so no change record is ever added behind the cursor.
 /// </summary>
 /// <param name="rows">The group's rows, as of one moment.</param>
 /// <param name="layout">Tells their slots.</param>
@@ -32,7 +32,7 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
     private long _taken;
     private long _seen;
 
-    /// <summary>The key of the note that a row has changed in a round.</summary>
+    /// <summary>The key of the change record that a row has changed in a round.</summary>
     public static byte[] ChangeRecordOf(uint round, ReadOnlySpan<byte> key)
     {
         var changeRecord = new byte[RememberHeader + key.Length];
@@ -42,7 +42,7 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
         return changeRecord;
     }
 
-    /// <summary>Whether a row is a note.</summary>
+    /// <summary>Whether a row is a change record.</summary>
     public static bool IsChangeRecord(ReadOnlySpan<byte> key) => key is [ChangeRecordPrefix, ..];
 
     /// <summary>Whether the target of a split gets a row that has this slot.</summary>
@@ -79,7 +79,7 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
         return EndAt(end);
     }
 
-    /// <summary>The keys of the rows of some slots, and then of the notes, from a cursor on.</summary>
+    /// <summary>The keys of the rows of some slots, and then of the change records, from a cursor on.</summary>
     public SplitPage ReadLeftovers(SlotRange slots, ByteString from)
     {
         if (!IsChangeRecord(from.Span))

@@ -13,9 +13,9 @@ internal sealed record ReplicaDigest(PlacedReplica Placed, Digest Digest)
 
 /// <summary>
 /// Collects the digests of a group's replicas at one index. The replicas of an idle group all stand at the same index,
-/// so they are read as they are, and the group does not wake. In a busy group, the leader appends a mark, and each replica
-/// opens its view when it has applied that. A replica that does not get there, for example because it has received a
-/// snapshot from beyond the mark, has no digest.
+/// so they are read as they are, and the group does not wake. In a busy group, the leader appends a checksum entry, and
+/// each replica opens its view when it has applied that. A replica that does not get there, for example because it has
+/// received a snapshot from beyond the checksum entry, has no digest.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="peers">Asks the replicas' silos.</param>

@@ -6,13 +6,13 @@ namespace Orleans.Raft.Cluster;
 /// A silo's part in finding and repairing damage (docs/audit.md). There are two kinds, and each has its own repair.
 /// <para>
 /// <b>A replica is damaged</b> if its state differs from that of the others, or if it can't read its own log or state.
-/// The <see cref="Auditor"/> on the control group's leader has each silo's <see cref="ReplicaDigestWorker"/> compute a digest, and
-/// marks a replica that a majority outvotes. <see cref="RebuildRule"/> then replaces that one replica.
+/// The <see cref="Auditor"/> on the control group's leader has each silo's <see cref="ReplicaDigestWorker"/> compute a
+/// digest, and marks a replica that a majority outvotes. <see cref="RebuildRule"/> then replaces that one replica.
 /// </para>
 /// <para>
 /// <b>A data directory is damaged</b> if one of the files that all replicas share is corrupt or missing.
-/// <see cref="DataDirectoryMonitor"/> notices that. Once <see cref="RenewalCheck"/> has found that the other silos have all
-/// data, the silo <em>renews</em> the directory: it sets the files aside, and rejoins like a silo with a new disk.
+/// <see cref="DataDirectoryMonitor"/> notices that. Once <see cref="RenewalCheck"/> has found that the other silos have
+/// all data, the silo <em>renews</em> the directory: it sets the files aside, and rejoins like a silo with a new disk.
 /// </para>
 /// </summary>
 internal sealed class SiloAudit

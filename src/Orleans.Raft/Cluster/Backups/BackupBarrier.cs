@@ -5,19 +5,19 @@ namespace Orleans.Raft.Cluster;
 /// <summary>A moment at which all groups of a backup have a view.</summary>
 /// <param name="BarrierId">The id of the views.</param>
 /// <param name="Time">When it was, by the clock of the silo that takes the backup.</param>
-/// <param name="Indexes">The index of the mark in each group's log, by name/index.</param>
+/// <param name="Indexes">The index of the barrier entry in each group's log, by name/index.</param>
 internal sealed record BarrierResult(Guid BarrierId, DateTimeOffset Time, IReadOnlyDictionary<string, long> Indexes);
 
 /// <summary>
 /// Gets views of many groups as of one moment, without stopping the cluster and without trusting clocks
 /// (docs/internals/safety.md#backup-barrier). An attempt has three steps, each of which is one request to each silo:
 /// <list type="number">
-/// <item><b>Prepare.</b> The leaders note their terms. This may be slow, because writes go on.</item>
+/// <item><b>Prepare.</b> The leaders record their terms. This may be slow, because writes go on.</item>
 /// <item><b>Hold.</b> The leaders stop proposing commands.</item>
-/// <item><b>Release</b>, once all silos hold. Each leader appends a mark and goes on. Every replica opens a view when it
-/// applies the mark.</item>
+/// <item><b>Release</b>, once all silos hold. Each leader appends a barrier entry and goes on. Every replica opens a
+/// view when it applies the barrier entry.</item>
 /// </list>
-/// Between the last answer to Hold and the first Release no leader proposes anything. All commands before the marks
+/// Between the last answer to Hold and the first Release no leader proposes anything. All commands before the barrier entries
 /// were sent before that moment, and all commands after them are answered after it. Writes wait for about one round
 /// trip to the slowest silo, and for no disk. An attempt fails if a hold times out or a leader changes.
 /// </summary>
@@ -26,7 +26,7 @@ internal sealed record BarrierResult(Guid BarrierId, DateTimeOffset Time, IReadO
 /// <param name="time">The silo's time.</param>
 internal sealed class BackupBarrier(PeerClient peers, Func<IEnumerable<string>> silos, TimeProvider time)
 {
-    // A silo answers Release when its marks are applied, which may first have to wake hundreds of groups.
+    // A silo answers Release when its barrier entries are applied, which may first have to wake hundreds of groups.
     private static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(15);
 
     /// <summary>Makes one attempt. Returns the moment, or why there is none.</summary>
@@ -120,7 +120,7 @@ internal sealed class BackupBarrier(PeerClient peers, Func<IEnumerable<string>> 
         var began = time.GetTimestamp();
         var failure = FailureOf(await AskAsync(leading, barrierId, request, maxHold + PeerClient.Timeout));
 
-        // Some holds have ended by then, and the marks of the other silos would be appended in vain.
+        // Some holds have ended by then, and the barrier entries of the other silos would be appended in vain.
         var took = time.GetElapsedTime(began);
         return failure
             ?? (

@@ -107,7 +107,7 @@ internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry gr
         return AnswerOf([.. barriers.Select(static one => one.Leader)], indexes);
     }
 
-    // The index of the mark once an entry is applied there; 0 if there is none.
+    // The index of the barrier entry once an entry is applied there; 0 if there is none.
     private static async Task<long> AwaitAppliedAsync(Replica leader, Task<long> appended, Deadline deadline)
     {
         while (!appended.IsCompleted || !leader.HasApplied(await appended.ConfigureAwait(false)))
@@ -124,7 +124,7 @@ internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry gr
         return await appended.ConfigureAwait(false);
     }
 
-    // 0 if another leader has replaced the mark, or the replica does not answer.
+    // 0 if another leader has replaced the barrier entry, or the replica does not answer.
     private async Task<long> ConfirmViewAsync(Replica leader, Guid barrierId, long index)
     {
         var hasView = leader.HasViewAsync(barrierId);

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Cluster;
 /// Lets silos pass the catalog on without repeating what the receiver has.
 /// <para>
 /// Most of a large catalog is one placement and one audit for each group, and a change touches few of them. So a silo
-/// notes for each of these values the version in which it first saw it. A <b>delta</b> is the catalog without the values
+/// records for each of these values the version in which it first saw it. A <b>delta</b> is the catalog without the values
 /// that are no newer than the receiver's version, and the receiver fills them in from its own catalog.
 /// </para>
 /// <para>
@@ -55,7 +55,7 @@ internal sealed class CatalogDeltas
         }
     }
 
-    // Returns the checksum, which does not depend on the catalogs that were noted before.
+    // Returns the checksum, which does not depend on the catalogs that were recorded before.
     private ByteString Record(Catalog catalog)
     {
         Span<byte> checksum = stackalloc byte[32];

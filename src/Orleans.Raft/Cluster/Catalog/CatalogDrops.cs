@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster;
 /// <summary>The decisions of <see cref="FamilyDrops"/>, and what a drop does to the catalog.</summary>
 internal static class CatalogDrops
 {
-    /// <summary>The note that a family leaves behind.</summary>
+    /// <summary>The record that a family leaves behind.</summary>
     public static DroppedFamily Of(Catalog catalog, CatalogFamily family) =>
         new(
             family.Name,
@@ -21,11 +21,11 @@ internal static class CatalogDrops
             Dropped = With(catalog.Dropped, drop),
         };
 
-    /// <summary>The notes with one more, unless they have it or a later one of its name.</summary>
+    /// <summary>The records with one more, unless they have it or a later one of its name.</summary>
     public static ImmutableArray<DroppedFamily> With(ImmutableArray<DroppedFamily> drops, DroppedFamily drop) =>
         Has(drops, drop) ? drops : drops.RemoveAll(earlier => earlier.Name == drop.Name).Add(drop);
 
-    /// <summary>Whether the notes have a drop, or a later one of its name.</summary>
+    /// <summary>Whether the records have a drop, or a later one of its name.</summary>
     public static bool Has(ImmutableArray<DroppedFamily> drops, DroppedFamily drop) =>
         drops.Any(knownDrop => knownDrop.Name == drop.Name && knownDrop.Incarnation >= drop.Incarnation);
 

@@ -205,7 +205,7 @@ internal static class CatalogGroups
             Removed = placement.Removed,
         };
 
-    /// <summary>The group as a silo has noted it beside its log.</summary>
+    /// <summary>The group as a silo has recorded it beside its log.</summary>
     public static GroupDescriptor Describe(
         RaftGroupId group,
         long incarnation,

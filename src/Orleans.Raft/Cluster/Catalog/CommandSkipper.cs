@@ -14,7 +14,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="settings">The silo.</param>
 /// <param name="store">Its log.</param>
 /// <param name="groups">Its groups.</param>
-/// <param name="keeper">Notes promises, and starts replicas anew.</param>
+/// <param name="keeper">Records promises, and starts replicas anew.</param>
 /// <param name="control">Records the answers in the catalog.</param>
 /// <param name="progress">Shows whether the silo's store is refused.</param>
 internal sealed partial class CommandSkipper(
@@ -80,7 +80,7 @@ internal sealed partial class CommandSkipper(
             await AnswerAsync(known, group, replica, request, cancellationToken);
         }
 
-        // A noted request that the catalog lacks was withdrawn, unless the catalog is older than the request.
+        // A recorded request that the catalog lacks was withdrawn, unless the catalog is older than the request.
         var recordedSkips = group
             .Skipped.Select(note =>
                 note.IsDecided

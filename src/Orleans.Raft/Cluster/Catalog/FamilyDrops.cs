@@ -16,7 +16,7 @@ internal sealed record DropPlan(CatalogFamily Family, string[] Silos, long Bytes
 /// Deletes a family of groups that no silo registers any more (docs/internals/safety.md#drops).
 /// <para>
 /// None of its replicas runs, so there is no group to ask. One change of the catalog removes the family and leaves a
-/// note, and each silo deletes its logs and rows when it sees that note (<see cref="ReplicaKeeper"/>). Before the change,
+/// record, and each silo deletes its logs and rows when it sees that record (<see cref="ReplicaKeeper"/>). Before the change,
 /// every silo with data confirms that it does not register the family, and has written that down. Should it start with
 /// the registration later, it leaves the family alone until it has a current catalog.
 /// </para>
@@ -32,7 +32,7 @@ internal sealed class FamilyDrops(
     PeerClient peers
 )
 {
-    // A silo that has just started writes its note when it first follows the catalog.
+    // A silo that has just started writes its record when it first follows the catalog.
     private static readonly TimeSpan RecordLimit = TimeSpan.FromSeconds(10);
 
     /// <summary>Changes nothing. Throws if the family can't be dropped.</summary>

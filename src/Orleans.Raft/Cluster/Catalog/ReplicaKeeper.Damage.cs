@@ -26,7 +26,7 @@ internal sealed partial class ReplicaKeeper
             var placement = known.PlacementOf(replica.Group)!;
             var isMarked = audit.ShowsDamage(replica.Id, placement);
 
-            // Just after a start the catalog may be older than the mark.
+            // Just after a start the catalog may be older than the flag.
             if (isMarked != (group.Damaged == replica.Id) && (isMarked || isSettled) && IsFollowed(placement))
             {
                 group.Damaged = isMarked ? replica.Id : ReplicaId.None;

@@ -110,7 +110,7 @@ internal sealed partial class ReplicaKeeper
         return true;
     }
 
-    // The logs go in one write with the note of the drop. Returns their generations.
+    // The logs go in one write with the record of the drop. Returns their generations.
     private async Task<HashSet<long>> RemoveLogsAsync(DroppedFamily drop, CancellationToken cancellationToken)
     {
         var batch = new WriteBatch();

@@ -31,7 +31,7 @@ internal sealed partial class ReplicaKeeper
         }
     }
 
-    // As for a family's first replicas, the replica and the note that it was made are one write.
+    // As for a family's first replicas, the replica and the record that it was made are one write.
     private async Task MakeFirstAsync(
         Catalog known,
         CatalogFamily family,
@@ -92,7 +92,7 @@ internal sealed partial class ReplicaKeeper
         }
         catch (IOException exception)
         {
-            // The other replicas have the note, too.
+            // The other replicas have the record, too.
             RoundLoop.LogFailed(_logger, settings.Silo, "looking for traces of a backing storage", exception);
         }
     }

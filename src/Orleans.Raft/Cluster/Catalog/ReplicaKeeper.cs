@@ -143,7 +143,7 @@ internal sealed partial class ReplicaKeeper(
     }
 
     /// <summary>
-    /// Notes where a group's replicas are, and its skipped commands: after a restart the silo must find the others
+    /// Records where a group's replicas are, and its skipped commands: after a restart the silo must find the others
     /// before it has a catalog.
     /// </summary>
     public async Task RecordMembersAsync(GroupRuntime group, GroupPlacement placement)
@@ -293,7 +293,7 @@ internal sealed partial class ReplicaKeeper(
         }
     }
 
-    // Makes the first replicas that the catalog places on this silo, all in one write together with the note that they
+    // Makes the first replicas that the catalog places on this silo, all in one write together with the record that they
     // were made.
     private async Task MakeFamilyAsync(Catalog known, CatalogFamily family, CancellationToken cancellationToken)
     {

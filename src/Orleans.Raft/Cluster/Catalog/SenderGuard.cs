@@ -66,8 +66,8 @@ internal static class SenderGuard
 
     /// <summary>
     /// True for an earlier copy of a silo's directory that was started often enough to have a higher counter. Such a
-    /// copy lacks the note of the last introduction. Always false after an introduction by older binaries, which write
-    /// no note.
+    /// copy lacks the record of the last introduction. Always false after an introduction by older binaries, which write
+    /// no record.
     /// </summary>
     public static bool IsEarlierCopy(SiloBinding binding, StoreIdentity incarnation, long? introduced) =>
         incarnation.StoreId == binding.Store

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="control">Reads the catalog.</param>
-/// <param name="roster">Knows the silos' claims.</param>
+/// <param name="roster">Knows the silos' holder settings.</param>
 /// <param name="members">Knows which silos run.</param>
 /// <param name="peers">Asks them.</param>
 internal sealed class DepartureChecks(

@@ -4,9 +4,9 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// The form in which a surveyor passes its <see cref="ReplicaFindings"/> on (<see cref="SurveyThrottle"/>). Its size follows what
-/// is wrong, and not the size of the cluster: silos that are well are listed only while the catalog has no majority, since
-/// only the remedy for that names them.
+/// The form in which a surveyor passes its <see cref="ReplicaFindings"/> on (<see cref="SurveyThrottle"/>). Its size
+/// follows what is wrong, and not the size of the cluster: silos that are well are listed only while the catalog has no
+/// majority, since only the remedy for that names them.
 /// </summary>
 internal static class FindingsCodec
 {

@@ -5,7 +5,7 @@ internal interface IHealthFindings
 {
     /// <summary>
     /// True if the findings follow from the catalog alone, so that each silo finds them itself. All others reach the
-    /// verdict of every silo through this silo's report.
+    /// health status of every silo through this silo's report.
     /// </summary>
     bool IsFromCatalog => false;
 

@@ -121,8 +121,8 @@ internal sealed class ReplicaSurvey(
             : new PeerAnswer { Failure = "it has no recent findings from a majority of the silos" };
 
     /// <summary>
-    /// A round's observations, and the newest catalog with the claims and zones that the round has found; null while this
-    /// silo has no catalog.
+    /// A round's observations, and the newest catalog with the holder settings and zones that the round has found; null
+    /// while this silo has no catalog.
     /// </summary>
     public async Task<(Catalog Catalog, Observations Seen)?> ObserveAsync(CancellationToken cancellationToken)
     {

@@ -6,10 +6,11 @@ namespace Orleans.Raft.Cluster;
 /// <summary>
 /// Decides from the silos' reports which silo is the cause of slow links (docs/internals/safety.md#slow-links).
 /// <para>
-/// A link is <em>slow</em> if it had <see cref="SlowRoundTrips"/> in many of the last seconds. That alone blames no silo: both
-/// ends see the same, and in an overload all links are slow. So a silo is <em>sick</em> only if two silos with replicas
-/// have slow links to it, a much better link to each other, and fewer slow links than it has. Its own report, which may
-/// not arrive, is not needed. A single slow link is blamed on both ends, if a third silo has much better links to them.
+/// A link is <em>slow</em> if it had <see cref="SlowRoundTrips"/> in many of the last seconds. That alone blames no
+/// silo: both ends see the same, and in an overload all links are slow. So a silo is <em>sick</em> only if two silos
+/// with replicas have slow links to it, a much better link to each other, and fewer slow links than it has. Its own
+/// report, which may not arrive, is not needed. A single slow link is blamed on both ends, if a third silo has much
+/// better links to them.
 /// </para>
 /// </summary>
 internal sealed class SlowLinks

@@ -3,8 +3,9 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Keeps the traffic of the <see cref="ReplicaSurvey"/> from growing with the square of the cluster's size. A round brings a
-/// report on every replica, so in a large cluster only a few silos, the <b>surveyors</b>, can afford one every few seconds.
+/// Keeps the traffic of the <see cref="ReplicaSurvey"/> from growing with the square of the cluster's size. A round
+/// brings a report on every replica, so in a large cluster only a few silos, the <b>surveyors</b>, can afford one every
+/// few seconds.
 /// <para>
 /// Any other silo <b>rests</b> after a round, for a time that grows with the number of replicas. It thus receives reports
 /// at a fixed rate, whatever the cluster's size. Meanwhile it takes the findings of a surveyor, which are small.

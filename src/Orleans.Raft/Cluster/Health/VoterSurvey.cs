@@ -6,17 +6,17 @@ namespace Orleans.Raft.Cluster;
 /// What a voter without a leader has found over its own connections. A silo that waits for the membership table is not in
 /// membership, so nothing else shows that it runs.
 /// </summary>
-/// <param name="IsFirstStart">The membership table does not exist yet, and needs all candidates.</param>
+/// <param name="IsFirstStart">The membership table does not exist yet, and needs all eligible silos.</param>
 /// <param name="Candidates">The voters, and the spares.</param>
 internal sealed record VoterSurvey(bool IsFirstStart, ImmutableArray<SurveyedSilo> Candidates)
 {
-    /// <summary>The candidates that have a vote.</summary>
+    /// <summary>The eligible silos that have a vote.</summary>
     public IEnumerable<SurveyedSilo> Voters => Candidates.Where(static one => one.IsVoter);
 
     /// <summary>Whether a majority of the voters runs with its copy of the table.</summary>
     public bool HasMajority => Voters.Count(static one => one.HasTable) > Voters.Count() / 2;
 
-    /// <summary>The candidate of a name; null if there is none.</summary>
+    /// <summary>The eligible silo of a name; null if there is none.</summary>
     public SurveyedSilo? Find(string silo) =>
         Candidates.FirstOrDefault(one => one.Name.Equals(silo, StringComparison.OrdinalIgnoreCase));
 }

@@ -132,7 +132,8 @@ internal sealed class Bootstrapper
         _isCandidate = _choosesFounder && others is not null && FirstOf(others) == _silo;
         if (_isCandidate)
         {
-            // A silo that joins from now on finds this one a candidate, and waits. An earlier one is in this read.
+            // A silo that joins from now on finds that this one intends to create the cluster, and waits. An earlier
+            // one is in this read.
             await _members.RefreshAsync();
             others = _members.Others;
         }

@@ -4,9 +4,9 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Saves the marks of <see cref="RestoredCopyDetector"/> in the silo's record, so that the silo recognizes a restored copy
-/// also after its own restart. No write of a caller waits for this. The marks are saved when a silo falls silent, which
-/// precedes every restore, when this silo closes, and under load once a minute.
+/// Saves the high-water marks of <see cref="RestoredCopyDetector"/> in the silo's record, so that the silo recognizes a
+/// restored copy also after its own restart. No write of a caller waits for this. The high-water marks are saved when a
+/// silo falls silent, which precedes every restore, when this silo closes, and under load once a minute.
 /// </summary>
 /// <param name="settings">The silo.</param>
 /// <param name="record">Its record.</param>
@@ -28,8 +28,8 @@ internal sealed class HighWaterMarkKeeper(
 
     private long _savedAt = settings.Time.GetTimestamp();
 
-    /// <summary>Saves the marks if that is due.</summary>
-    /// <param name="isClosing">This is the last call, so every mark that has changed is due.</param>
+    /// <summary>Saves the high-water marks if that is due.</summary>
+    /// <param name="isClosing">This is the last call, so every high-water mark that has changed is due.</param>
     public async Task SaveAsync(bool isClosing = false)
     {
         if (catalog.Current is not { } known)
@@ -50,7 +50,7 @@ internal sealed class HighWaterMarkKeeper(
         }
 
         // Just after a start the catalog may be old, and lack stores that belong to the cluster. A newcomer that it
-        // lacks later sets its mark again with its next batch.
+        // lacks later sets its high-water mark again with its next batch.
         foreach (var mark in marks.Where(mark => progress.IsSettled && !silos.Contains(mark.Store.StoreId)))
         {
             channels.Witness.Forget(mark.Store.StoreId);

@@ -17,7 +17,7 @@ namespace Orleans.Raft.Cluster;
 /// can't see that by itself. Another silo tells it (<see cref="RestoredCopyDetector"/>), or a leader's heartbeat shows it.
 /// </para>
 /// <list type="number">
-/// <item>The silo stops all its replicas and notes that in its record, so a restart changes nothing.</item>
+/// <item>The silo stops all its replicas and records that in its record, so a restart changes nothing.</item>
 /// <item>With a current catalog it lists the void replicas. From then on its headers say so, and the other silos accept
 /// its messages again, since they can only come from new replicas.</item>
 /// <item>For each void replica it asks the catalog to remove it, and then to add a new one on this silo. The group's
@@ -77,7 +77,7 @@ internal sealed partial class RestoredDirectory(
     /// <summary>Another silo has seen this store's log at a sequence that this opening did not find.</summary>
     public void OnShortOf(string witness, long mark)
     {
-        // Batches that the witness sent before it learned of the list still have the verdict.
+        // Batches that the witness sent before it learned of the list still have the result.
         if (record.Value.Copies.ListedIn != store.Identity.OpenCounter)
         {
             VoidAll($"{witness} has seen its log durable up to batch {mark}, and it was opened with batch {_opened}");
@@ -239,7 +239,7 @@ internal sealed partial class RestoredDirectory(
         LogRecognized(settings.Silo, settings.DataDirectory, evidence);
     }
 
-    // Evidence that has arrived since the notes were planned is kept, unless these notes are the list that answers it.
+    // Evidence that has arrived since the change was planned is kept, unless this change is the list that answers it.
     private void Publish(RestoredCopyState copyState, bool isListing = false)
     {
         lock (_gate)

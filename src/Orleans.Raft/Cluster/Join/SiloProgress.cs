@@ -7,7 +7,7 @@ namespace Orleans.Raft.Cluster;
 internal sealed class SiloProgress
 {
     /// <summary>
-    /// What the silo waits for, as last noted. Once this silo has joined, the note is about other silos.
+    /// What the silo waits for, as last recorded. Once this silo has joined, the record is about other silos.
     /// </summary>
     public string WaitsFor { get; set; } = "its endpoint is not open yet";
 

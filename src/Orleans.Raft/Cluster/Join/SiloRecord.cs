@@ -80,7 +80,7 @@ internal sealed class SiloRecord(string silo, ILogStore store)
         _log = await store.OpenAsync(CatalogGroups.MetaId, cancellationToken);
 
         // A store that once had a replica of the group has introduced itself. In which opening is unknown (null): that
-        // was noted in the record, which a crash lost together with the replica.
+        // was recorded in the record, which a crash lost together with the replica.
         var record = new MetaRecord(
             genesis,
             [],
@@ -104,7 +104,7 @@ internal sealed class SiloRecord(string silo, ILogStore store)
         _value = value;
     }
 
-    /// <summary>Changes the notes about copies. False if the store has failed, which the silo reports anyway.</summary>
+    /// <summary>Changes what is recorded about restored copies. False if the store has failed, which the silo reports anyway.</summary>
     public async Task<bool> TryWriteAsync(RestoredCopyState copyState)
     {
         try

@@ -10,7 +10,7 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 /// <param name="settings">The silo.</param>
 /// <param name="store">Its store.</param>
-/// <param name="record">Its record, which notes the introduction.</param>
+/// <param name="record">Its record, which records the introduction.</param>
 /// <param name="catalog">What is decided.</param>
 /// <param name="control">Judges the introduction.</param>
 /// <param name="groups">The silo's groups.</param>
@@ -77,7 +77,7 @@ internal sealed partial class StoreRegistration(
         var incarnation = store.Identity;
         if (record.Value.Introduced != incarnation.OpenCounter)
         {
-            // Before the introduction: an earlier copy of the directory is recognized by the missing note.
+            // Before the introduction: an earlier copy of the directory is recognized by the missing record.
             await record.WriteAsync(record.Value with { Introduced = incarnation.OpenCounter });
         }
 
@@ -222,7 +222,7 @@ internal sealed partial class StoreRegistration(
     private bool IsOther(SiloBinding? binding) =>
         !HadReplicas && binding is not null && binding.Store != store.Identity.StoreId;
 
-    // An earlier copy that was started often enough has a new counter, too. But it lacks the note of the last
+    // An earlier copy that was started often enough has a new counter, too. But it lacks the record of the last
     // introduction.
     private async Task<bool> MayIntroduceAsync(CancellationToken stopping)
     {
@@ -255,7 +255,7 @@ internal sealed partial class StoreRegistration(
         return !IsDone;
     }
 
-    // Any catalog of the cluster can prove this, however old it is. The control group may never give its verdict: other
+    // Any catalog of the cluster can prove this, however old it is. The control group may never give its result: other
     // silos ignore an earlier opening's messages, and a copy's own replica may take itself for the whole group.
     private string? WhyEarlierCopy(SiloBinding binding)
     {

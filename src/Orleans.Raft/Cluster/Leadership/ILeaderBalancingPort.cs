@@ -21,7 +21,7 @@ internal interface ILeaderBalancingPort
     /// <summary>Requests the leadership from a group's leader.</summary>
     Task<LeadershipRequestOutcome> RequestLeadershipAsync(RaftGroupId group, CancellationToken cancellationToken);
 
-    /// <summary>Reports the outcome of a claim.</summary>
+    /// <summary>Reports the outcome of a request for leadership.</summary>
     void OnRequested(RaftGroupId group, string? failure);
 }
 

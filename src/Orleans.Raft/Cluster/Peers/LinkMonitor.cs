@@ -273,8 +273,8 @@ internal sealed partial class LinkMonitor(
     [LoggerMessage(
         EventId = (int)RaftEvent.LinkCut,
         Level = LogLevel.Warning,
-        Message = "Raft on {Silo}: can't reach {Peer}, although that runs and {Witness} reaches it: {Error}. This silo "
-            + "hands its groups to silos that reach both. Check the network between the two."
+        Message = "Raft on {Silo}: can't reach {Peer}, although that silo is running and {Witness} reaches it: {Error}. "
+            + "This silo hands its groups to silos that reach both. Check the network between the two."
     )]
     private static partial void LogCut(ILogger logger, string silo, string peer, string witness, string error);
 

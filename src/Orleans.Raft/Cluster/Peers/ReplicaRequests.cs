@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// Answers requests about this silo's replicas: for reports and checksums, and for a leader to hand leadership over or
-/// to append a checksum mark. Passes the other requests on to <see cref="FeatureRequestHandlers"/>.
+/// to append a checksum entry. Passes the other requests on to <see cref="FeatureRequestHandlers"/>.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="groups">Its groups.</param>

@@ -69,7 +69,7 @@ internal sealed partial class CatalogMaintenance(
         }
     }
 
-    // The voters' group has moved the votes already, and the notes only complete the list of events. A vote often moves
+    // The voters' group has moved the votes already, and the records only complete the list of events. A vote often moves
     // while the control group elects a leader, so they are repeated. The version keeps them from being listed twice.
     private async Task RecordVotesAsync(Catalog known, CancellationToken stopping)
     {

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Cluster;
 /// An Orleans cluster often has two kinds of silo. Some have lasting volumes and stable names. Others are workers that
 /// an autoscaler starts and stops without telling the cluster, and their disks go with them. Both run grains and look
 /// alike in membership, so being in the cluster does not make a silo a holder. It takes a sign that the silo is meant to
-/// stay: it founded the cluster, an operator added it, or its own configuration claims so. The catalog records all
+/// stay: it founded the cluster, an operator added it, or its own configuration says so. The catalog records all
 /// three, so a holder stays one while it is dead.
 /// </para>
 /// </summary>
@@ -35,7 +35,7 @@ internal static class Holders
             )
             .Select(static silo => silo.Silo);
 
-    /// <summary>What a silo's configuration claims.</summary>
+    /// <summary>What a silo's configuration says about holding replicas.</summary>
     public static HolderSetting SettingOf(RaftSiloSettings settings, Genesis genesis) =>
         settings.Placement().HoldsReplicas is { } holds ? (holds ? HolderSetting.Holds : HolderSetting.Declines)
         : IsNamedVoter(settings, settings.Silo) ? HolderSetting.Holds

@@ -14,7 +14,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="settings">This silo.</param>
 /// <param name="catalog">Holds the desired state.</param>
 /// <param name="groups">The silo's groups.</param>
-/// <param name="control">Takes note of replicas that have left.</param>
+/// <param name="control">Records the replicas that have left.</param>
 /// <param name="peers">Fetches the replicas' state.</param>
 /// <param name="progress">Shows whether the catalog is as new as the silo's start.</param>
 internal sealed partial class PlacementController(

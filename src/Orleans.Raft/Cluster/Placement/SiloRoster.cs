@@ -3,14 +3,14 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// What this silo knows of the catalog's silos beyond the catalog: claims that are not recorded yet, and how long silos
-/// have been gone.
+/// What this silo knows of the catalog's silos beyond the catalog: holder settings that are not recorded yet, and how
+/// long silos have been gone.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="record">Names the cluster's founders.</param>
 /// <param name="catalog">What is decided.</param>
 /// <param name="members">Knows which silos run.</param>
-/// <param name="peers">Asks silos for their claims.</param>
+/// <param name="peers">Asks silos for their holder settings.</param>
 internal sealed class SiloRoster(
     RaftSiloSettings settings,
     SiloRecord record,
@@ -23,7 +23,7 @@ internal sealed class SiloRoster(
     private Dictionary<(string Silo, Guid Process), long> _missed = [];
     private volatile Occupancy? _occupancy;
 
-    /// <summary>What this silo's configuration claims; unknown until the silo belongs to a cluster.</summary>
+    /// <summary>What this silo's configuration says about holding replicas; unknown until the silo belongs to a cluster.</summary>
     public HolderSetting OwnSetting => record.Genesis is { } genesis ? Holders.SettingOf(settings, genesis) : default;
 
     /// <summary>The silos that have a replica.</summary>
@@ -95,8 +95,8 @@ internal sealed class SiloRoster(
     }
 
     /// <summary>
-    /// The catalog with the claims of running silos that it does not record yet: a silo declares its claim a moment after
-    /// its introduction, and during an upgrade only at the end. For planning; never stored.
+    /// The catalog with the holder settings of running silos that it does not record yet: a silo declares its holder
+    /// setting a moment after its introduction, and during an upgrade only at the end. For planning; never stored.
     /// </summary>
     public async Task<Catalog> WithHolderSettingsAsync(Catalog known)
     {
@@ -105,7 +105,7 @@ internal sealed class SiloRoster(
         );
         var claimed = WithHolderSettings(known, await AskAsync(asked));
 
-        // Older binaries can't tell their claim. Operators must be able to manage their silos all the same.
+        // Older binaries can't tell their holder setting. Operators must be able to manage their silos all the same.
         return claimed with
         {
             Silos =
@@ -124,7 +124,9 @@ internal sealed class SiloRoster(
         };
     }
 
-    /// <summary>The catalog with the claims and zones in answers that are at hand, and the claims of the voters.</summary>
+    /// <summary>
+    /// The catalog with the holder settings and zones in answers that are at hand, and the holder settings of the voters.
+    /// </summary>
     public Catalog WithHolderSettings(Catalog known, IReadOnlyDictionary<string, PeerAnswer> answers) =>
         known with
         {

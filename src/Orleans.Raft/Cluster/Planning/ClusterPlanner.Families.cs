@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster;
 internal static partial class ClusterPlanner
 {
     /// <summary>Plans a family. Exactly one of the results is not null.</summary>
-    /// <param name="catalog">The catalog, with the claims of all running silos.</param>
+    /// <param name="catalog">The catalog, with the holder settings of all running silos.</param>
     /// <param name="settings">The family.</param>
     /// <param name="absent">Silos without replicas that are gone, and whether that has lasted.</param>
     /// <param name="knows">Whether a silo runs and has registered the family.</param>

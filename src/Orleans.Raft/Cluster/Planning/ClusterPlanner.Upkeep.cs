@@ -8,7 +8,8 @@ internal static partial class ClusterPlanner
 {
     /// <summary>
     /// Whether a silo that has left, and has no replica, is deleted from the catalog. That loses nothing if the silo
-    /// would be no holder on its return anyway. So holders stay, and so do the removals of silos that claim to be one.
+    /// would be no holder on its return anyway. So holders stay, and so do the removals of silos that are configured as
+    /// one.
     /// </summary>
     public static bool IsForgotten(Catalog catalog, SiloBinding silo) =>
         catalog.FeatureLevel >= FeatureLevels.Holders
@@ -54,7 +55,7 @@ internal static partial class ClusterPlanner
             : [new CatalogStep.Move(new PlacementChange(CatalogGroups.MetaId, targets, [])), catalogStep];
     }
 
-    // An operator has removed the silo before it could declare a claim, and its name may make it a holder.
+    // An operator has removed the silo before it could declare a holder setting, and its name may make it a holder.
     private static bool IsUndeclaredRemoval(Catalog catalog, SiloBinding silo) =>
         silo is { IsRetired: true, IsGone: false, HolderSetting: HolderSetting.Unknown }
         && Holders.IsNamedLikeFounder(catalog.Silos, silo.Silo);

@@ -130,7 +130,7 @@ internal sealed class PlanDraft(ObservedCluster picture)
         }
     }
 
-    /// <summary>Notes an obstacle. Groups with the same reason share one.</summary>
+    /// <summary>Records an obstacle. Groups with the same reason share one.</summary>
     public void Hinder(string reason, RaftGroupId? group = null)
     {
         _obstacles.TryAdd(reason, []);

@@ -54,7 +54,7 @@ internal static class RecoveryPlanner
     }
 
     /// <summary>Plans the recovery of a group of a running cluster; null if the group needs none.</summary>
-    /// <param name="catalog">The catalog, with the claims of all running silos.</param>
+    /// <param name="catalog">The catalog, with the holder settings of all running silos.</param>
     /// <param name="placement">The group.</param>
     /// <param name="reports">The reports of the silos that have answered, by silo.</param>
     /// <param name="isGone">Whether membership has given a silo up.</param>

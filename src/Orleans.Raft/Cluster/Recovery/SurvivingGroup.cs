@@ -52,7 +52,7 @@ internal sealed record SurvivingGroup(
     /// <summary>True when the log no longer has entries that the saved state lacks.</summary>
     public bool HasGap => Applied.Position.Index < Log.Reader.FirstIndex - 1;
 
-    /// <summary>Takes over the catalog's mark of damage, which the silo may not have noted before it stopped.</summary>
+    /// <summary>Takes over the catalog's flag of damage, which the silo may not have recorded before it stopped.</summary>
     public SurvivingGroup WithDamageFrom(Catalog catalog) =>
         catalog.Audits.GetValueOrDefault(Id)?.Damaged.Contains(Replica) is true ? this with { IsDamaged = true } : this;
 

@@ -34,7 +34,7 @@ internal static class CatalogSplits
         return null;
     }
 
-    /// <summary>Notes that the split that made a group is done, which may be repeated.</summary>
+    /// <summary>Records that the split that made a group is done, which may be repeated.</summary>
     public static string? TryEnd(ref Catalog catalog, RaftGroupId target)
     {
         if (

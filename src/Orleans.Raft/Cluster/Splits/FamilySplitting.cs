@@ -13,7 +13,7 @@ internal sealed record FamilySplitting(Func<int> ReadGroups, string? Refusal = n
 
     private volatile bool _wasBacked;
 
-    /// <summary>Notes that a replica has run with a backing storage. A copy of its rows would lack their payloads.</summary>
+    /// <summary>Records that a replica has run with a backing storage. A copy of its rows would lack their payloads.</summary>
     public void RecordBacked() => _wasBacked = true;
 
     /// <summary>The same for the planner. The number of groups is 0 if a reload has made the options invalid.</summary>

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// This silo's part in splits. The catalog says which splits are under way. The silo that leads a split's source runs a
-/// <see cref="SplitDriver"/> for it, and notes in the catalog when it is done.
+/// <see cref="SplitDriver"/> for it, and records in the catalog when it is done.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="silo">Its parts.</param>
@@ -143,7 +143,7 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
         }
     }
 
-    // The version keeps a second driver from noting the event again.
+    // The version keeps a second driver from recording the event again.
     private async Task RecordDoneAsync(RaftGroupId source, RaftGroupId target, CancellationToken stopping)
     {
         if (

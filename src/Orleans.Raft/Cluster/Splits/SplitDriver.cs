@@ -33,10 +33,10 @@ internal interface ISplitPort
 /// Carries out one split: moves the upper slots of a group, the <b>source</b>, to a new group, the <b>target</b>, while
 /// the source serves them (docs/internals/safety.md#splits).
 /// <list type="number">
-/// <item><b>Begin.</b> When all replicas of the target run, the source notes the key of each row that changes in those
+/// <item><b>Begin.</b> When all replicas of the target run, the source records the key of each row that changes in those
 /// slots, in numbered <b>rounds</b>.</item>
 /// <item><b>Put.</b> The driver copies all rows to the target, page by page. Then it closes the round with
-/// <b>NextRound</b>, copies the rows that were noted in it, and repeats that until a round is short.</item>
+/// <b>NextRound</b>, copies the rows that were recorded in it, and repeats that until a round is short.</item>
 /// <item><b>Seal.</b> The source refuses the slots from now on. The last round is copied, and its last page makes the
 /// target the owner. Callers wait only for this step.</item>
 /// <item><b>Reclaim.</b> When all replicas of the target have the rows, the source deletes them.</item>

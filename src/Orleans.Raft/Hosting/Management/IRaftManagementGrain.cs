@@ -45,8 +45,8 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     Task TransferLeadershipAsync(string name, int index, string silo);
 
     /// <summary>
-    /// Checksums of all replicas of a group, all taken at the index of a mark that is appended to the log. Each replica
-    /// reads its whole state for this, while it continues its other work.
+    /// Checksums of all replicas of a group, all taken at the index of a checksum entry that is appended to the log.
+    /// Each replica reads its whole state for this, while it continues its other work.
     /// </summary>
     /// <exception cref="RaftException">There is no such group, or it has no leader.</exception>
     [Alias("GetChecksums")]

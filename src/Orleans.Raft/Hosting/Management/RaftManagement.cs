@@ -266,7 +266,8 @@ internal sealed class RaftManagement(
         {
             if ((await GetStatusAsync(runtime, cancellationToken)).Leader is { } leader)
             {
-                // Safe to repeat: if a mark was appended but its answer was lost, a second mark does no harm.
+                // Safe to repeat: if a checksum entry was appended but its answer was lost, a second checksum entry
+                // does no harm.
                 var outcome = await raft.Peers.ActAsync(leader, new PeerRequest { ProposeChecksum = entry });
                 if (outcome.Result == GroupOutcome.Types.Result.Accepted)
                 {
@@ -278,7 +279,7 @@ internal sealed class RaftManagement(
         } while (await deadline.TryPauseAsync(settings.TickInterval * 2, cancellationToken));
 
         throw new RaftUnavailableException(
-            $"{entry.Group}: no leader took the mark for checksums within {settings.RequestTimeout}: {last}."
+            $"{entry.Group}: no leader took the checksum entry within {settings.RequestTimeout}: {last}."
         );
     }
 

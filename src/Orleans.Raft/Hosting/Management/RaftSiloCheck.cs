@@ -10,7 +10,7 @@ public sealed class RaftSiloCheck
     [Id(0)]
     public bool IsSafe { get; init; }
 
-    /// <summary>The verdict as a sentence, with the reasons if it is not safe.</summary>
+    /// <summary>The result as a sentence, with the reasons if it is not safe.</summary>
     [Id(1)]
     public string Description { get; init; } = "";
 

@@ -150,7 +150,7 @@ internal sealed class ClusterRecovery
         await _control.Store.WriteAsync(batch);
     }
 
-    // Whether a directory is an earlier copy, by its own notes, by the catalog, or by what another survivor has seen of
+    // Whether a directory is an earlier copy, by its own records, by the catalog, or by what another survivor has seen of
     // it.
     private bool IsRestored(SurvivorDirectory silo, Catalog catalog) =>
         silo.Record.Copies is not { IsAllVoid: false, Void.IsEmpty: true }
@@ -279,7 +279,7 @@ internal sealed class ClusterRecovery
         }
     }
 
-    // A catalog from before holders were recorded knows no claims.
+    // A catalog from before holders were recorded knows no holder settings.
     private bool MayHold(string silo) =>
         _catalog.BindingOf(silo) is { } binding
         && (

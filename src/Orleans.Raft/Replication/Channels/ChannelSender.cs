@@ -317,7 +317,7 @@ internal sealed class ChannelSender
     /// <summary>Takes the head of a batch of the peer. Runs on the endpoint's scheduler.</summary>
     /// <param name="header">The head.</param>
     /// <param name="isRefused">The batch was meant for another incarnation of this silo.</param>
-    /// <param name="shortOf">The verdict of <see cref="RestoredCopyDetector"/> on the peer, which batches to it carry.</param>
+    /// <param name="shortOf">The result of <see cref="RestoredCopyDetector"/> on the peer, which batches to it carry.</param>
     public void OnBatch(in ChannelHeader header, bool isRefused, long shortOf = 0)
     {
         var incarnation = new StoreIdentity(header.FromStore, header.FromOpenCounter);

@@ -9,15 +9,16 @@ namespace Orleans.Raft.Replication;
 /// <remarks>
 /// A log numbers its synced batches, and every channel header has two such numbers: the last one that is durable now,
 /// and the last one that the sender found when it opened its log. The witness keeps the highest durable number of each
-/// store as its <em>mark</em>. No crash takes a durable batch back, so a later opening that found less than the mark
-/// has opened an older log. Headers without the numbers prove nothing, and leave the mark as it is.
+/// store as its <em>high-water mark</em>. No crash takes a durable batch back, so a later opening that found less than
+/// the high-water mark has opened an older log. Headers without the numbers prove nothing, and leave the high-water
+/// mark as it is.
 /// </remarks>
 internal sealed class RestoredCopyDetector
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<Guid, HighWaterMark> _marks = [];
 
-    /// <summary>The marks of all stores.</summary>
+    /// <summary>The high-water marks of all stores.</summary>
     public ImmutableArray<HighWaterMark> HighWaterMarks
     {
         get
@@ -29,7 +30,7 @@ internal sealed class RestoredCopyDetector
         }
     }
 
-    /// <summary>Takes the marks that an earlier run of this silo has saved.</summary>
+    /// <summary>Takes the high-water marks that an earlier run of this silo has saved.</summary>
     public void Load(IEnumerable<HighWaterMark> marks)
     {
         lock (_gate)
@@ -41,7 +42,7 @@ internal sealed class RestoredCopyDetector
         }
     }
 
-    /// <summary>Drops the mark of a store that does not belong to the cluster.</summary>
+    /// <summary>Drops the high-water mark of a store that does not belong to the cluster.</summary>
     public void Forget(Guid store)
     {
         lock (_gate)
@@ -51,8 +52,8 @@ internal sealed class RestoredCopyDetector
     }
 
     /// <summary>
-    /// Judges the sender of a header. Returns the mark that its log falls short of, or 0 if it is not known to lack
-    /// anything. Only in that case does the header raise the mark.
+    /// Judges the sender of a header. Returns the high-water mark that its log falls short of, or 0 if it is not known
+    /// to lack anything. Only in that case does the header raise the high-water mark.
     /// </summary>
     public long Observe(in ChannelHeader header)
     {

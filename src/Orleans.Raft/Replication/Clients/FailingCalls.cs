@@ -4,7 +4,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Knows the groups in which this silo's reads or writes keep failing, so that the verdict rests on what callers get.
+/// Knows the groups in which this silo's reads or writes keep failing, so that the health status rests on what callers get.
 /// <para>
 /// A call counts as failed if it found no leader, has an unknown outcome, was rejected behind a silent group, or was
 /// cancelled after a long wait. An answer of the state machine is a success, even if it reports a conflict, and an

@@ -376,7 +376,7 @@ internal sealed partial class GroupClient
         /// <summary>The replica that it was last sent to; none once that has refused it or has timed out.</summary>
         public ReplicaId To { get; set; }
 
-        /// <summary>True if it was last sent to the leader only for the sake of that one's cache.</summary>
+        /// <summary>True if it was last sent to the leader only because the leader's cache may have the row.</summary>
         public bool IsDiverted { get; set; }
 
         /// <summary>True when the next try goes to the leader rather than to the silo's own replica.</summary>

@@ -50,7 +50,7 @@ internal interface IGroupClientPort
     /// <summary>A session was registered.</summary>
     void OnRegistered(Guid nonce, long session);
 
-    /// <summary>A command of this session was judged, on whichever replica: the verdict is the group's.</summary>
+    /// <summary>A command of this session was judged, on whichever replica: the result is the group's.</summary>
     void OnAnswer(long session, long sequence, bool isExpired, ReadOnlyMemory<byte> answer);
 
     /// <summary>A replica did not take, or no longer holds, what it was sent.</summary>

@@ -94,8 +94,8 @@ internal sealed class SessionTable
 
         if (lowWater - known.LowWater > known.Answers.Count)
         {
-            // The mark jumps over many numbers without an answer, so the stored answers are walked instead of the
-            // range.
+            // The low-water mark jumps over many numbers without an answer, so the stored answers are walked instead of
+            // the range.
             foreach (var sequence in known.Answers.Keys.Where(sequence => sequence < lowWater).ToArray())
             {
                 Forget(session, known, sequence);

@@ -63,10 +63,10 @@ internal sealed class GroupRuntime : IGroupRoutes
     /// <summary>The replica's log, as it was opened for it.</summary>
     public GroupLog? Log { get; set; }
 
-    /// <summary>Commands that the replica passes over, or has promised not to apply, as noted beside its log.</summary>
+    /// <summary>Commands that the replica passes over, or has promised not to apply, as recorded beside its log.</summary>
     public ImmutableArray<SkippedCommand> Skipped { get; set; } = [];
 
-    /// <summary>The replica that is in quarantine, as noted beside its log; none if there is no such note.</summary>
+    /// <summary>The replica that is in quarantine, as recorded beside its log; none if there is no such record.</summary>
     public ReplicaId Damaged { get; set; }
 
     /// <summary>The silo has given up its stores, and knows the group as another object now.</summary>

@@ -39,7 +39,7 @@ internal sealed class ReplicaFactory(
         new(group, _clients.GetOrAdd(group.Id.Name, client), outlet, silo.Incarnation, PoolScheduler.Instance, clock);
 
     /// <summary>Makes the silo's replica of a group.</summary>
-    /// <param name="group">The group; its skipped commands are noted already.</param>
+    /// <param name="group">The group; its skipped commands are recorded already.</param>
     /// <param name="log">The replica's log, opened for it.</param>
     /// <param name="machine">Its state machine.</param>
     /// <param name="id">Its number.</param>

@@ -113,7 +113,7 @@ internal sealed class Admission(Func<string, int?> debtOf)
     public bool HearsMajority(IReadOnlyList<GroupMember> members, TimeSpan within) =>
         members.Count(member => SilenceOf(member.Silo) < within) > members.Count / 2;
 
-    /// <summary>Notes whether any silo is in debt. Without one, commands pass without a look at their group.</summary>
+    /// <summary>Records whether any silo is in debt. Without one, commands pass without a look at their group.</summary>
     public void OnTick(bool hasDebt)
     {
         if (_hasDebt && !hasDebt)

@@ -10,7 +10,7 @@ internal sealed class OverloadMeter
     private (long Reads, long Writes, TimeSpan Wait) _costs;
     private TimeSpan? _seenAt;
 
-    /// <summary>Notes rejected requests, or a request that has waited for long in a line that moves.</summary>
+    /// <summary>Records rejected requests, or a request that has waited for long in a line that moves.</summary>
     public void Record(TimeSpan now, int reads = 0, int writes = 0, TimeSpan wait = default)
     {
         lock (_gate)

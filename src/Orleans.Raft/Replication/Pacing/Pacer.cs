@@ -5,8 +5,9 @@ namespace Orleans.Raft.Replication;
 /// <summary>Lets all background work of a silo yield to the cluster's callers (docs/overload.md#background-work).</summary>
 /// <remarks>
 /// <para>
-/// Each silo's <see cref="CallerLatencyMonitor"/> asks for some <b>restraint</b>, the channels announce it, and the highest one
-/// applies. Without restraint, work runs at full speed. With it, all work shares one allowance of time. Work proceeds in
+/// Each silo's <see cref="CallerLatencyMonitor"/> asks for some <b>restraint</b>, the channels announce it, and the
+/// highest one applies. Without restraint, work runs at full speed. With it, all work shares one allowance of time.
+/// Work proceeds in
 /// <b>steps</b>, and after each it <b>rests</b> until the allowance has covered that step and all earlier ones. So the
 /// sum is bounded however many kinds of work run, and a step that hangs holds up no other.
 /// </para>

@@ -29,7 +29,7 @@ internal static class FullDiskPolicy
     }
 
     /// <summary>
-    /// Leader: notes a follower's report. It is valid for an election timeout; each repeated append renews it.
+    /// Leader: records a follower's report. It is valid for an election timeout; each repeated append renews it.
     /// </summary>
     public static void OnReport(ReplicaContext context, in ChannelItem item)
     {

@@ -1,10 +1,10 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Stops the leaders of one silo from proposing commands for a moment, so that a backup can put a mark into all groups'
-/// logs at one point in time (docs/internals/safety.md#backup-barrier). The leaders share this object, so a hold begins
-/// and ends in one step however many groups there are, and without waking any. Commands gather meanwhile, as they do
-/// under load. Reads and commits continue.
+/// Stops the leaders of one silo from proposing commands for a moment, so that a backup can put a barrier entry into
+/// all groups' logs at one point in time (docs/internals/safety.md#backup-barrier). The leaders share this object, so a
+/// hold begins and ends in one step however many groups there are, and without waking any. Commands gather meanwhile,
+/// as they do under load. Reads and commits continue.
 /// </summary>
 /// <param name="barrierId">Names the attempt, and the views that result from it.</param>
 /// <param name="clock">Limits the hold. Correctness does not depend on it.</param>
@@ -28,10 +28,10 @@ internal sealed class ProposalPause(Guid barrierId, IReplicaClock clock)
     /// <summary>True before the hold: leaders may still join it.</summary>
     public bool IsOpen => Current is Stage.Prepared;
 
-    /// <summary>True if the hold lasted without a break until its release: each leader appends the mark.</summary>
+    /// <summary>True if the hold lasted without a break until its release: each leader appends the barrier entry.</summary>
     public bool IsReleased => Current is Stage.Released;
 
-    /// <summary>True while a leader that has joined, and has not appended the mark yet, must not propose.</summary>
+    /// <summary>True while a leader that has joined, and has not appended the barrier entry yet, must not propose.</summary>
     public bool StopsWrites => Current is Stage.Holding or Stage.Released;
 
     private Stage Current
@@ -55,10 +55,10 @@ internal sealed class ProposalPause(Guid barrierId, IReplicaClock clock)
         }
     }
 
-    /// <summary>Lets the leaders append the mark; false if the hold has ended before.</summary>
+    /// <summary>Lets the leaders append the barrier entry; false if the hold has ended before.</summary>
     public bool TryRelease() => TryMove(Stage.Holding, Stage.Released);
 
-    /// <summary>Ends the hold without a mark, unless it was released.</summary>
+    /// <summary>Ends the hold without a barrier entry, unless it was released.</summary>
     public void Abandon()
     {
         lock (_gate)
@@ -87,5 +87,5 @@ internal sealed class ProposalPause(Guid barrierId, IReplicaClock clock)
 /// <param name="Term">The term in which the replica led when it joined.</param>
 internal sealed record PausedLeader(ProposalPause Hold, long Term);
 
-/// <summary>A backup's mark, and the index of its entry.</summary>
+/// <summary>A backup's barrier entry, and its index.</summary>
 internal sealed record AppliedBarrier(Guid BarrierId, long Index);

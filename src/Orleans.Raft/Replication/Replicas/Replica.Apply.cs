@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Replication;
 
-/// <content>Applying committed entries: verdicts are made here, once, from replicated state only.</content>
+/// <content>Applying committed entries: results are made here, once, from replicated state only.</content>
 internal sealed partial class Replica
 {
     // A read may have to wait until this many entries are applied, which takes a fraction of an fsync.
@@ -246,14 +246,14 @@ internal sealed partial class Replica
         _state.Sessions.Advance(command.Session, command.LowWater, entry.Index);
         if (IsQuarantined)
         {
-            // Its verdict may not be the group's. The caller gets that from the leader.
+            // Its result may not be the group's. The caller gets that from the leader.
             return;
         }
 
         var isExpired = result == SessionCommandState.Expired;
         if (_tasks is null || !_tasks.Proposals.TryAnswer(command, isExpired, answer))
         {
-            // The first replica on the client's own silo that applies it may answer: the verdict is the group's.
+            // The first replica on the client's own silo that applies it may answer: the result is the group's.
             _context.Client.OnAnswer(command.Session, command.Sequence, isExpired, answer);
         }
     }

@@ -5,7 +5,8 @@ namespace Orleans.Raft.Replication;
 
 /// <content>
 /// A replica's part in a backup (docs/internals/safety.md#backup-barrier). A leader joins a <see cref="ProposalPause"/>,
-/// and appends a mark when the hold is released. Each replica that applies the mark opens a view of its rows there.
+/// and appends a barrier entry when the hold is released. Each replica that applies the barrier entry opens a view of
+/// its rows there.
 /// </content>
 internal sealed partial class Replica
 {
@@ -23,8 +24,8 @@ internal sealed partial class Replica
         });
 
     /// <summary>
-    /// Leaves a hold that has ended, and proposes what has gathered. Returns the index of the mark, or 0 if it appended
-    /// none. The task never completes if the replica has ended.
+    /// Leaves a hold that has ended, and proposes what has gathered. Returns the index of the barrier entry, or 0 if it
+    /// appended none. The task never completes if the replica has ended.
     /// </summary>
     public Task<long> LeaveAsync(ProposalPause hold)
     {
@@ -37,13 +38,13 @@ internal sealed partial class Replica
     /// <summary>Whether an entry is applied here; from any thread.</summary>
     public bool HasApplied(long index) => Volatile.Read(ref _applied) >= index;
 
-    /// <summary>Whether the replica has a view at a mark.</summary>
+    /// <summary>Whether the replica has a view at a barrier entry.</summary>
     public Task<bool> HasViewAsync(Guid barrierId) =>
         AskAsync(() => _state is StoredReplicaState stored && stored.Views.Contains(barrierId));
 
     /// <summary>
-    /// Keeps the view at a mark open for another while, or closes it; from any thread. A view keeps overwritten rows on
-    /// the disk, so a full disk closes it too.
+    /// Keeps the view at a barrier entry open for another while, or closes it; from any thread. A view keeps
+    /// overwritten rows on the disk, so a full disk closes it too.
     /// </summary>
     public void KeepView(Guid barrierId, bool isNeeded)
     {
@@ -79,7 +80,7 @@ internal sealed partial class Replica
             : 0;
     }
 
-    // Called when a batch is in the state store. False if the batch did not end with a backup's mark.
+    // Called when a batch is in the state store. False if the batch did not end with a backup's barrier entry.
     private bool TryOpenBarrierView()
     {
         if (_context.PassedBarrier is not { } passed)

@@ -38,11 +38,11 @@ internal sealed partial class Replica
     /// <summary>If this replica leads, hands leadership to another one.</summary>
     public Task<TransferResult> TransferAsync(ReplicaId to) => AskAsync(() => _handOver.To(to));
 
-    /// <summary>If this replica leads, proposes a mark for checksums.</summary>
+    /// <summary>If this replica leads, proposes a checksum entry.</summary>
     public Task<ProposeResult> ProposeChecksumAsync(Guid checksumId) =>
         AskAsync(() => Node.Propose(CommandCodec.EncodeChecksumEntry(checksumId), _context.Now));
 
-    /// <summary>The checksum at a mark, when this replica has passed it.</summary>
+    /// <summary>The checksum at a checksum entry, when this replica has passed it.</summary>
     public Task<StateChecksum> ChecksumAsync(Guid checksumId) => ChecksumEntries.GetAsync(checksumId);
 
     /// <summary>
@@ -109,8 +109,8 @@ internal sealed partial class Replica
             : AskAsync(() => Promise(command));
 
     /// <summary>
-    /// True while the replica holds a promise for a skip request that was withdrawn. The silo has no record of the
-    /// promise if its caller had timed out before the replica made it.
+    /// True while the replica is still bound to skip a command, although the operator's request to skip it was withdrawn.
+    /// The silo has no record of that if its call had timed out before the replica agreed.
     /// </summary>
     public bool HasWithdrawnPromise(Catalog catalog) => _skipped.HasWithdrawnPromise(catalog);
 

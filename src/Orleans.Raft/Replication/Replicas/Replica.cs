@@ -48,7 +48,7 @@ internal sealed partial class Replica : IReplicaLoop
     private TimeSpan _applyingSince;
     private Task _committing = Task.CompletedTask;
 
-    // The checksum mark that was just applied, and the batch whose remaining entries wait until the checksum has its
+    // The checksum entry that was just applied, and the batch whose remaining entries wait until the checksum has its
     // view.
     private Guid _checksumId;
     private Message? _interrupted;

@@ -91,7 +91,7 @@ internal sealed class ReplicaContext(
     /// <summary>The hold of a backup that this replica takes part in, and the term in which it led then.</summary>
     public PausedLeader? Held { get; set; }
 
-    /// <summary>The backup's mark that was just applied. Later entries wait until it has its view.</summary>
+    /// <summary>The backup's barrier entry that was just applied. Later entries wait until it has its view.</summary>
     public AppliedBarrier? PassedBarrier { get; set; }
 
     /// <summary>Which group.</summary>

@@ -54,7 +54,7 @@ internal sealed class ReplicaPeers(IEnumerable<GroupMember> members)
         return false;
     }
 
-    /// <summary>Notes where a replica is, if that is news.</summary>
+    /// <summary>Records where a replica is, if that is news.</summary>
     public ReplicaPeer Add(ReplicaId id, string silo)
     {
         if (TryFind(id, out var known) && string.Equals(known.Silo, silo, StringComparison.Ordinal))

@@ -4,12 +4,12 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Checksums of all replicas at one index: an entry carries a mark, and each replica looks at its state when it has
+/// Checksums of all replicas at one index: the log gets a checksum entry, and each replica looks at its state when it has
 /// applied that far and no further.
 /// </summary>
 internal sealed class ChecksumEntries
 {
-    // Marks whose checksum was not requested yet.
+    // Checksum entries whose checksum was not requested yet.
     private const int MaxChecksums = 64;
     private const int ExpectedVersion = 7;
 
@@ -17,21 +17,21 @@ internal sealed class ChecksumEntries
     private volatile ExpectedEntry? _expected;
 
     /// <summary>
-    /// A mark at which only replicas stop that were told to <see cref="Expect"/> it, so a log that is replayed causes no
-    /// work. Its UUID version distinguishes it from the marks of checksums.
+    /// A checksum entry at which only replicas stop that were told to <see cref="Expect"/> it, so a log that is
+    /// replayed causes no work. Its UUID version distinguishes it from the entries at which checksums are taken.
     /// </summary>
     public static Guid NewExpectedId() => Platform.Current.NewGuidVersion7();
 
     /// <summary>
-    /// Passes the state at a mark, and the mark's index, to <paramref name="take"/>, which runs on the replica's scheduler.
-    /// Replaces an earlier expectation. May be called from any thread.
+    /// Passes the state at a checksum entry, and the entry's index, to <paramref name="take"/>, which runs on the
+    /// replica's scheduler. Replaces an earlier expectation. May be called from any thread.
     /// </summary>
     public void Expect(Guid checksumId, Action<ReplicaState, long> take) => _expected = new(checksumId, take);
 
-    /// <summary>The checksum at a mark, when the replica has passed it. May be called from any thread.</summary>
+    /// <summary>The checksum at a checksum entry, when the replica has passed it. May be called from any thread.</summary>
     public Task<StateChecksum> GetAsync(Guid checksumId) => Of(checksumId).Task;
 
-    /// <summary>Takes the checksum of a state that stands at a mark.</summary>
+    /// <summary>Takes the checksum of a state that stands at a checksum entry.</summary>
     public void Take(Guid checksumId, ReplicaState state, long index)
     {
         if (checksumId.Version != ExpectedVersion)

@@ -3,15 +3,16 @@ using System.Buffers.Binary;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// A replica's note that says whether the external store has all rows of its state. The note names its replica, because
-/// snapshots carry it to other replicas, for which it is void. A state without an external store has no such note.
+/// A replica's metadata row that says whether the external store has all rows of its state. The metadata row names its
+/// replica, because snapshots carry it to other replicas, for which it is void. A state without an external store has
+/// no such metadata row.
 /// </summary>
 internal static class CompletenessRow
 {
-    /// <summary>Its key among the replica's own notes.</summary>
+    /// <summary>Its key among the replica's own metadata rows.</summary>
     public static readonly byte[] Key = [StoredTags.LocalRows.Whole];
 
-    /// <summary>A part may be missing. Stored, since a missing note would not show it to recovery tools.</summary>
+    /// <summary>A part may be missing. Stored, since a missing metadata row would not show it to recovery tools.</summary>
     public static readonly byte[] Partial = [0];
 
     /// <summary>All of this generation's rows are there.</summary>
@@ -24,7 +25,7 @@ internal static class CompletenessRow
         return completenessRow;
     }
 
-    /// <summary>Whether a note confirms that all rows of this generation are there.</summary>
+    /// <summary>Whether a metadata row confirms that all rows of this generation are there.</summary>
     public static bool IsWhole(byte[] completenessRow, ReplicaStoreId home, long generation) =>
         completenessRow.AsSpan().SequenceEqual(Of(home, generation));
 }

@@ -101,10 +101,10 @@ internal sealed class GenerationRows(
         }
     }
 
-    /// <summary>A note of this replica only, or null.</summary>
+    /// <summary>A metadata row of this replica only, or null.</summary>
     public byte[]? GetMetadata(ReadOnlySpan<byte> key) => store.Get(generation, StateKeys.OfLocal(key));
 
-    /// <summary>Deletes the notes whose keys begin alike. Those are deleted that are there at the call.</summary>
+    /// <summary>Deletes the metadata rows whose keys begin alike. Those are deleted that are there at the call.</summary>
     public async ValueTask DeleteChangeRecordsAsync(byte[] prefix)
     {
         var first = StateKeys.OfLocal(prefix);
@@ -126,7 +126,7 @@ internal sealed class GenerationRows(
         }
     }
 
-    /// <summary>Stores a note of this replica only; it is no part of the replicated state.</summary>
+    /// <summary>Stores a metadata row of this replica only; it is no part of the replicated state.</summary>
     public ValueTask SetMetadataAsync(byte[] key, byte[]? value)
     {
         var batch = new StateBatch(store, generation);
@@ -142,7 +142,7 @@ internal sealed class GenerationRows(
         return store.WriteAsync(batch);
     }
 
-    /// <summary>Makes the notes durable: no log entry writes them again after a crash.</summary>
+    /// <summary>Makes the metadata rows durable: no log entry writes them again after a crash.</summary>
     public ValueTask FlushAsync(CancellationToken cancellationToken) => store.FlushAsync(cancellationToken);
 }
 

@@ -1,8 +1,9 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// A state machine that can tell beforehand what its commands and queries will read, for <see cref="ColdRowPrefetcher"/>. Its
-/// queries may run on any thread, beside each other and beside commands. These members never throw.
+/// A state machine that can tell beforehand what its commands and queries will read, for
+/// <see cref="ColdRowPrefetcher"/>. Its queries may run on any thread, beside each other and beside commands. These
+/// members never throw.
 /// </summary>
 internal interface IKeyedStateMachine : IStoredStateMachine
 {
@@ -24,12 +25,14 @@ internal interface IKeyedStateMachine : IStoredStateMachine
     /// </summary>
     bool Accepts(ReadOnlyMemory<byte> command, byte[]? row) => false;
 
-    /// <summary>A copy of what a command needs of a row that it accepts. At most <see cref="WriteHints.MaxExcerptBytes"/> are sent.</summary>
+    /// <summary>
+    /// A copy of what a command needs of a row that it accepts. At most <see cref="WriteHints.MaxExcerptBytes"/> are sent.
+    /// </summary>
     byte[] ExcerptOf(byte[] row) => [];
 
     /// <summary>
-    /// The length of a row's head: its beginning, if <see cref="Accepts"/> and <see cref="ExcerptOf"/> give the same for that
-    /// as for the whole row. 0 if it has none.
+    /// The length of a row's head: its beginning, if <see cref="Accepts"/> and <see cref="ExcerptOf"/> give the same
+    /// for that as for the whole row. 0 if it has none.
     /// </summary>
     int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) => 0;
 

@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// A state machine whose state store keeps what verdicts need, while an external store keeps the bulk. A batch is
+/// A state machine whose state store keeps what results need, while an external store keeps the bulk. A batch is
 /// written to the external store first, and only then changes the rows and the applied index. So a start applies again
 /// exactly the entries that the external store may lack (docs/internals/safety.md#verdicts, docs/internals/safety.md#backing-rows).
 /// </summary>

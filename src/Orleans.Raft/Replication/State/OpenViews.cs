@@ -95,7 +95,7 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
         }
     }
 
-    /// <summary>Opens the view of a backup, whose id is the mark that the rows stand at.</summary>
+    /// <summary>Opens the view of a backup, whose id is that of the barrier entry that the rows stand at.</summary>
     public void OpenAtBarrier(Guid barrierId, long generation)
     {
         lock (_gate)
@@ -111,7 +111,7 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
             added.MayPause = true;
             if (marked.Length >= MaxBarrierViews)
             {
-                // Views of failed attempts and of replayed marks have no reader.
+                // Views of failed attempts and of replayed barrier entries have no reader.
                 var oldest = marked.MinBy(static view => (view.HasReader, view.Index))!;
                 _views.Remove(oldest.Id);
                 oldest.Dispose();
@@ -278,7 +278,7 @@ internal sealed class QueryView(Guid id, IStateView view, TimeProvider time) : I
     /// <summary>Since its last use.</summary>
     public TimeSpan IdleFor => time.GetElapsedTime(Volatile.Read(ref _usedAt));
 
-    /// <summary>Notes a use.</summary>
+    /// <summary>Records a use.</summary>
     public void Touch() => Volatile.Write(ref _usedAt, time.GetTimestamp());
 
     /// <summary>The value of a user row, or null.</summary>

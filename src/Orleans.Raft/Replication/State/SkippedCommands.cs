@@ -19,7 +19,7 @@ internal sealed class SkippedCommands(ImmutableArray<SkippedCommand> known)
         set => _stoppedAt = value;
     }
 
-    /// <summary>Notes a promise. It holds for this object: the caller writes it down.</summary>
+    /// <summary>Records a promise. It holds for this object: the caller writes it down.</summary>
     public void Promise(SkippedCommand command) => _known = _known.Add(command);
 
     /// <summary>Why the replica must not go past an entry yet; null if it may.</summary>

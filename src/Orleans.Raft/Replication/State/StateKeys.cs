@@ -19,7 +19,7 @@ internal static class StateKeys
     /// <summary>A row of the user's.</summary>
     public const byte User = StoredTags.ReplicaRows.User;
 
-    /// <summary>A note of one replica only: no part of the replicated state, nor of its hash.</summary>
+    /// <summary>A metadata row of one replica only: no part of the replicated state, nor of its hash.</summary>
     public const byte Local = StoredTags.ReplicaRows.Local;
 
     /// <summary>Length of an answer's key.</summary>
@@ -47,7 +47,7 @@ internal static class StateKeys
     /// <summary>Key of a part of a saved state.</summary>
     public static byte[] OfSaved(long part) => Of(Saved, part);
 
-    /// <summary>Key of a replica's own note.</summary>
+    /// <summary>Key of a replica's own metadata row.</summary>
     public static byte[] OfLocal(ReadOnlySpan<byte> key) => [Local, .. key];
 
     /// <summary>Key of a user's row.</summary>

@@ -7,7 +7,7 @@ internal static class ChangeCodec
 {
     private const byte Prefix = StoredTags.GroupMessageTags.Changes;
 
-    /// <summary>Whether bytes are a message about noted changes.</summary>
+    /// <summary>Whether bytes are a message about recorded changes.</summary>
     public static bool IsMessage(ReadOnlyMemory<byte> bytes) => bytes.Span is [Prefix, ..];
 
     public static byte[] Encode(IMessage message) => PrefixedMessages.Encode(Prefix, message);
@@ -16,25 +16,25 @@ internal static class ChangeCodec
     public static T? TryRead<T>(MessageParser<T> parser, ReadOnlyMemory<byte> bytes)
         where T : class, IMessage<T> => PrefixedMessages.TryRead(Prefix, parser, bytes);
 
-    /// <exception cref="WireFormatException">The group's state machine notes no changes.</exception>
+    /// <exception cref="WireFormatException">The group's state machine records no changes.</exception>
     public static ChangeAnswer ReadAnswer(ReadOnlyMemory<byte> bytes) =>
         TryRead(ChangeAnswer.Parser, bytes) is { Rounds: not null } answer
             ? answer
             : throw new WireFormatException(
-                "Expected the rounds of a group's noted changes, and found another answer."
+                "Expected the rounds of a group's recorded changes, and found another answer."
             );
 }
 
 /// <content>What the numbers mean.</content>
 internal sealed partial class ChangeRounds
 {
-    /// <summary>The rounds of a group that has never noted a change.</summary>
+    /// <summary>The rounds of a group that has never recorded a change.</summary>
     public static ChangeRounds Never => new() { Kept = 1 };
 
-    /// <summary>Whether changes are noted.</summary>
+    /// <summary>Whether changes are recorded.</summary>
     public bool IsRecording => Kept <= Round;
 
-    /// <summary>Whether every change since the group was in a round is noted.</summary>
+    /// <summary>Whether every change since the group was in a round is recorded.</summary>
     public bool Cover(uint since) => Kept <= since && since <= Round;
 
     /// <summary>The rounds after a command. A late or repeated command changes nothing.</summary>
@@ -43,7 +43,7 @@ internal sealed partial class ChangeRounds
         var round = Math.Max(Round, asked.Round);
         var kept = Math.Max(Kept, asked.Kept);
 
-        // A group that was not noting throughout the kept rounds must not claim to have their notes.
+        // A group that was not recording throughout the kept rounds must not claim to have their change records.
         return new() { Round = round, Kept = Cover(kept) ? kept : Math.Max(kept, round) };
     }
 }

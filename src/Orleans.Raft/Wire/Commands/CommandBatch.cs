@@ -12,9 +12,9 @@ internal struct CommandBatch(List<Command> commands)
     /// <summary>Set where the entry registers a session instead.</summary>
     public SessionRegistration? Registration { get; set; }
 
-    /// <summary>Set where the entry is the mark of a backup instead.</summary>
+    /// <summary>Set where the entry is a backup's barrier entry instead.</summary>
     public Guid BarrierId { get; set; }
 
-    /// <summary>Set where the entry is a mark for checksums instead.</summary>
+    /// <summary>Set where the entry is a checksum entry instead.</summary>
     public Guid ChecksumId { get; set; }
 }

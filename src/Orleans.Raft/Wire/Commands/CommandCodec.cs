@@ -51,12 +51,12 @@ internal static class CommandCodec
         }.ToByteArray();
 
     /// <summary>
-    /// Encodes a mark, which is an entry of its own: every replica takes a checksum of its state there.
+    /// Encodes a checksum entry, which has no commands: every replica takes a checksum of its state there.
     /// </summary>
     public static byte[] EncodeChecksumEntry(Guid checksumId) =>
         new Schema.CommandBatch { Format = FirstFormat, ChecksumId = checksumId.ToBytes() }.ToByteArray();
 
-    /// <summary>Encodes the mark of a backup. To binaries that don't know it, it is an entry without commands.</summary>
+    /// <summary>Encodes a backup's barrier entry. To binaries that don't know it, it is an entry without commands.</summary>
     public static byte[] EncodeBarrierEntry(Guid barrierId) =>
         new Schema.CommandBatch { Format = FirstFormat, BarrierId = barrierId.ToBytes() }.ToByteArray();
 

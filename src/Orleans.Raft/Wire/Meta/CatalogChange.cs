@@ -6,7 +6,7 @@ namespace Orleans.Raft.Wire;
 /// <summary>
 /// A command of the control group from <see cref="FeatureLevels.Holders"/> on: steps that are applied together or not at
 /// all. The proposer makes every decision and the state machine only records it, so a later release can decide
-/// differently and still replay this release's log. <see cref="MetaCommand"/> is the older kind, whose verdicts are
+/// differently and still replay this release's log. <see cref="MetaCommand"/> is the older kind, whose results are
 /// fixed for the same reason.
 /// </summary>
 /// <param name="IfVersion">The version of the catalog from which the steps were planned. The change is refused if the
@@ -25,7 +25,7 @@ internal abstract record CatalogStep
             ? FeatureLevels.Holders
             : FeatureLevels.Autopilot;
 
-    /// <summary>Notes what a silo's configuration says about holding replicas, if the process is still its own.</summary>
+    /// <summary>Records what a silo's configuration says about holding replicas, if the process is still its own.</summary>
     internal sealed record Declare(string Silo, Guid Process, HolderSetting HolderSetting) : CatalogStep;
 
     /// <summary>Sets <see cref="Catalog.BackupMetadata"/>.</summary>
@@ -56,10 +56,10 @@ internal abstract record CatalogStep
     /// <summary>Sets <see cref="Catalog.ControlFactor"/>.</summary>
     internal sealed record SetControlFactor(int Factor) : CatalogStep;
 
-    /// <summary>Notes a silo's zone.</summary>
+    /// <summary>Records a silo's zone.</summary>
     internal sealed record Locate(string Silo, string Zone) : CatalogStep;
 
-    /// <summary>Notes that a silo is dead, or has returned.</summary>
+    /// <summary>Records that a silo is dead, or has returned.</summary>
     internal sealed record SetDead(string Silo, bool IsDead) : CatalogStep;
 
     /// <summary>Gives a family another replication factor.</summary>
@@ -82,14 +82,14 @@ internal abstract record CatalogStep
         public override int Level => FeatureLevels.Splits;
     }
 
-    /// <summary>Notes that the split that made a group is done.</summary>
+    /// <summary>Records that the split that made a group is done.</summary>
     internal sealed record EndSplit(RaftGroupId Target) : CatalogStep
     {
         /// <inheritdoc/>
         public override int Level => FeatureLevels.Splits;
     }
 
-    /// <summary>Notes that all silos in service know a level, although some have announced a lower one.</summary>
+    /// <summary>Records that all silos in service know a level, although some have announced a lower one.</summary>
     internal sealed record FinishUpgrade(int Known) : CatalogStep;
 
     /// <summary>Removes a family and all that the catalog knows of its groups.</summary>

@@ -63,7 +63,7 @@ internal static partial class MetaCodec
             )
         );
 
-    /// <summary>Reads a claim. One that only a later release knows counts as unknown.</summary>
+    /// <summary>Reads a holder setting. One that only a later release knows counts as unknown.</summary>
     public static HolderSetting ToHolderSetting(uint read) =>
         read <= (uint)HolderSetting.Declines ? (HolderSetting)read : HolderSetting.Unknown;
 

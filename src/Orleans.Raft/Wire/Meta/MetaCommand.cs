@@ -4,7 +4,7 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Wire;
 
 /// <summary>
-/// A command of the control group that all releases know. Logs are replayed, so the verdicts of these commands never
+/// A command of the control group that all releases know. Logs are replayed, so the results of these commands never
 /// change and there will be no further ones: new rules are steps of a <see cref="CatalogChange"/>.
 /// </summary>
 internal abstract record MetaCommand
@@ -43,7 +43,7 @@ internal abstract record MetaCommand
         public bool IsGone { get; init; }
     }
 
-    /// <summary>Notes that a group's configuration no longer contains one of its leaving replicas.</summary>
+    /// <summary>Records that a group's configuration no longer contains one of its leaving replicas.</summary>
     internal sealed record Forget(RaftGroupId Group, ReplicaId Replica) : MetaCommand;
 
     /// <summary>Asks the replicas of a group to skip a command.</summary>

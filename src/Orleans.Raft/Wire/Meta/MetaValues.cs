@@ -49,7 +49,7 @@ internal sealed record Genesis(Guid Incarnation, ImmutableArray<SiloBinding> Sil
 {
     /// <summary>
     /// The incarnation at the bootstrap, which a recovery keeps. Versions of states are derived from it, and a log that
-    /// is replayed after a recovery must reach the same verdicts.
+    /// is replayed after a recovery must reach the same results.
     /// </summary>
     public Guid Origin { get; init; } = Incarnation;
 
@@ -243,7 +243,7 @@ internal sealed record MetaRecord(
     /// </summary>
     public long? Introduced { get; init; }
 
-    /// <summary>What is noted about restored copies, of this directory and of others.</summary>
+    /// <summary>What is recorded about restored copies, of this directory and of others.</summary>
     public RestoredCopyState Copies { get; init; } = RestoredCopyState.None;
 
     /// <summary>The drops that the silo has carried out.</summary>

@@ -33,7 +33,7 @@ internal readonly record struct VoidReplica(RaftGroupId Group, ReplicaId Replica
 /// </summary>
 internal sealed record RestoredCopyState
 {
-    /// <summary>Nothing is noted.</summary>
+    /// <summary>Nothing is recorded.</summary>
     public static RestoredCopyState None { get; } = new();
 
     /// <summary>What this silo has seen of other silos' logs.</summary>
@@ -48,7 +48,7 @@ internal sealed record RestoredCopyState
     /// <summary>The void replicas that are not replaced yet.</summary>
     public ImmutableArray<VoidReplica> Void { get; init; } = [];
 
-    /// <summary>Reads the notes; <see cref="None"/> where the record has none.</summary>
+    /// <summary>Reads the state; <see cref="None"/> where the record has none.</summary>
     /// <exception cref="FormatException">A value is out of range.</exception>
     public static RestoredCopyState Of(Schema.RestoredCopyState? read) =>
         read is null
@@ -61,7 +61,7 @@ internal sealed record RestoredCopyState
                 Void = [.. read.Void.Select(ToValue)],
             };
 
-    /// <summary>The notes as they are written; null where nothing is noted.</summary>
+    /// <summary>The state as it is written; null where nothing is recorded.</summary>
     public Schema.RestoredCopyState? ToSchema() =>
         this is { HighWaterMarks.IsEmpty: true, IsAllVoid: false, ListedIn: 0, Void.IsEmpty: true }
             ? null

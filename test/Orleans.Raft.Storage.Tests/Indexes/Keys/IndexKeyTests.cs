@@ -6,7 +6,7 @@ using Xunit.Abstractions;
 
 namespace Orleans.Raft.Storage.Tests.Provider;
 
-/// <summary>The bytes of terms and the ranges of queries, in a culture with odd symbols.</summary>
+/// <summary>The bytes of index keys and the ranges of queries, in a culture with odd symbols.</summary>
 public sealed class IndexKeyTests : IDisposable
 {
     private readonly CultureInfo _culture = CultureInfo.CurrentCulture;

@@ -114,7 +114,7 @@ public sealed class SplitSeedTests
     private static (int Key, int Value) ValueOf(ReminderEntry entry) =>
         (Number(entry.GrainId.Key.ToString()), (int)entry.Period.TotalHours);
 
-    // Null for a note of the provider. A note of a split is no key at all.
+    // Null for a change record of the provider. A change record of a split is no key at all.
     private static int? KeyOf(ReadOnlyMemory<byte> key)
     {
         Assert.True(Records.RecordKey.TryParse(key.Span, out var grain, out _));

@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// What a restore of one mark needs: a full backup, or an increment with all its predecessors down to a full backup
+/// What a restore of one restore point needs: a full backup, or an increment with all its predecessors down to a full backup
 /// (docs/internals/safety.md#increments). Each increment names its predecessor's id, so a chain can't mix the backups
 /// of two histories, whatever their names and times are.
 /// </summary>
@@ -71,8 +71,8 @@ internal sealed class BackupChain
         Links.Select(link => (link, link.Parts.First(one => one.File == part.File)));
 
     /// <summary>
-    /// A family's records as of the newest mark, each once. The links are read from the newest to the oldest, and the first
-    /// record of each key decides. A restore therefore writes only final values, and may be repeated.
+    /// A family's records as of the newest restore point, each once. The links are read from the newest to the oldest,
+    /// and the first record of each key decides. A restore therefore writes only final values, and may be repeated.
     /// </summary>
     /// <param name="part">Names the family.</param>
     /// <param name="reader">Reads the files.</param>

@@ -110,7 +110,7 @@ internal sealed class ChainFiles
         };
     }
 
-    // A store that refuses deletions keeps the mark of an incomplete link beside the manifest. So an unreadable manifest
+    // A store that refuses deletions keeps the marker file of an incomplete link beside the manifest. So an unreadable manifest
     // shows an interruption only if it breaks off, and an object store never keeps a part of a file.
     private async Task<string?> FindSpoiledManifestAsync(string name, CancellationToken cancellationToken)
     {

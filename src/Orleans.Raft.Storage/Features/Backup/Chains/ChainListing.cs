@@ -3,7 +3,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// <summary>The full backups and increments in a sink. It opens the manifests of only a few increments in each chain.</summary>
 internal sealed class ChainListing
 {
-    // The newest name may be that of an attempt that is running. If more are no marks, listing the files is cheaper.
+    // The newest name may be that of an attempt that is running. If more are no restore points, listing the files is cheaper.
     private const int TriesBeforeListing = 2;
 
     private const int ParallelDeletions = 8;
@@ -188,7 +188,7 @@ internal sealed class ChainListing
         }
         catch (InvalidDataException)
         {
-            // It is no mark that can be restored. A verification names the damage.
+            // It is no restore point that can be restored. A verification names the damage.
             return null;
         }
     }

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// <param name="Text">The whole name.</param>
 /// <param name="Base">The full backup.</param>
 /// <param name="Number">Counts from 1. An attempt that is repeated has the same number.</param>
-/// <param name="Begun">At most the time of its mark.</param>
+/// <param name="Begun">At most the time of its restore point.</param>
 internal sealed partial record IncrementName(string Text, string Base, int Number, DateTimeOffset Begun)
 {
     public static string New(string full, int number, DateTimeOffset now) =>

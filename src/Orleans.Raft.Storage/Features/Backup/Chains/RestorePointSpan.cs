@@ -1,8 +1,8 @@
 namespace Orleans.Raft.Storage.Backup;
 
-/// <summary>A time in which one cluster's marks follow each other without a gap. It consists of one or more chains.</summary>
-/// <param name="From">The first mark.</param>
-/// <param name="Until">The last mark.</param>
+/// <summary>A time in which one cluster's restore points follow each other without a gap. It consists of one or more chains.</summary>
+/// <param name="From">The first restore point.</param>
+/// <param name="Until">The last restore point.</param>
 /// <param name="Marks">How many full backups and increments it has.</param>
 /// <param name="ServiceId">The cluster's service.</param>
 /// <param name="Cluster">The cluster.</param>
@@ -74,8 +74,8 @@ internal sealed record RestorePointSpan(
             return full;
         }
 
-        // A verification notes only the name of the damaged increment, whose time is after the mark before it. The
-        // next check notes that mark.
+        // A verification records only the name of the damaged increment, whose time is after the restore point before
+        // it. The next check records that restore point.
         return full with
         {
             Chain =

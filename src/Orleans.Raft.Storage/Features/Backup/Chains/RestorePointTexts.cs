@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Orleans.Raft.Storage.Backup;
 
-/// <summary>What the HTTP API and the tool both say about marks and chains.</summary>
+/// <summary>What the HTTP API and the tool both say about restore points and chains.</summary>
 internal static class RestorePointTexts
 {
     /// <summary>Begins a sentence about a full backup or an increment.</summary>
@@ -17,24 +17,28 @@ internal static class RestorePointTexts
     public static string Unread(string full, string refusal) =>
         $"A file of the backup '{full}' or of its increments cannot be read: {refusal}";
 
-    /// <summary>Shows the mark that was chosen for a time.</summary>
+    /// <summary>Shows the restore point that was chosen for a time.</summary>
     public static string Chosen(RestorePointChoice choice, DateTimeOffset at)
     {
         var restorePoint = choice.RestorePoint!;
-        return (choice.Skipped is { } lost ? $"A newer mark cannot be restored, and is skipped. {lost.Problem} " : "")
-            + (
-                choice.Descendant is { } later
-                    ? $"The cluster {Lineage.Show(later.Cluster)} {Descent(later.Origin!)}, and has no mark of its own up to that time. "
+        return (
+                choice.Skipped is { } lost
+                    ? $"A newer restore point cannot be restored, and is skipped. {lost.Problem} "
                     : ""
             )
-            + $"The newest mark up to {RestorePointTime.Show(at)} is {restorePoint.Name}, as of {RestorePointTime.Show(restorePoint.Time)}, which is "
+            + (
+                choice.Descendant is { } later
+                    ? $"The cluster {Lineage.Show(later.Cluster)} {Descent(later.Origin!)}, and has no restore point of its own up to that time. "
+                    : ""
+            )
+            + $"The newest restore point up to {RestorePointTime.Show(at)} is {restorePoint.Name}, as of {RestorePointTime.Show(restorePoint.Time)}, which is "
             + $"{RestorePointTime.Show(at - restorePoint.Time)} earlier. It is of the service '{restorePoint.ServiceId}' and the cluster "
             + $"{Lineage.Show(restorePoint.Cluster)}, and has {Records(restorePoint)}.";
     }
 
-    /// <summary>Says that the newest mark is lost, and what is left.</summary>
+    /// <summary>Says that the newest restore point is lost, and what is left.</summary>
     public static string Refusal(LostRestorePoint lost, RestorePointChoice rest) =>
-        $"The newest mark up to that time cannot be restored. {lost.Problem} "
+        $"The newest restore point up to that time cannot be restored. {lost.Problem} "
         + rest switch
         {
             { RestorePoint: { } restorePoint } =>
@@ -67,12 +71,12 @@ internal static class RestorePointTexts
                 + (one.Origin is { } origin ? $"{Descent(origin)}. It " : "")
                 + (
                     one.RestorePoint is { } restorePoint
-                        ? $"has its last mark up to that time as of {RestorePointTime.Show(restorePoint.Time)}, with {Records(restorePoint)}, in {Count((restorePoint.Increment?.BytesBefore ?? 0) + restorePoint.Bytes, "byte")}."
-                        : "has no mark of its own up to that time."
+                        ? $"has its last restore point up to that time as of {RestorePointTime.Show(restorePoint.Time)}, with {Records(restorePoint)}, in {Count((restorePoint.Increment?.BytesBefore ?? 0) + restorePoint.Bytes, "byte")}."
+                        : "has no restore point of its own up to that time."
                 )
                 + (
                     one.Lost?.Time > (one.RestorePoint?.Time ?? DateTimeOffset.MinValue)
-                        ? " Its newest mark cannot be restored."
+                        ? " Its newest restore point cannot be restored."
                         : ""
                 )
                 + $" It last wrote here at {RestorePointTime.Show(one.LastWrite)}."
@@ -86,12 +90,12 @@ internal static class RestorePointTexts
             : $"was restored at {RestorePointTime.Show(origin.Since)} from the cluster {Lineage.Show(origin.Cluster)} as of "
                 + RestorePointTime.Show(origin.Time);
 
-    /// <summary>Says which marks there are, if none is early enough.</summary>
+    /// <summary>Says which restore points there are, if none is early enough.</summary>
     public static string NoneUpTo(DateTimeOffset at, IEnumerable<RaftBackup> backups, string place) =>
-        $"There is no mark up to {RestorePointTime.Show(at)}. "
+        $"There is no restore point up to {RestorePointTime.Show(at)}. "
         + (
             backups.Where(static one => one.Problem is null).ToArray() is [_, ..] usable
-                ? $"The marks {place} reach from {RestorePointTime.Show(usable.Min(static one => one.Time))} to "
+                ? $"The restore points {place} reach from {RestorePointTime.Show(usable.Min(static one => one.Time))} to "
                     + $"{RestorePointTime.Show(usable.Max(static one => one.Chain?.Until ?? one.Time))}."
                 : $"There is no complete backup {place}."
         );

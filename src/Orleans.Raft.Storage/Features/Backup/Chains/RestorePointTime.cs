@@ -4,7 +4,8 @@ using System.Text.RegularExpressions;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// The times with which operators choose a mark, and those that they are shown. No culture or time zone affects them.
+/// The times with which operators choose a restore point, and those that they are shown. No culture or time zone
+/// affects them.
 /// </summary>
 internal static partial class RestorePointTime
 {
@@ -27,11 +28,14 @@ internal static partial class RestorePointTime
         return time <= now
             ? time
             : throw new ArgumentException(
-                $"'{text}' is in the future, since it is {Show(now)} now. Check its zone. For the newest mark, give 'now'."
+                $"'{text}' is in the future, since it is {Show(now)} now. Check its zone. For the newest restore point, give 'now'."
             );
     }
 
-    /// <summary>A time in UTC. It is rounded up to milliseconds, so that the text of a mark's time chooses that mark.</summary>
+    /// <summary>
+    /// A time in UTC. It is rounded up to milliseconds, so that the text of a restore point's time chooses that restore
+    /// point.
+    /// </summary>
     public static string Show(DateTimeOffset time) =>
         RoundUp(time).UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
 

@@ -31,7 +31,7 @@ internal sealed class SeenRecordKeys(string? directory, long maxMemoryBytes = 64
 
     public bool Contains(RaftStateRecord record) => Seek(HashOf(record, family: 0)) != UInt128.Zero;
 
-    /// <summary>Notes whether a record's key exists now, and returns the change in the number of keys.</summary>
+    /// <summary>Records whether a record's key exists now, and returns the change in the number of keys.</summary>
     /// <param name="record">A value or a deletion.</param>
     /// <param name="family">Tells equal keys of different families apart.</param>
     public int Set(RaftStateRecord record, int family)

@@ -5,12 +5,12 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// What the checks of the kept backups have found, as a part of <see cref="BackupMetadata"/>
-/// (docs/internals/safety.md#checking-backups). Silos of 0.3.0 drop it when they change the notes, and the next check
+/// (docs/internals/safety.md#checking-backups). Silos of 0.3.0 drop it when they change the metadata, and the next check
 /// then begins anew.
 /// </summary>
 internal sealed record BackupCheckState : MetadataObject
 {
-    // Every change of the notes carries them all.
+    // Every change of the metadata carries them all.
     private const int MaxKept = 100;
 
     public static BackupCheckState None { get; } = new();
@@ -34,7 +34,7 @@ internal sealed record BackupCheckState : MetadataObject
 
     public RetainedBackup? Find(string full) => Kept.FirstOrDefault(one => one.Name == full);
 
-    /// <summary>The notes with some backups added or replaced.</summary>
+    /// <summary>The metadata with some backups added or replaced.</summary>
     public BackupCheckState With(params IEnumerable<RetainedBackup> backups) =>
         this with
         {
@@ -64,9 +64,9 @@ internal sealed record BackupCheckState : MetadataObject
             )
             : this;
 
-    /// <summary>The notes with the results of a check, except for the backups that were retired while it ran.</summary>
-    /// <param name="before">The notes when the check began.</param>
-    /// <param name="results">For each name that it has looked at, what to note; null to forget the name.</param>
+    /// <summary>The metadata with the results of a check, except for the backups that were retired while it ran.</summary>
+    /// <param name="before">The metadata when the check began.</param>
+    /// <param name="results">For each name that it has looked at, what to record; null to forget the name.</param>
     public BackupCheckState After(BackupCheckState before, IReadOnlyDictionary<string, RetainedBackup?> results)
     {
         var valid = results
@@ -85,7 +85,7 @@ internal sealed record BackupCheckState : MetadataObject
 
 /// <summary>A full backup with its increments, as the latest check has found it.</summary>
 /// <param name="Name">Its name.</param>
-/// <param name="Time">Its mark.</param>
+/// <param name="Time">Its restore point.</param>
 /// <param name="Silo">A silo whose place has had it.</param>
 internal sealed record RetainedBackup(string Name, DateTimeOffset Time, string Silo) : MetadataObject
 {

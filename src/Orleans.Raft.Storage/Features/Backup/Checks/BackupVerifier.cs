@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// a limited rate.
 /// </summary>
 /// <param name="silo">This silo.</param>
-/// <param name="verify">Verifies a backup as for an operator, and notes the result.</param>
+/// <param name="verify">Verifies a backup as for an operator, and records the result.</param>
 internal sealed class BackupVerifier(
     BackupContext silo,
     Func<IRaftBackupSink, string, BackupKeys?, CancellationToken, Task> verify

@@ -20,7 +20,7 @@ internal sealed class CheckScheduler(BackupContext silo, BackupPeers peers) : Le
 
     private readonly ChainInspector _inspector = new(silo.RequireSink(), silo.Keys);
 
-    // The latest claim and since when this silo has known it, and the duration of its own last check.
+    // The latest lease and since when this silo has known it, and the duration of its own last check.
     private (BackupLease? Lease, long Since) _known = (null, silo.Time.GetTimestamp());
     private TimeSpan _took;
 
@@ -111,7 +111,7 @@ internal sealed class CheckScheduler(BackupContext silo, BackupPeers peers) : Le
         var all = await listing.ListAsync(cancellationToken);
         _inspector.KeepOnly(listing);
 
-        // The schedule notes its backups itself. Until it has, one with a manifest may still fail, and be deleted.
+        // The schedule records its backups itself. Until it has, one with a manifest may still fail, and be deleted.
         RaftBackup[] own = [.. all.Where(one => one.Cluster == Silo.Cluster && one.Problem is null)];
         var settled = own.Where(one => !one.IsScheduled || one.Time <= before.Lease?.Ended)
             .Select(static one => one.Name);

@@ -1,12 +1,12 @@
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// Makes the <see cref="RestorePointSearchResult"/> of one chain. It lists the chain's files, and usually reads only the manifests
-/// near the time.
+/// Makes the <see cref="RestorePointSearchResult"/> of one chain. It lists the chain's files, and usually reads only
+/// the manifests near the time.
 /// <para>
 /// An increment counts as completed if it has a manifest, if it has parts but is not marked as incomplete, or if one
 /// with a higher number was begun. So the last attempt, which the loss of the cluster may have interrupted, is no lost
-/// mark.
+/// restore point.
 /// </para>
 /// </summary>
 internal sealed class ChainSearch(
@@ -61,7 +61,7 @@ internal sealed class ChainSearch(
                 : TraceOf(manifest);
         }
 
-        // An increment under another name is no mark, because a restore would not find its chain.
+        // An increment under another name is no restore point, because a restore would not find its chain.
         return full.Manifest?.Increment is not null ? null : await DescribeBrokenAsync(full, cancellationToken);
     }
 
@@ -117,7 +117,7 @@ internal sealed class ChainSearch(
         {
             lost ??= new(
                 restorePoint.Time,
-                $"The next mark, {RestorePointTexts.Link(name, gap)}, is missing or incomplete."
+                $"The next restore point, {RestorePointTexts.Link(name, gap)}, is missing or incomplete."
             );
         }
 
@@ -158,8 +158,8 @@ internal sealed class ChainSearch(
             .Min();
     }
 
-    // No mark of the chain can be restored. The newest increment up to the time tells how much that loses, and whose it
-    // is.
+    // No restore point of the chain can be restored. The newest increment up to the time tells how much that loses, and
+    // whose it is.
     private async Task<RestorePointSearchResult?> DescribeBrokenAsync(
         ChainLinkState full,
         CancellationToken cancellationToken
@@ -192,7 +192,7 @@ internal sealed class ChainSearch(
             : null;
     }
 
-    // A manifest is written after its mark.
+    // A manifest is written after its restore point.
     private DateTimeOffset LatestPossible() =>
         files.Find(name, BackupManifest.Complete)?.Written is { } written && written < time ? written : time;
 

@@ -41,7 +41,7 @@ internal sealed partial record ClusterLineageFile(string Name, Guid Cluster, Dat
     }
 
     /// <summary>
-    /// The newest record of each cluster. One that cannot be read may hide a restore, so it is a lost mark.
+    /// The newest record of each cluster. One that cannot be read may hide a restore, so it is a lost restore point.
     /// </summary>
     public static async Task<List<RestorePointSearchResult>> ReadAllAsync(
         IRaftBackupSink sink,

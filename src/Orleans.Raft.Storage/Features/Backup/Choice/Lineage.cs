@@ -47,10 +47,10 @@ internal sealed class Lineage
     /// <summary>The <see cref="Origin"/>, unless that is later than the time.</summary>
     public RaftBackupOrigin? Begun { get; }
 
-    /// <summary>Its newest mark that can be restored.</summary>
+    /// <summary>Its newest restore point that can be restored.</summary>
     public RaftBackup? RestorePoint { get; }
 
-    /// <summary>Its newest mark that cannot.</summary>
+    /// <summary>Its newest restore point that cannot.</summary>
     public LostRestorePoint? Lost { get; }
 
     /// <summary>Whether it never had data, as far as the place shows.</summary>

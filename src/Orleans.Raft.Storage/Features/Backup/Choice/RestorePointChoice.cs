@@ -1,26 +1,26 @@
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// The mark for a time (docs/internals/safety.md#choosing-a-restore-point). Several clusters may have written to one place, so
-/// the clock alone does not tell it. The choice has two steps, and fails in either of them instead of guessing.
+/// The restore point for a time (docs/internals/safety.md#choosing-a-restore-point). Several clusters may have written
+/// to one place, so the clock alone does not tell it. The choice has two steps, and fails in either of them instead of guessing.
 /// <list type="number">
-/// <item>The cluster. One that was restored replaces the one whose mark it got, unless that one went on writing.
+/// <item>The cluster. One that was restored replaces the one whose restore point it got, unless that one went on writing.
 /// Exactly one cluster must be left.</item>
-/// <item>Its newest mark up to the time, which must be one that can be restored. Until a restored cluster has a mark of
-/// its own, it has the one that it was restored from.</item>
+/// <item>Its newest restore point up to the time, which must be one that can be restored. Until a restored cluster has
+/// a restore point of its own, it has the one that it was restored from.</item>
 /// </list>
 /// </summary>
-/// <param name="RestorePoint">The mark; null if there is none up to the time.</param>
+/// <param name="RestorePoint">The restore point; null if there is none up to the time.</param>
 internal sealed record RestorePointChoice(RaftBackup? RestorePoint)
 {
     // Each step leads to an earlier cluster, unless records were forged.
     private const int MaxAncestors = 16;
 
-    /// <summary>The newer mark that cannot be restored, if the caller has accepted an older one.</summary>
+    /// <summary>The newer restore point that cannot be restored, if the caller has accepted an older one.</summary>
     public LostRestorePoint? Skipped { get; init; }
 
     /// <summary>
-    /// The cluster that was chosen, if it has no mark of its own, so that the one of its origin applies.
+    /// The cluster that was chosen, if it has no restore point of its own, so that the one of its origin applies.
     /// </summary>
     public Lineage? Descendant { get; init; }
 
@@ -28,7 +28,7 @@ internal sealed record RestorePointChoice(RaftBackup? RestorePoint)
     private bool IsBlank { get; init; }
 
     /// <summary>The choice for a restore, which must not succeed with nothing.</summary>
-    /// <exception cref="RaftException">The mark is of a cluster that never had data, and was not asked for.</exception>
+    /// <exception cref="RaftException">The restore point is of a cluster that never had data, and was not asked for.</exception>
     public RestorePointChoice RequireData() =>
         IsBlank && RestorePoint is { } restorePoint
             ? throw new RaftException(
@@ -89,7 +89,7 @@ internal sealed record RestorePointChoice(RaftBackup? RestorePoint)
     }
 
     /// <summary>Makes the choice from what the places have.</summary>
-    /// <exception cref="RaftException">Several clusters may be meant, or the newest mark cannot be
+    /// <exception cref="RaftException">Several clusters may be meant, or the newest restore point cannot be
     /// restored.</exception>
     public static RestorePointChoice Of(
         IReadOnlyList<RestorePointSearchResult> traces,
@@ -134,7 +134,7 @@ internal sealed record RestorePointChoice(RaftBackup? RestorePoint)
                     + $"its id.{RestorePointTexts.Candidates(all)}"
             );
 
-    // A time that a listing has printed means that mark, whichever cluster it is of.
+    // A time that a listing has printed means that restore point, whichever cluster it is of.
     private static Lineage? FindExact(Lineage[] all, DateTimeOffset time) =>
         Array.FindAll(all, one => IsExact(one.RestorePoint, time)) is [var only] ? only : null;
 

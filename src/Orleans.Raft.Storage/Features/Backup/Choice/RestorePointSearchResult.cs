@@ -3,8 +3,8 @@ using System.Text.Json.Serialization;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// What one chain or one <see cref="ClusterLineageFile"/> contributes to the <see cref="RestorePointChoice"/> for a time. Silos send
-/// these to each other as JSON, so the names must not change.
+/// What one chain or one <see cref="ClusterLineageFile"/> contributes to the <see cref="RestorePointChoice"/> for a
+/// time. Silos send these to each other as JSON, so the names must not change.
 /// </summary>
 /// <param name="Cluster">The cluster that wrote it; null if none of its manifests can be read.</param>
 /// <param name="LastWrite">When that cluster last added to it, whatever time is asked for.</param>
@@ -19,11 +19,11 @@ internal sealed record RestorePointSearchResult(Guid? Cluster, DateTimeOffset La
 
     public RaftBackupOrigin? Origin { get; init; }
 
-    /// <summary>The newest mark up to the time whose files are there, as are those that it builds on.</summary>
+    /// <summary>The newest restore point up to the time whose files are there, as are those that it builds on.</summary>
     [JsonPropertyName("mark")]
     public RaftBackup? RestorePoint { get; init; }
 
-    /// <summary>A newer mark that was completed, may be up to the time, and cannot be restored.</summary>
+    /// <summary>A newer restore point that was completed, may be up to the time, and cannot be restored.</summary>
     public LostRestorePoint? Lost { get; init; }
 
     /// <summary>What a manifest tells about its cluster.</summary>
@@ -38,7 +38,7 @@ internal sealed record RestorePointSearchResult(Guid? Cluster, DateTimeOffset La
     /// <summary>The traces of all chains and records in a sink.</summary>
     /// <param name="sink">Where they are.</param>
     /// <param name="time">The time that is asked for.</param>
-    /// <param name="isThorough">Whether the lengths of all files that each cluster's newest mark builds on are
+    /// <param name="isThorough">Whether the lengths of all files that each cluster's newest restore point builds on are
     /// compared, which takes a request for each increment.</param>
     /// <param name="cancellationToken">Ends the search.</param>
     public static async Task<List<RestorePointSearchResult>> ReadAllAsync(
@@ -61,7 +61,7 @@ internal sealed record RestorePointSearchResult(Guid? Cluster, DateTimeOffset La
             .OrderByDescending(static one => one.RestorePoint!.Time);
         foreach (var own in chains.ToLookup(static one => one.Cluster))
         {
-            // If a chain turns out shorter, another one may have the newest mark.
+            // If a chain turns out shorter, another one may have the newest restore point.
             var reached = DateTimeOffset.MinValue;
             foreach (var trace in own.TakeWhile(one => one.RestorePoint!.Time > reached))
             {
@@ -77,7 +77,7 @@ internal sealed record RestorePointSearchResult(Guid? Cluster, DateTimeOffset La
     }
 }
 
-/// <summary>A mark that cannot be restored.</summary>
+/// <summary>A restore point that cannot be restored.</summary>
 /// <param name="Time">Its moment, as well as that is known.</param>
 /// <param name="Problem">Names it and says why, in sentences.</param>
 internal sealed record LostRestorePoint(DateTimeOffset Time, string Problem);

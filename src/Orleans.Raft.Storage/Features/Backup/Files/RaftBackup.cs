@@ -84,11 +84,11 @@ public sealed record RaftBackupIncrement
     /// <summary>The length of their files.</summary>
     public long BytesBefore { get; init; }
 
-    /// <summary>How many states exist at its mark; null if they were not counted.</summary>
+    /// <summary>How many states exist at its restore point; null if they were not counted.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public long? States { get; init; }
 
-    /// <summary>How many reminders exist at its mark; null if they were not counted.</summary>
+    /// <summary>How many reminders exist at its restore point; null if they were not counted.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public long? Reminders { get; init; }
 }
@@ -108,10 +108,10 @@ public sealed record RaftBackupChain
     /// <summary>The length of the files of all increments.</summary>
     public long Bytes { get; init; }
 
-    /// <summary>How many states exist at the newest one's mark; null if they were not counted.</summary>
+    /// <summary>How many states exist at the newest one's restore point; null if they were not counted.</summary>
     public long? States { get; init; }
 
-    /// <summary>How many reminders exist at the newest one's mark; null if they were not counted.</summary>
+    /// <summary>How many reminders exist at the newest one's restore point; null if they were not counted.</summary>
     public long? Reminders { get; init; }
 }
 

@@ -16,7 +16,7 @@ public sealed record RaftBackupQuery
     public string? Cluster { get; init; }
 
     /// <summary>
-    /// Whether an older mark is accepted if the newest one up to the time cannot be restored. The default is false.
+    /// Whether an older restore point is accepted if the newest one up to the time cannot be restored. The default is false.
     /// </summary>
     public bool AcceptOlder { get; init; }
 }

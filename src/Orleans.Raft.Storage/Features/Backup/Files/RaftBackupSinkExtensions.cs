@@ -39,8 +39,8 @@ public static class RaftBackupSinkExtensions
     /// <param name="sink">Where the backups are.</param>
     /// <param name="query">The time, and what decides if that alone does not.</param>
     /// <param name="cancellationToken">Ends the search.</param>
-    /// <exception cref="RaftException">Several clusters may be meant, or a newer mark was completed and cannot be
-    /// restored. The message names them.</exception>
+    /// <exception cref="RaftException">Several clusters may be meant, or a newer restore point was completed and cannot
+    /// be restored. The message names them.</exception>
     public static async Task<RaftBackup?> FindBackupAsync(
         this IRaftBackupSink sink,
         RaftBackupQuery query,

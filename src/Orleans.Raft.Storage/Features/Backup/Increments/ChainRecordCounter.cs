@@ -1,10 +1,10 @@
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// Counts the states and reminders at each increment's mark, for listings. An increment does not tell a new record from
-/// a changed one, and groups keep no count. So the silo that writes the increments keeps a table of the keys that
-/// exist, and applies each link of the chain to it. It reads earlier links in the background, and an increment that
-/// would have to wait long for that has no count.
+/// Counts the states and reminders at each increment's restore point, for listings. An increment does not tell a new
+/// record from a changed one, and groups keep no count. So the silo that writes the increments keeps a table of the
+/// keys that exist, and applies each link of the chain to it. It reads earlier links in the background, and an
+/// increment that would have to wait long for that has no count.
 /// </summary>
 internal sealed class ChainRecordCounter(BackupContext silo, CancellationToken stopping) : IAsyncDisposable
 {

@@ -8,8 +8,9 @@ namespace Orleans.Raft.Storage.Backup;
 /// The catalog's record of the chain that the schedule is extending, as a part of <see cref="BackupMetadata"/>
 /// (docs/internals/safety.md#increments). Each method is one step of the chain's life, and changes nothing if it is repeated.
 /// </summary>
-/// <param name="Round">The round to which the groups are raised before the next mark.</param>
-/// <param name="Kept">The first round whose notes are still needed. Above <paramref name="Round"/>, noting is off.</param>
+/// <param name="Round">The round to which the groups are raised before the next restore point.</param>
+/// <param name="Kept">The first round whose change records are still needed. Above <paramref name="Round"/>, recording
+/// is off.</param>
 internal sealed record ChainState(uint Round, uint Kept) : MetadataObject
 {
     public static ChainState None { get; } = new(0, 1);
@@ -17,23 +18,25 @@ internal sealed record ChainState(uint Round, uint Kept) : MetadataObject
     /// <summary>The backup or increment on which the next increment builds; null until a full backup has begun a chain.</summary>
     public ChainLink? Last { get; init; }
 
-    /// <summary>While a scheduled full backup is being written: the round from which its first increment will need notes.</summary>
+    /// <summary>
+    /// While a scheduled full backup is being written: the round from which its first increment will need change records.
+    /// </summary>
     public uint? Pinned { get; init; }
 
-    /// <summary>The latest increment's claim.</summary>
+    /// <summary>The latest increment's lease.</summary>
     [JsonPropertyName("turn")]
     public BackupLease? Lease { get; init; }
 
-    /// <summary>The newest mark of any chain. It outlasts the chain's end.</summary>
+    /// <summary>The newest restore point of any chain. It outlasts the chain's end.</summary>
     public DateTimeOffset? Reached { get; init; }
 
-    /// <summary>For how long the groups go on noting while no increment succeeds. Silos without the option need it, too.</summary>
+    /// <summary>For how long the groups go on recording while no increment succeeds. Silos without the option need it, too.</summary>
     public TimeSpan StallLimit { get; init; }
 
     [JsonIgnore]
     public bool IsRecording => Kept <= Round;
 
-    /// <summary>A scheduled full backup is about to take its mark.</summary>
+    /// <summary>A scheduled full backup is about to take its restore point.</summary>
     public ChainState Pin(TimeSpan stallLimit) =>
         this with
         {
@@ -65,10 +68,10 @@ internal sealed record ChainState(uint Round, uint Kept) : MetadataObject
             }
             : this;
 
-    /// <summary>The chain ends. The groups go on noting only if a full backup is about to begin the next one.</summary>
+    /// <summary>The chain ends. The groups go on recording only if a full backup is about to begin the next one.</summary>
     public ChainState Drop() => Pinned is { } round ? this with { Last = null, Kept = Math.Max(Kept, round) } : End();
 
-    /// <summary>The chain ends, and the groups stop noting. The next chain uses higher rounds than any before.</summary>
+    /// <summary>The chain ends, and the groups stop recording. The next chain uses higher rounds than any before.</summary>
     /// <param name="kept">A group's own number, if it is ahead of the catalog.</param>
     public ChainState End(uint kept = 0) =>
         this with
@@ -91,10 +94,10 @@ internal sealed record ChainState(uint Round, uint Kept) : MetadataObject
 /// <param name="Name">Its name.</param>
 /// <param name="Id">Its id.</param>
 /// <param name="Number">0 for the full backup.</param>
-/// <param name="Time">Its mark.</param>
+/// <param name="Time">Its restore point.</param>
 /// <param name="Silo">The silo that has written it.</param>
-/// <param name="Round">Every change after its mark is noted under this round or a later one.</param>
-/// <param name="History">What must stay the same for the notes to tell all changes.</param>
+/// <param name="Round">Every change after its restore point is recorded under this round or a later one.</param>
+/// <param name="History">What must stay the same for the change records to tell all changes.</param>
 internal sealed record ChainLink(
     string Name,
     Guid Id,
@@ -136,7 +139,7 @@ internal sealed record ChainLink(
         };
 }
 
-/// <summary>What all links of a chain have in common. A recovery may lose writes together with their notes.</summary>
+/// <summary>What all links of a chain have in common. A recovery may lose writes together with their change records.</summary>
 /// <param name="Cluster">The cluster's incarnation, which an offline recovery changes.</param>
 /// <param name="RecoveredAt">The catalog's version at the latest recovery of a group.</param>
 /// <param name="Families">The names and incarnations of the families.</param>

@@ -4,14 +4,14 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// What a <see cref="BackupRun"/> does around its mark to become a link of a chain
-/// (docs/internals/safety.md#increments). Before the mark it raises the round of all groups. Afterwards it reads from
-/// the views whether the groups are noting changes, and for an increment, whether they have noted all since its
-/// predecessor.
+/// What a <see cref="BackupRun"/> does around its barrier entry to become a link of a chain
+/// (docs/internals/safety.md#increments). Before the barrier entry it raises the round of all groups. Afterwards it
+/// reads from the views whether the groups are recording changes, and for an increment, whether they have recorded all
+/// since its predecessor.
 /// </summary>
 /// <param name="silo">This silo.</param>
 /// <param name="previous">The increment's predecessor; null for a full backup.</param>
-/// <param name="lease">The claim in which the backup is taken.</param>
+/// <param name="lease">The lease in which the backup is taken.</param>
 internal sealed class ChainStep(BackupContext silo, ChainLink? previous, BackupLease lease)
 {
     // A full backup is worth more than its increments, so it then goes on without beginning a chain.
@@ -31,7 +31,7 @@ internal sealed class ChainStep(BackupContext silo, ChainLink? previous, BackupL
     /// <summary>The link that a complete backup is; null if it can't have increments.</summary>
     public ChainLink? LinkOf(RaftBackup backup) => _round is { } round ? ChainLink.Of(backup, round, _history!) : null;
 
-    /// <summary>Raises the groups' round. Returns why the attempt to take a mark must be repeated, or null.</summary>
+    /// <summary>Raises the groups' round. Returns why the attempt to take a barrier entry must be repeated, or null.</summary>
     /// <param name="groups">All groups of the backup.</param>
     /// <param name="elsewhere">The families whose records another storage has. All links of a chain have the same.</param>
     /// <param name="cancellationToken">Ends the attempt.</param>
@@ -55,11 +55,11 @@ internal sealed class ChainStep(BackupContext silo, ChainLink? previous, BackupL
         }
         catch (Exception exception) when (exception is RaftException or OutcomeUnknownException)
         {
-            return Count($"the groups could not be told to note changes: {exception.Message.TrimEnd('.')}");
+            return Count($"the groups could not be told to record changes: {exception.Message.TrimEnd('.')}");
         }
     }
 
-    /// <summary>Looks at the views of a mark. Returns why the attempt must be repeated, or null.</summary>
+    /// <summary>Looks at the views of a barrier entry. Returns why the attempt must be repeated, or null.</summary>
     /// <exception cref="ChainEndedException">No increment can follow the predecessor any more.</exception>
     public async Task<string?> CheckAsync(BarrierView[] groups, CancellationToken cancellationToken)
     {
@@ -78,13 +78,13 @@ internal sealed class ChainStep(BackupContext silo, ChainLink? previous, BackupL
         if (Array.FindIndex(rounds, one => !one.Cover(previous?.Round ?? least)) is >= 0 and var lacking)
         {
             _raised.Clear();
-            var reason = $"the group {groups[lacking].Id} has not noted all changes";
+            var reason = $"the group {groups[lacking].Id} has not recorded all changes";
             return previous is null ? Count(reason) : throw new ChainEndedException(reason);
         }
 
         if (previous is not null)
         {
-            // Read after the mark, so that it shows every recovery that the views reflect.
+            // Read after the barrier entry, so that it shows every recovery that the views reflect.
             await silo.MetadataStore.ReadAsync(cancellationToken);
             _history = HistoryNow();
             if (_history.WhyNotAfter(previous.History) is { } reason)
@@ -127,13 +127,13 @@ internal sealed class ChainStep(BackupContext silo, ChainLink? previous, BackupL
             cancellationToken
         );
 
-        // Read before the mark, so that a recovery after the mark changes it.
+        // Read before the barrier entry, so that a recovery after the barrier entry changes it.
         var chain = metadata.ChainOrNone;
         var history = HistoryNow();
         if (!chain.IsRecording)
         {
             return previous is null
-                ? "another silo has taken over the claim"
+                ? "another silo has taken over the lease"
                 : throw new ChainEndedException("it was ended meanwhile");
         }
 

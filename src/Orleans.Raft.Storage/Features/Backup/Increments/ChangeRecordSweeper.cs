@@ -5,12 +5,12 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// Bounds the space that noted changes take (docs/internals/safety.md#increments). It runs on every silo, whatever its
+/// Bounds the space that recorded changes take (docs/internals/safety.md#increments). It runs on every silo, whatever its
 /// options are, so it also works after increments have been turned off.
 /// <para>
 /// It ends a chain that has made no progress for <see cref="ChainState.StallLimit"/>. And in the groups that the silo leads,
-/// it deletes the notes that the catalog no longer keeps. It looks at the local rows, so a group with nothing to delete
-/// gets no message.
+/// it deletes the change records that the catalog no longer keeps. It looks at the local rows, so a group with nothing
+/// to delete gets no message.
 /// </para>
 /// </summary>
 internal sealed class ChangeRecordSweeper(BackupContext silo, BackupPeers peers)
@@ -19,7 +19,8 @@ internal sealed class ChangeRecordSweeper(BackupContext silo, BackupPeers peers)
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
-    // A group may get a new leader, or come back from a recovery with old notes, while the catalog stays as it is.
+    // A group may get a new leader, or come back from a recovery with old change records, while the catalog stays as it
+    // is.
     private static readonly TimeSpan IdleInterval = TimeSpan.FromMinutes(1);
 
     private (ChainLink? Last, uint Round, long Since) _progress;
@@ -66,7 +67,7 @@ internal sealed class ChangeRecordSweeper(BackupContext silo, BackupPeers peers)
             return;
         }
 
-        // A full backup that has its mark is progress, however long it takes. Its own timeout ends it.
+        // A full backup that has its restore point is progress, however long it takes. Its own timeout ends it.
         if (
             silo.Time.GetElapsedTime(_progress.Since) <= chain.StallLimit
             || (
@@ -123,7 +124,7 @@ internal sealed class ChangeRecordSweeper(BackupContext silo, BackupPeers peers)
         }
     }
 
-    // A group that is noting while the catalog says that none should: either this silo's catalog is behind, or a
+    // A group that is recording while the catalog says that none should: either this silo's catalog is behind, or a
     // recovery has taken the catalog back.
     private async Task<uint> KeptForAsync(ChangeRounds rounds, CancellationToken cancellationToken)
     {

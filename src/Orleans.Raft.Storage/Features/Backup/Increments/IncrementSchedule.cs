@@ -12,7 +12,7 @@ internal static class IncrementSchedule
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// For how long the groups go on noting changes while no increment succeeds. After a whole
+    /// For how long the groups go on recording changes while no increment succeeds. After a whole
     /// <see cref="RaftBackupOptions.Interval"/>, a full backup is due anyway.
     /// </summary>
     public static TimeSpan StallLimitOf(RaftBackupOptions options) =>
@@ -26,7 +26,7 @@ internal static class IncrementSchedule
     public static DateTimeOffset PeriodOf(DateTimeOffset now, TimeSpan interval) =>
         now.AddTicks(-((now - DateTimeOffset.UnixEpoch).Ticks % interval.Ticks));
 
-    /// <summary>Whether a silo should claim an increment, provided that no silo is taking one.</summary>
+    /// <summary>Whether a silo should acquire the lease for an increment, provided that no silo is taking one.</summary>
     public static bool IsDue(ChainState chain, string silo, DateTimeOffset now, TimeSpan interval)
     {
         if (chain.Last is not { } link)
@@ -66,8 +66,8 @@ internal static class IncrementSchedule
 
     /// <summary>
     /// Whether the schedule must keep a full backup with its increments: it is extending that chain, or has promised
-    /// one of its marks (docs/internals/safety.md#backup-retention). A note of damage does not end the promise, since a
-    /// volume that was away for a moment causes one too.
+    /// one of its restore points (docs/internals/safety.md#backup-retention). A record of damage does not end the
+    /// promise, since a volume that was away for a moment causes one too.
     /// </summary>
     public static bool IsPromised(RaftBackup full, BackupMetadata metadata, DateTimeOffset now, TimeSpan? keep) =>
         full.Name == metadata.Chain?.Last?.Base

@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Storage.Backup;
 
-/// <summary>Takes the increments. It has a claim of its own, so that they continue while a full backup is being written.</summary>
+/// <summary>Takes the increments. It has a lease of its own, so that they continue while a full backup is being written.</summary>
 internal sealed class IncrementScheduler(
     BackupContext silo,
     BackupPeers peers,
@@ -8,7 +8,7 @@ internal sealed class IncrementScheduler(
     ChainRecordCounter tally
 ) : LeasedScheduler(silo, peers)
 {
-    // Whether the claim before this silo's may have left files.
+    // Whether the lease before this silo's may have left files.
     private bool _followsFailure;
 
     protected override TimeSpan Interval => interval;
@@ -159,7 +159,7 @@ internal sealed class IncrementScheduler(
         }
     }
 
-    // A complete increment that the catalog has missed stays: it is a good mark, though none will build on it.
+    // A complete increment that the catalog has missed stays: it is a good restore point, though none will build on it.
     private async Task DeleteRemainsAsync(
         IRaftBackupSink sink,
         RaftBackup full,
@@ -169,7 +169,7 @@ internal sealed class IncrementScheduler(
     {
         var listing = await ChainListing.ReadAsync(sink, cancellationToken);
 
-        // If this silo has lost its claim, the listing may have the increment that its successor is writing.
+        // If this silo has lost its lease, the listing may have the increment that its successor is writing.
         if (
             (await Silo.MetadataStore.ReadAsync(cancellationToken)).Chain is not { Last: { } last } chain
             || chain.Lease != own

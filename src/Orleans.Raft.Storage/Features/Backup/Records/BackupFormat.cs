@@ -11,7 +11,7 @@ internal enum BackupBlockKind : byte
     /// </summary>
     Header = 1,
 
-    /// <summary>States, each as <see cref="RecordKey"/> (4 + n), serializer mark (4) and payload (4 + n).</summary>
+    /// <summary>States, each as <see cref="RecordKey"/> (4 + n), serializer id (4) and payload (4 + n).</summary>
     States = 2,
 
     /// <summary>

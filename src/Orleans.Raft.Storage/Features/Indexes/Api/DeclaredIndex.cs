@@ -18,7 +18,7 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
 
     public ImmutableArray<RaftIndexColumn> Columns => declaration.Columns;
 
-    /// <summary>The span of an expiry; null for an index. An expiry's term is the time to which it is added.</summary>
+    /// <summary>The span of an expiry; null for an index. An expiry's index key is the time to which it is added.</summary>
     public TimeSpan? Lifetime => declaration.Lifetime;
 
     /// <summary>
@@ -29,7 +29,7 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
 
     public RaftIndex Declaration => declaration;
 
-    /// <summary>The distinct terms of a state, in ascending order. A null state has none.</summary>
+    /// <summary>The distinct index keys of a state, in ascending order. A null state has none.</summary>
     /// <exception cref="RaftException">A selector threw, or a limit of one index is exceeded. The caller checks
     /// <see cref="IndexLimits.MaxEntries"/> for all indexes together.</exception>
     public byte[][] IndexKeysOf(GrainId grainId, object? state)
@@ -54,13 +54,13 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
         }
     }
 
-    /// <summary>The terms of a stored state.</summary>
+    /// <summary>The index keys of a stored state.</summary>
     /// <exception cref="RaftException">As for a state in memory, or the payload cannot be read.</exception>
     public byte[][] IndexKeysOf(RaftStateRecord record) => IndexKeysOf(record.GrainId, StateOf(record));
 
     /// <summary>
-    /// Whether a state or record whose terms could be computed has a value that needs the level of long values. After a
-    /// rollback, release 0.3.0 could not write that state.
+    /// Whether a state or record whose index keys could be computed has a value that needs the level of long values.
+    /// After a rollback, release 0.3.0 could not write that state.
     /// </summary>
     public bool HasNewValues(object? state) =>
         (state is RaftStateRecord record ? StateOf(record) : state) is { } found && declaration.HasNewValues(found);
@@ -81,7 +81,7 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
         }
     }
 
-    /// <summary>Whether a state has an entry with a term, and that entry's whole values pass a check.</summary>
+    /// <summary>Whether a state has an entry with an index key, and that entry's whole values pass a check.</summary>
     /// <exception cref="RaftException">A selector threw.</exception>
     public bool HasEntry(GrainId grainId, object? state, ReadOnlyMemory<byte> indexKey, Func<object?[], bool> check)
     {

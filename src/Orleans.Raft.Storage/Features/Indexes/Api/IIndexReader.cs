@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Indexes;
 /// </summary>
 internal interface IIndexReader
 {
-    /// <summary>Reads the next entries, sorted by term and then by grain key.</summary>
+    /// <summary>Reads the next entries, sorted by index key and then by grain key.</summary>
     /// <param name="query">What to read.</param>
     /// <param name="size">1 to <see cref="IndexLimits.MaxPageSize"/>.</param>
     /// <param name="token">The token of the previous page; null for the first.</param>
@@ -37,7 +37,7 @@ internal enum IndexResult
 /// <param name="Index">The index's name.</param>
 /// <param name="Version">Its version.</param>
 /// <param name="IndexKeys">The range. It may be empty.</param>
-/// <param name="SkipsFailed">Whether states that cannot be read, or whose terms cannot be computed, are left out,
+/// <param name="SkipsFailed">Whether states that cannot be read, or whose index keys cannot be computed, are left out,
 /// instead of failing the query.</param>
 internal readonly record struct IndexQuery(string Index, int Version, IndexKeyRange IndexKeys, bool SkipsFailed)
 {

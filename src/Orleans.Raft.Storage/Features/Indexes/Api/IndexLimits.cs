@@ -2,7 +2,7 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Indexes;
 
-/// <summary>The limits of indexes. They keep the terms of one write within the parts of one command.</summary>
+/// <summary>The limits of indexes. They keep the index keys of one write within the parts of one command.</summary>
 internal static class IndexLimits
 {
     /// <summary>Indexes on one state, each version and the expiry included.</summary>
@@ -16,12 +16,12 @@ internal static class IndexLimits
     public const int MaxColumns = 8;
 
     /// <summary>
-    /// A term up to this length has its values in full. A longer one needs the feature level of long values.
+    /// An index key up to this length has its values in full. A longer one needs the feature level of long values.
     /// </summary>
     public const int PlainIndexKeyBytes = 512;
 
     /// <summary>
-    /// No term is longer, so the <see cref="MaxEntries"/> terms of an index fit one <see cref="IndexKeyList"/>.
+    /// No index key is longer, so the <see cref="MaxEntries"/> index keys of an index fit one <see cref="IndexKeyList"/>.
     /// </summary>
     public const int MaxIndexKeyBytes = 1000;
 

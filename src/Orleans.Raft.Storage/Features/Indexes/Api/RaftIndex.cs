@@ -80,7 +80,7 @@ public abstract class RaftIndex
     public override string ToString() =>
         $"{(GivenName is null ? "expiry" : $"index '{GivenName}'")} (version {VersionNumber}) of {Target}";
 
-    /// <summary>Runs the selectors, and returns the distinct terms in ascending order.</summary>
+    /// <summary>Runs the selectors, and returns the distinct index keys in ascending order.</summary>
     internal abstract byte[][] IndexKeysOf(object state);
 
     /// <summary>Runs the selectors of an index, and returns the values of each entry. They share one array.</summary>

@@ -8,8 +8,9 @@ namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
 /// Reads the pages of many groups with one request for each silo. This silo serves all groups that it can, and as few
-/// other silos as possible serve the rest. Each of them merges its groups' entries in one <see cref="MultiGroupReads"/>, and
-/// so reads only the states that it returns. A page is the same as the group's own answer could be.
+/// other silos as possible serve the rest. Each of them merges its groups' entries in one
+/// <see cref="MultiGroupReads"/>, and so reads only the states that it returns. A page is the same as the group's own
+/// answer could be.
 /// </summary>
 internal sealed class BatchedPageReader(string provider, IFeatureHost raft)
 {

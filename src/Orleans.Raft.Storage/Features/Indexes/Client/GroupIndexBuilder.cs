@@ -226,7 +226,7 @@ internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes
         return (new IndexBuilderStep(page, HasMore: !next.IsEmpty, failure), next);
     }
 
-    // The terms of as many of a page's states as fit into a command, and the position of the first other one.
+    // The index keys of as many of a page's states as fit into a command, and the position of the first other one.
     private async Task<(List<ComputedIndexKeys>, ReadOnlyMemory<byte> Next, RaftException?)> ComputeAsync(
         IndexPage page,
         Func<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> grainKeyOf,

@@ -28,7 +28,7 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
     /// <summary>Whether all replicas know the commands and queries of indexes.</summary>
     public bool KnowIndexes => catalog.FeatureLevel >= FeatureLevels.Indexes;
 
-    /// <summary>Whether all silos know long terms, and queries that are reversed or have parts.</summary>
+    /// <summary>Whether all silos know long index keys, and queries that are reversed or have parts.</summary>
     public bool KnowLongValues => catalog.FeatureLevel >= FeatureLevels.LongValues;
 
     /// <summary>How long a request may take, and the time by which that is measured.</summary>

@@ -224,7 +224,7 @@ internal sealed class IndexManagement(
         var record = await groups.StateOfAsync(group, index.Stored, state.Position, state.Record, cancellationToken);
         var (indexKeys, failure) = index.Evaluate(record);
 
-        // Queries compute the terms of a pending state themselves.
+        // Queries compute the index keys of a pending state themselves.
         return failure is not null ? failure.Message
             : stored.IsPending || stored.Is(indexKeys) ? null
             : "The index has other values than the selectors give. If a selector was changed, raise the index's version.";

@@ -9,7 +9,7 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
-/// Finds the indexes and expiries of one provider that can't work, for the verdict of all silos.
+/// Finds the indexes and expiries of one provider that can't work, for the health status of all silos.
 /// <para>
 /// It has two sources. Queries on this silo tell it when they find an index not ready. And it looks at the rows of the
 /// groups that this silo leads, which wakes no group: for states on which a selector has failed, and for an expiry

@@ -191,8 +191,8 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                 [] => throw groups.NoSuchIndex(query.Index, query.Version),
                 [var only] => (only, default(LocalIndex)),
                 _ => throw new ArgumentException(
-                    $"Index '{query.Index}' (version {query.Version}) is stored with different columns. Ask a silo that "
-                        + "declares it."
+                    $"Index '{query.Index}' (version {query.Version}) has different columns in different groups. Send the "
+                        + "query to a silo whose configuration declares the index."
                 ),
             };
 

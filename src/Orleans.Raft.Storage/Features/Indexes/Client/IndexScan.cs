@@ -7,14 +7,14 @@ namespace Orleans.Raft.Storage.Indexes;
 /// <remarks>
 /// <para>
 /// A group's page covers the positions from where it was asked to begin up to where the next page begins, as of one
-/// moment. It also has the group's pending states at that moment. Their selectors run here, and the terms that fall
+/// moment. It also has the group's pending states at that moment. Their selectors run here, and the index keys that fall
 /// between those two positions join the page. So each position is decided once, whether the state's entry exists yet or
 /// not.
 /// </para>
 /// <para>
 /// A <b>cursor</b> stands for some slots, and for the position from which they are unread. An entry is returned once it
-/// lies before all cursors. Cursors at the same position are read together, by <see cref="BatchedPageReader"/> as far as it
-/// can. If a page covers only a part of a cursor's slots, the group has been split, and new cursors continue the rest.
+/// lies before all cursors. Cursors at the same position are read together, by <see cref="BatchedPageReader"/> as far
+/// as it can. If a page covers only a part of a cursor's slots, the group has been split, and new cursors continue the rest.
 /// </para>
 /// </remarks>
 /// <param name="groups">The provider's groups.</param>

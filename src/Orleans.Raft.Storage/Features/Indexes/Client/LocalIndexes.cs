@@ -25,9 +25,9 @@ internal sealed class LocalIndex(DeclaredIndex declared)
 
     /// <summary>Runs the selectors on a stored state.</summary>
     /// <param name="record">The state.</param>
-    /// <param name="takesLongValues">False if the terms are to be stored below the feature level of long
+    /// <param name="takesLongValues">False if the index keys are to be stored below the feature level of long
     /// values.</param>
-    /// <returns>Its terms, or <see cref="IndexKeyList.Failed"/> and the reason.</returns>
+    /// <returns>Its index keys, or <see cref="IndexKeyList.Failed"/> and the reason.</returns>
     public (IndexKeyList IndexKeys, RaftException? Failure) Evaluate(
         RaftStateRecord record,
         bool takesLongValues = true
@@ -46,7 +46,7 @@ internal sealed class LocalIndex(DeclaredIndex declared)
         }
     }
 
-    /// <summary>Why a state's terms can't be stored below the feature level of long values; null if they can.</summary>
+    /// <summary>Why a state's index keys can't be stored below the feature level of long values; null if they can.</summary>
     public RaftException? WhyTooLong(GrainId grainId, IndexKeyList indexKeys)
     {
         foreach (var indexKey in indexKeys)
@@ -72,10 +72,10 @@ internal sealed class LocalIndex(DeclaredIndex declared)
         [(byte)column.Kind, (byte)((column.IsDescending ? 1 : 0) | (column.IsCollection ? 2 : 0))];
 }
 
-/// <summary>The indexes that this silo declares for a provider. Computes the terms that its writes carry.</summary>
+/// <summary>The indexes that this silo declares for a provider. Computes the index keys that its writes carry.</summary>
 internal sealed class LocalIndexes
 {
-    // The size of a command's part, less the term of the write's time.
+    // The size of a command's part, less the index key of the write's time.
     private const int MaxCommandBytes = ushort.MaxValue - 64;
 
     private readonly Dictionary<(GrainType, string), LocalIndex[]> _byState;
@@ -157,7 +157,7 @@ internal sealed class LocalIndexes
         return indexKeys;
     }
 
-    /// <summary>Refuses a write whose terms need the feature level of long values.</summary>
+    /// <summary>Refuses a write whose index keys need the feature level of long values.</summary>
     /// <exception cref="RaftException">They do.</exception>
     public static void RequireShort(LocalIndex[] indexes, GrainId grainId, ReadOnlyMemory<byte> indexKeys)
     {
@@ -170,7 +170,7 @@ internal sealed class LocalIndexes
         }
     }
 
-    /// <summary>Adds the term of an index on the time of the write, if the state has one.</summary>
+    /// <summary>Adds the index key of an index on the time of the write, if the state has one.</summary>
     public async ValueTask<ReadOnlyMemory<byte>> WithWriteTimeAsync(
         LocalIndex[] indexes,
         ReadOnlyMemory<byte> indexKeys,
@@ -180,7 +180,7 @@ internal sealed class LocalIndexes
             ? StateIndexKeys.With(indexKeys, timed.Id, await WriteTimeAsync(cancellationToken))
             : indexKeys;
 
-    /// <summary>The terms of a state that is written now, in an index on that time.</summary>
+    /// <summary>The index keys of a state that is written now, in an index on that time.</summary>
     public async ValueTask<IndexKeyList> WriteTimeAsync(CancellationToken cancellationToken) =>
         IndexKeyList.Of([IndexKey.OfInstant(await _stamp(cancellationToken))]);
 

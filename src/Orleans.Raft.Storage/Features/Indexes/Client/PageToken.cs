@@ -13,7 +13,7 @@ internal static class PageToken
     private const byte Format = 1;
     private const int FixedSize = 1 + (2 * sizeof(ulong));
 
-    // Far more than the longest term and grain key take.
+    // Far more than the longest index key and grain key take.
     private const int MaxLength = 4096;
 
     public static string Encode(string provider, IndexRead query, ReadOnlySpan<byte> last)

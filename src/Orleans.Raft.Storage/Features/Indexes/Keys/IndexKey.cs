@@ -1,18 +1,18 @@
 namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
-/// A term is the values of one index entry, encoded so that comparing the bytes of two terms gives the order of their
-/// values. The store can then keep entries sorted and scan ranges without knowing any type. The format is on disk.
+/// An index key is the values of one index entry, encoded so that comparing the bytes of two index keys gives the order
+/// of their values. The store can then keep entries sorted and scan ranges without knowing any type. The format is on disk.
 /// </summary>
 /// <remarks>
 /// <para>
-/// A term is its columns one after another. A column is the byte 1 for null, or the byte 2 and the value. All bytes of
-/// a descending column are inverted. No encoded value is a prefix of another one of its type, so the order of two terms
-/// is decided before either ends, and a grain's key can follow without a separator.
+/// An index key is its columns one after another. A column is the byte 1 for null, or the byte 2 and the value. All
+/// bytes of a descending column are inverted. No encoded value is a prefix of another one of its type, so the order of
+/// two index keys is decided before either ends, and a grain's key can follow without a separator.
 /// </para>
 /// <list type="table">
 /// <item><term>Text</term><description>Each UTF-8 byte plus 1, and then 0. An unpaired surrogate becomes U+FFFD, as it
-/// does in serializers. A text that would make the term longer than <see cref="IndexLimits.PlainIndexKeyBytes"/> is
+/// does in serializers. A text that would make the index key longer than <see cref="IndexLimits.PlainIndexKeyBytes"/> is
 /// <b>cut</b>: it keeps the bytes that would have fit, but at least 48, and ends with 255 and a hash of the whole text.
 /// Where it is cut depends only on the columns before it, so texts keep their order unless both are cut and agree up to
 /// there.</description></item>
@@ -63,7 +63,7 @@ internal static class IndexKey
     }
 
     /// <summary>
-    /// The values of a term, each of the type that its <see cref="ColumnType"/> names. A cut text ends with "…".
+    /// The values of an index key, each of the type that its <see cref="ColumnType"/> names. A cut text ends with "…".
     /// </summary>
     public static object?[] Decode(IReadOnlyList<RaftIndexColumn> columns, ReadOnlySpan<byte> indexKey)
     {
@@ -77,10 +77,10 @@ internal static class IndexKey
         return values;
     }
 
-    /// <summary>The term of an expiry.</summary>
+    /// <summary>The index key of an expiry.</summary>
     public static byte[] OfInstant(DateTimeOffset time) => Encode(Instant, [time]);
 
-    /// <summary>The time in the term of an expiry. Other bytes may follow the term.</summary>
+    /// <summary>The time in the index key of an expiry. Other bytes may follow the index key.</summary>
     public static DateTimeOffset ToInstant(ReadOnlySpan<byte> indexKey) =>
         (DateTimeOffset)new IndexKeyReader(indexKey).Read(Instant[0])!;
 }

@@ -4,8 +4,8 @@ using System.Text;
 namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
-/// Turns the conditions of a query into ranges of terms. Each combination of values for the leading columns is a common
-/// prefix of some terms, and each condition on the next column narrows the range within each prefix.
+/// Turns the conditions of a query into ranges of index keys. Each combination of values for the leading columns is a common
+/// prefix of some index keys, and each condition on the next column narrows the range within each prefix.
 /// </summary>
 /// <remarks>Every method throws <see cref="ArgumentException"/> for a condition that the index cannot answer.</remarks>
 internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColumn> Columns)
@@ -15,7 +15,7 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
         [.. Branches.Select(static one => one.Range).Where(static range => !range.IsEmpty)];
 
     /// <summary>
-    /// Null if all terms in the ranges match. Otherwise a bound or a prefix was cut, and this tells from an entry's
+    /// Null if all index keys in the ranges match. Otherwise a bound or a prefix was cut, and this tells from an entry's
     /// whole values whether it matches.
     /// </summary>
     public Func<object?[], bool>? Check { get; private init; }
@@ -177,6 +177,6 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
         }
     }
 
-    /// <summary>One combination of values for the fixed columns, and the terms that match with it.</summary>
+    /// <summary>One combination of values for the fixed columns, and the index keys that match with it.</summary>
     private sealed record Branch(object?[] Values, IndexKeyRange Range);
 }

@@ -1,17 +1,17 @@
 namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
-/// The terms from one byte string, which is included, up to another, which is not. No term is a proper prefix of a
-/// bound, so a term with a grain's key appended lies in the range exactly if the term does.
+/// The index keys from one byte string, which is included, up to another, which is not. No index key is a proper prefix
+/// of a bound, so an index key with a grain's key appended lies in the range exactly if the index key does.
 /// </summary>
 internal readonly record struct IndexKeyRange(ReadOnlyMemory<byte> From, ReadOnlyMemory<byte> To)
 {
-    /// <summary>All terms. None begins with the byte 255.</summary>
+    /// <summary>All index keys. None begins with the byte 255.</summary>
     public static IndexKeyRange All { get; } = new(default, new[] { byte.MaxValue });
 
     public bool IsEmpty => From.Span.SequenceCompareTo(To.Span) >= 0;
 
-    /// <summary>The terms that begin with some bytes.</summary>
+    /// <summary>The index keys that begin with some bytes.</summary>
     public static IndexKeyRange OfPrefix(byte[] prefix) =>
         prefix.Length == 0 ? All : new(prefix, Rows.KeyRange.OfPrefix(prefix).To);
 

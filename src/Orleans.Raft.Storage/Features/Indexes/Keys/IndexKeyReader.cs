@@ -12,7 +12,7 @@ internal ref struct IndexKeyReader(ReadOnlySpan<byte> indexKey)
     // 255 while inverted bytes are read.
     private byte _mask;
 
-    /// <exception cref="InvalidDataException">The bytes are no term of this column.</exception>
+    /// <exception cref="InvalidDataException">The bytes are no index key of this column.</exception>
     public object? Read(RaftIndexColumn column)
     {
         _mask = column.IsDescending ? byte.MaxValue : byte.MinValue;

@@ -47,7 +47,7 @@ public sealed class RaftIndexColumn
 
     internal bool IsText => Kind is ColumnType.Text or ColumnType.CaselessText;
 
-    /// <summary>The names of an enum's values, so that operators can type them. Terms hold only the numbers.</summary>
+    /// <summary>The names of an enum's values, so that operators can type them. Index keys hold only the numbers.</summary>
     internal ImmutableArray<(string Name, Int128 Value)> Members { get; }
 
     /// <summary>The enum that the selector returns. It is not stored.</summary>

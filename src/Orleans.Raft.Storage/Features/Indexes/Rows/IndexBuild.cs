@@ -8,11 +8,11 @@ namespace Orleans.Raft.Storage.Indexes;
 /// <remarks>
 /// <para>
 /// A build first deletes any entries that are left, and then walks through the states in the order of their keys. A
-/// builder reads the states at the cursor, computes their terms, and sends them with the versions that it has read.
+/// builder reads the states at the cursor, computes their index keys, and sends them with the versions that it has read.
 /// </para>
 /// <para>
-/// The group does not trust that the command is complete or recent. It scans the same range itself, and takes terms only
-/// for the version that it has. Any other state in the range becomes pending. So builders may overlap, stop anywhere,
+/// The group does not trust that the command is complete or recent. It scans the same range itself, and takes index
+/// keys only for the version that it has. Any other state in the range becomes pending. So builders may overlap, stop anywhere,
 /// and read from a replica that lags. No command here changes a state's version.
 /// </para>
 /// </remarks>
@@ -209,7 +209,7 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
     private static ReadOnlySpan<byte> FirstOf(IndexKeyList indexKeys) =>
         indexKeys.GetEnumerator() is var all && all.MoveNext() ? all.Current.Span : [];
 
-    // The record may list terms from before the index was cleared, so all entries are added, and not only new ones.
+    // The record may list index keys from before the index was cleared, so all entries are added, and not only new ones.
     private void Index(IScannedRows rows, StoredIndex index, StateRow row, ushort slot, IndexKeyList indexKeys)
     {
         var record = RecordRow.Decode(row.Value);

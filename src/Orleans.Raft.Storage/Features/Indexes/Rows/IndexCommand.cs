@@ -24,11 +24,11 @@ internal enum IndexCommandKind : byte
     /// <summary>Gives entries to pending states, or an earlier time to states in an index on the time of their write.</summary>
     Resolve = 6,
 
-    /// <summary>Notes that no state is pending, if that is so.</summary>
+    /// <summary>Records that no state is pending, if that is so.</summary>
     Settle = 7,
 }
 
-/// <summary>The terms that a builder has computed from one version of a state.</summary>
+/// <summary>The index keys that a builder has computed from one version of a state.</summary>
 internal readonly record struct ComputedIndexKeys(
     ReadOnlyMemory<byte> GrainKey,
     RecordVersion Version,
@@ -42,7 +42,7 @@ internal readonly record struct ComputedIndexKeys(
 /// <summary>
 /// A command for an index, from <see cref="Wire.FeatureLevels.Indexes"/> on. Its answer is an <see cref="IndexPage"/>.
 /// Little-endian: format byte, kind byte, index (8), body (4 + n), range (4 + n twice), and of each state the grain's key
-/// (4 + n), the version (20) and the terms (4 + n).
+/// (4 + n), the version (20) and the index keys (4 + n).
 /// </summary>
 internal sealed record IndexCommand(IndexCommandKind Kind, ulong Index, ReadOnlyMemory<byte> Body = default)
 {

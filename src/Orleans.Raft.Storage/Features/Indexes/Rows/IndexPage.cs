@@ -4,7 +4,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Indexes;
 
-/// <summary>A group's verdict on a command or query for an index.</summary>
+/// <summary>A group's result on a command or query for an index.</summary>
 internal enum IndexReadResult : byte
 {
     /// <summary>The query was answered, or the command was applied as far as it still could be.</summary>
@@ -19,7 +19,7 @@ internal enum IndexReadResult : byte
     /// <summary>More states are pending than a page may have.</summary>
     TooManyPending = 4,
 
-    /// <summary>An entry's state does not have the entry's term.</summary>
+    /// <summary>An entry's state does not have the entry's index key.</summary>
     Damaged = 5,
 
     /// <summary>The bytes are no command.</summary>
@@ -28,7 +28,7 @@ internal enum IndexReadResult : byte
 
 /// <summary>A state in an <see cref="IndexPage"/>.</summary>
 /// <param name="Position">That of its entry, or for <see cref="IndexReadKind.States"/> the grain's key.</param>
-/// <param name="Record">Its record. It has terms only for <see cref="IndexReadKind.States"/>.</param>
+/// <param name="Record">Its record. It has index keys only for <see cref="IndexReadKind.States"/>.</param>
 /// <param name="IsUnconfirmed">The entry is not known to agree with this version of the record.</param>
 internal readonly record struct IndexedRecord(
     ReadOnlyMemory<byte> Position,
@@ -37,13 +37,13 @@ internal readonly record struct IndexedRecord(
 );
 
 /// <summary>
-/// The answer to a command or query for an index, all of it as of one moment. Little-endian: format byte, verdict byte,
+/// The answer to a command or query for an index, all of it as of one moment. Little-endian: format byte, result byte,
 /// slots (2 + 2), count (4), next (4 + n), the number of definitions (4) and each of them (4 + n), then the records and
 /// the pending ones. Both are a number (4), and of each: position (4 + n), version (20), operation (16), checksum (8),
-/// payload (4 + n), terms (4 + n), and a byte that is 1 if it is unconfirmed.
+/// payload (4 + n), index keys (4 + n), and a byte that is 1 if it is unconfirmed.
 /// </summary>
 /// <param name="Result">What the group has decided.</param>
-/// <param name="Slots">The slots that the group owns, unless the verdict says that it has none.</param>
+/// <param name="Slots">The slots that the group owns, unless the result says that it has none.</param>
 internal sealed record IndexPage(IndexReadResult Result, SlotRange Slots = default)
 {
     /// <summary>The most pending states that a page has.</summary>
@@ -93,7 +93,7 @@ internal sealed record IndexPage(IndexReadResult Result, SlotRange Slots = defau
         return reader.IsAtEnd && areKnown && format == Format && result is > 0 and < IndexReadResult.Malformed
             ? page
             : throw new RaftException(
-                $"Group {group} answered {bytes.Length} bytes of format {format} with verdict {(byte)result} to a "
+                $"Group {group} answered {bytes.Length} bytes of format {format} with result {(byte)result} to a "
                     + $"request for an index; expected format {Format}. Do all silos run the same release?"
             );
     }

@@ -251,7 +251,7 @@ internal sealed class IndexReads
         return new IndexPage(IndexReadResult.Done, _owned) { Count = count, Next = next };
     }
 
-    // What the query wants of an entry's record; null if the record does not have the entry's term.
+    // What the query wants of an entry's record; null if the record does not have the entry's index key.
     private GrainRecord? Find(ReadOnlyMemory<byte> position, IndexRead read)
     {
         if (read.Wants(IndexReadFlags.PositionsOnly))

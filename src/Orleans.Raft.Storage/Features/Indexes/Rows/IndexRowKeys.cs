@@ -6,9 +6,9 @@ namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>
 /// The keys of the rows of indexes, which must never change. Numbers are big-endian. An entry's key is a prefix byte, the
-/// index's id (8) and a <b>position</b>: the term, the grain's key, the length of that key (4) and the state's slot (2).
-/// Each zero in the grain's key is followed by 255, so that it sorts after the length of a shorter key. So entries sort
-/// by term and then by grain, and the positions of all groups form one order.
+/// index's id (8) and a <b>position</b>: the index key, the grain's key, the length of that key (4) and the state's
+/// slot (2). Each zero in the grain's key is followed by 255, so that it sorts after the length of a shorter key. So
+/// entries sort by index key and then by grain, and the positions of all groups form one order.
 /// </summary>
 internal static class IndexRowKeys
 {
@@ -28,7 +28,7 @@ internal static class IndexRowKeys
     /// <summary>The positions of the states whose values the index lacks.</summary>
     public static KeyRange Pending { get; } = Between(IndexKeyKind.Waiting, IndexKeyKind.Failed);
 
-    /// <summary>The positions of the terms of some kinds, both included.</summary>
+    /// <summary>The positions of the index keys of some kinds, both included.</summary>
     public static KeyRange Between(IndexKeyKind first, IndexKeyKind last) =>
         new(new[] { (byte)first }, new[] { (byte)(last + 1) });
 
@@ -52,14 +52,14 @@ internal static class IndexRowKeys
         return key;
     }
 
-    /// <summary>The position that a state would have with another term.</summary>
+    /// <summary>The position that a state would have with another index key.</summary>
     public static byte[] WithIndexKey(ReadOnlyMemory<byte> position, ReadOnlySpan<byte> indexKey) =>
         [.. indexKey, .. position.Span[IndexKeyOf(position).Length..]];
 
     /// <summary>The first bytes that sort after a position or a key.</summary>
     public static byte[] After(ReadOnlySpan<byte> position) => [.. position, 0];
 
-    /// <summary>The term in a position.</summary>
+    /// <summary>The index key in a position.</summary>
     public static ReadOnlyMemory<byte> IndexKeyOf(ReadOnlyMemory<byte> position) =>
         position[..^(TrailerSize + GrainKeyLengthOf(position.Span))];
 

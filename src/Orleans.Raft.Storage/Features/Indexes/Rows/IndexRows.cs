@@ -8,18 +8,18 @@ namespace Orleans.Raft.Storage.Indexes;
 /// <remarks>
 /// <para>
 /// An index finds states by values that a selector takes from them. Replicas can't run selectors, because they don't
-/// know the states' types, and silos of two deployments may differ. So the writer encodes the values as <b>terms</b>,
-/// whose bytes sort as the values do, and sends them with the state. The group keeps one row for each term of each of
-/// its own states, an <b>entry</b>. A query scans a range of entries in every group.
+/// know the states' types, and silos of two deployments may differ. So the writer encodes the values as <b>index keys</b>,
+/// whose bytes sort as the values do, and sends them with the state. The group keeps one row for each index key of each
+/// of its own states, an <b>entry</b>. A query scans a range of entries in every group.
 /// </para>
 /// <para>
-/// The state's record lists its terms, so that the next write knows which entries to delete. A write reads that record
-/// anyway for its ETag, and so it reads no row for the indexes, and changes none if its terms are the same.
+/// The state's record lists its index keys, so that the next write knows which entries to delete. A write reads that record
+/// anyway for its ETag, and so it reads no row for the indexes, and changes none if its index keys are the same.
 /// </para>
 /// <para>
-/// A writer that does not know an index, such as a silo of an earlier deployment or an import, sends no terms for it.
-/// The state then gets a term that only says so, and is <b>pending</b>. Queries fetch the pending states and run the
-/// selector themselves, until a builder has sent their terms (<see cref="IndexBuild"/>).
+/// A writer that does not know an index, such as a silo of an earlier deployment or an import, sends no index keys for it.
+/// The state then gets an index key that only says so, and is <b>pending</b>. Queries fetch the pending states and run the
+/// selector themselves, until a builder has sent their index keys (<see cref="IndexBuild"/>).
 /// </para>
 /// </remarks>
 internal sealed class IndexRows
@@ -57,7 +57,7 @@ internal sealed class IndexRows
         }
     }
 
-    /// <summary>Whether a write of a record may change entries, for which it needs the record's former terms.</summary>
+    /// <summary>Whether a write of a record may change entries, for which it needs the record's former index keys.</summary>
     public bool Covers(IScannedRows rows, GroupConstants facts, ReadOnlySpan<byte> recordKey)
     {
         foreach (var index in Of(rows, facts))
@@ -71,11 +71,11 @@ internal sealed class IndexRows
         return false;
     }
 
-    /// <summary>Changes the entries for a write or clear that is accepted, and returns the terms of its record.</summary>
+    /// <summary>Changes the entries for a write or clear that is accepted, and returns the index keys of its record.</summary>
     /// <param name="rows">The group's rows.</param>
     /// <param name="facts">The group's facts, by which it owns the command's slot.</param>
     /// <param name="command">The command.</param>
-    /// <param name="before">The terms of the record that it replaces.</param>
+    /// <param name="before">The index keys of the record that it replaces.</param>
     public ReadOnlyMemory<byte> Apply(
         IScannedRows rows,
         GroupConstants facts,
@@ -118,7 +118,7 @@ internal sealed class IndexRows
         return isCovered ? indexKeys : default;
     }
 
-    /// <summary>Deletes the entries of a state's terms.</summary>
+    /// <summary>Deletes the entries of a state's index keys.</summary>
     public static void Delete(
         IScannedRows rows,
         StoredIndex index,
@@ -139,7 +139,7 @@ internal sealed class IndexRows
         }
     }
 
-    /// <summary>Adds the entries of a state's terms.</summary>
+    /// <summary>Adds the entries of a state's index keys.</summary>
     public void Add(
         IScannedRows rows,
         StoredIndex index,
@@ -180,7 +180,7 @@ internal sealed class IndexRows
         _indexes = Array.FindAll(_indexes, other => other.Id != id);
     }
 
-    // In the order of their ids on every replica, because the order of a record's terms follows from it.
+    // In the order of their ids on every replica, because the order of a record's index keys follows from it.
     private StoredIndex[] Of(IScannedRows rows, GroupConstants facts)
     {
         if (_loadedFor.Generation != rows.Generation || !ReferenceEquals(_loadedFor.Facts, facts))

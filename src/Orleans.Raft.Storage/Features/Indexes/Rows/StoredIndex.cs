@@ -28,7 +28,7 @@ internal enum IndexStage : byte
 /// <param name="States">What the record keys of its states begin with: grain type and state name.</param>
 /// <param name="Name">The name that the user gave it.</param>
 /// <param name="Version">The version that the user gave its selectors.</param>
-/// <param name="Shape">How its terms are encoded. The group does not interpret it.</param>
+/// <param name="Shape">How its index keys are encoded. The group does not interpret it.</param>
 internal sealed record StoredIndex(byte[] States, string Name, int Version, byte[] Shape)
 {
     private const byte Format = 1;
@@ -37,11 +37,11 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
 
     /// <summary>
     /// Identifies the index in keys and commands. It is a hash, so that all groups agree on it without asking each other,
-    /// and so that terms of different shapes never meet in one index.
+    /// and so that index keys of different shapes never meet in one index.
     /// </summary>
     public ulong Id { get; } = IdOf(States, Name, Version, Shape);
 
-    /// <summary>Whether its term is the time of a write, so that a builder's term replaces only a later one.</summary>
+    /// <summary>Whether its index key is the time of a write, so that a builder's index key replaces only a later one.</summary>
     public bool IsOfWriteTime { get; init; }
 
     /// <summary>Its columns with their names, for operators. Those may change without a new build.</summary>

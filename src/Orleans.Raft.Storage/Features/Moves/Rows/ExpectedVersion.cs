@@ -14,7 +14,7 @@ internal enum ExpectedVersionKind : byte
     /// <summary>The state does not exist there.</summary>
     Absent = 2,
 
-    /// <summary>The row has the ETag whose hash is the mark's value.</summary>
+    /// <summary>The row has the ETag whose hash is the value.</summary>
     ETag = 3,
 
     /// <summary>A mirror may be writing the row. The value identifies its attempt.</summary>
@@ -24,7 +24,7 @@ internal enum ExpectedVersionKind : byte
 /// <summary>
 /// The value of a pending state's row: kind (1) and value (8). It says what the move has last read or written in the other
 /// storage, so that the mirror does not overwrite another writer's row (docs/internals/safety.md#move-checks). The mirror
-/// replaces it by a claim before it writes, since a write may succeed without its acknowledgement.
+/// replaces it by a reservation before it writes, since a write may succeed without its acknowledgement.
 /// </summary>
 internal readonly record struct ExpectedVersion(ExpectedVersionKind Kind, ulong Value = 0)
 {
@@ -44,7 +44,7 @@ internal readonly record struct ExpectedVersion(ExpectedVersionKind Kind, ulong 
     public static ExpectedVersion Of(NonRaftState row) =>
         row.Exists ? new(ExpectedVersionKind.ETag, MoveETags.HashOf(row.ETag)) : new(ExpectedVersionKind.Absent);
 
-    /// <summary>Decodes a mark. Missing bytes count as zeros.</summary>
+    /// <summary>Decodes an expected version. Missing bytes count as zeros.</summary>
     public static ExpectedVersion Decode(ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);

@@ -34,12 +34,15 @@ internal enum MoveMessageKind : byte
     CountInsert = 8,
 
     /// <summary>
-    /// Replaces a state's <see cref="ExpectedVersion"/>, if that is unchanged. The body is both marks and the key. This kind
-    /// and the next need a watched gate.
+    /// Replaces a state's <see cref="ExpectedVersion"/>, if that is unchanged. The body is both expected versions and
+    /// the key. This kind and the next need a watched gate.
     /// </summary>
     SetExpected = 9,
 
-    /// <summary>As <see cref="Mirrored"/>, after a claim. The body begins with the claim and the written row's mark.</summary>
+    /// <summary>
+    /// As <see cref="Mirrored"/>, after a reservation. The body begins with the reservation and the written row's
+    /// expected version.
+    /// </summary>
     MirroredReservation = 10,
 }
 
@@ -66,7 +69,7 @@ internal readonly record struct MoveMessage(MoveMessageKind Kind, ushort Slot, M
         [Format, (byte)Kind, (byte)(Slot & byte.MaxValue), (byte)(Slot >> 8), .. Gate.Encode(), .. Body.Span];
 }
 
-/// <summary>The answer to a <see cref="MoveMessage"/>: tag, verdict, last slot (2), gate, and parts (4 + n each).</summary>
+/// <summary>The answer to a <see cref="MoveMessage"/>: tag, result, last slot (2), gate, and parts (4 + n each).</summary>
 /// <param name="Result"><see cref="GrainResult.Moved"/> if the group's gate does not allow the command.</param>
 /// <param name="LastSlot">Where the group's slots end.</param>
 /// <param name="Gate">The group's gate.</param>

@@ -148,7 +148,7 @@ internal sealed class MoveRows(IRowLayout layout)
 
     private static byte[] EndOfTable(ReadOnlyMemory<byte> key) => [(byte)(key.Span[0] + 1)];
 
-    // The notes of serializers look like states, and take no part in a move.
+    // The metadata rows of serializers look like states, and take no part in a move.
     private static bool IsState(ReadOnlySpan<byte> key) =>
         RecordKey.TryParse(key, out var grain, out _) && !FamilyMetadata.IsMetadata(grain);
 
@@ -184,7 +184,7 @@ internal sealed class MoveRows(IRowLayout layout)
             || gate.Stage is MoveStage.Copying or MoveStage.Mirroring
         );
 
-    // After a later claim the row may change again, so the state stays pending.
+    // After a later reservation the row may change again, so the state stays pending.
     private static void EndReservation(IScannedRows rows, ReadOnlyMemory<byte> body)
     {
         var key = body.Span[(TwoVersions + MirroredVersion.Size)..];

@@ -14,7 +14,7 @@ internal readonly record struct StagedEvent(string Provider, StreamId Stream, Re
 /// The events of a <see cref="StagedEvents"/> in their order, each with the call that has made it. An operation always
 /// takes all of them, so those that are being written, or may be stored, are the first ones.
 /// </summary>
-/// <param name="tell">Notes what has become of the events that a running call has added, without its doing.</param>
+/// <param name="tell">Records what has become of the events that a running call has added, without its doing.</param>
 internal sealed class EventList(Action<OutboxCall, CallEventsOutcome> tell)
 {
     private readonly List<Item> _items = [];
@@ -153,7 +153,7 @@ internal sealed class EventList(Action<OutboxCall, CallEventsOutcome> tell)
             return false;
         }
 
-        // Release 0.2.0 sends no notes, and they read as zeros.
+        // Release 0.2.0 sends no outcomes, and they read as zeros.
         var outcomes = new ByteReader(moved.Command);
         isStale = outcomes.Byte() != 0;
         moved.Lost.ToList().ForEach(Lost.Add);

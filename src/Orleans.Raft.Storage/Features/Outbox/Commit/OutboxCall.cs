@@ -61,7 +61,7 @@ internal sealed class OutboxCall
         _ended?.SetResult();
     }
 
-    /// <summary>Notes a fate, unless a graver one is noted.</summary>
+    /// <summary>Records a fate, unless a graver one is recorded.</summary>
     public void Record(StagedEvents outbox, CallEventsOutcome fate) =>
         this[outbox] = fate > this[outbox] ? fate : this[outbox];
 

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
 /// Finds the state of an outbox, so that the outbox can write it through Orleans' own queue of operations. Orleans has
-/// no list of an activation's states. So this notes the <c>[PersistentState]</c> arguments of constructors that also
+/// no list of an activation's states. So this records the <c>[PersistentState]</c> arguments of constructors that also
 /// have an outbox. The grain gets a <see cref="OutboxStateWrapper{T}"/> in its place.
 /// </summary>
 /// <param name="inner">Creates those arguments.</param>

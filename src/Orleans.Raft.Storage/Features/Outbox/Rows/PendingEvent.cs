@@ -36,7 +36,7 @@ internal readonly record struct PendingEvent(bool IsChange, StreamId Stream, Rea
 }
 
 /// <summary>
-/// A write or clear for the change feed. Little-endian: kind (1), version (20), the serializer's mark (4), the record's
+/// A write or clear for the change feed. Little-endian: kind (1), version (20), the serializer id (4), the record's
 /// key (4 + n), the serialized state.
 /// </summary>
 internal readonly record struct ChangeContent(

@@ -19,7 +19,7 @@ internal sealed class ActiveStream(StreamId id, long from)
     /// <summary>From this number on, every entry of the stream that the reader has passed is in memory.</summary>
     public long RecentFrom { get; private set; } = from;
 
-    /// <summary>Whether the reader may have passed an entry of the stream with this number or a higher one.</summary>
+    /// <summary>Whether the reader may already have read an entry of the stream whose number is at least this one.</summary>
     public bool HasFrom(long number) => number < RecentFrom || (_recent.Count > 0 && number <= _recent[^1]);
 
     /// <summary>The first entry in memory from a number on; null if there is none.</summary>

@@ -23,7 +23,7 @@ internal sealed class DeliveryProgress(LocalQueue rows)
     /// <summary>How many streams the next commands have to carry.</summary>
     public int Unsent => _revision is null ? _open.Count : _unsent.Count;
 
-    /// <summary>Notes a stream's oldest undelivered entry, or <see cref="CheckpointChange.Closed"/>.</summary>
+    /// <summary>Records a stream's oldest undelivered entry, or <see cref="CheckpointChange.Closed"/>.</summary>
     public void Set(StreamId stream, long oldest)
     {
         if (oldest == OldestOf(stream))

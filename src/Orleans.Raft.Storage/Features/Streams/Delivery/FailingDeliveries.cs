@@ -53,7 +53,7 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
 
     private DateTimeOffset Now => provider.Time.GetUtcNow();
 
-    /// <summary>A subscription's notes; null if all is well with it.</summary>
+    /// <summary>A subscription's history; null if all is well with it.</summary>
     public DeliveryHistory? Find(StreamId stream, Guid subscription)
     {
         Begin();

@@ -11,8 +11,8 @@ namespace Orleans.Raft.Storage.Streams;
 /// <remarks>
 /// Orleans runs one <b>pulling agent</b> for each queue. The agent asks a receiver for what is new, looks up the
 /// subscribers of those streams, opens a cursor for each, and delivers what the cursor gives it. Here the receiver
-/// (<see cref="QueueReader"/>) returns only <see cref="StreamWakeUpEvent"/>s, and this class follows the cursors to find out
-/// what has been delivered. All members run on the agent's scheduler.
+/// (<see cref="QueueReader"/>) returns only <see cref="StreamWakeUpEvent"/>s, and this class follows the cursors to
+/// find out what has been delivered. All members run on the agent's scheduler.
 /// </remarks>
 /// <param name="rows">The queue.</param>
 /// <param name="serializer">For the batches.</param>
@@ -277,7 +277,7 @@ internal sealed class QueueCache(
     /// <inheritdoc/>
     public void AddToCache(IList<IBatchContainer> messages)
     {
-        // The read has noted them already.
+        // The read has recorded them already.
     }
 
     /// <inheritdoc/>

@@ -28,8 +28,8 @@ internal sealed partial class QueueMonitor(
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    // An unanswered delivery may be noted as failing only after StuckAfter. Checkpoints and failures are stored with a
-    // delay, and the next attempt after a skip can be 6 s away.
+    // An unanswered delivery may be recorded as failing only after StuckAfter. Checkpoints and failures are stored with
+    // a delay, and the next attempt after a skip can be 6 s away.
     private static readonly TimeSpan Margin = TimeSpan.FromSeconds(10);
 
     private readonly Dictionary<int, (Standstill Unread, Standstill Undelivered)> _seen = [];

@@ -10,9 +10,9 @@ namespace Orleans.Raft.Storage.Streams;
 /// name and one by number, and the reader sends only the streams that have changed (<see cref="CheckpointChange"/>).
 /// </para>
 /// <para>
-/// A stream with held entries (<see cref="LaggingStreamRow"/>) is <b>released</b> while it is not open at the oldest of them.
-/// It then has a further row, by that entry's number. So a queue that needs room finds what it may delete without looking
-/// at the streams that are still stuck.
+/// A stream with held entries (<see cref="LaggingStreamRow"/>) is <b>released</b> while it is not open at the oldest of
+/// them. It then has a further row, by that entry's number. So a queue that needs room finds what it may delete without
+/// looking at the streams that are still stuck.
 /// </para>
 /// <para>
 /// A queue begins with its checkpoint in one row of bounded size (<see cref="QueueCheckpoint"/>), which all releases

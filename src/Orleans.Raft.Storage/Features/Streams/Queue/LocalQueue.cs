@@ -61,7 +61,7 @@ internal sealed class LocalQueue(QueueKeys keys, Func<IStateReader?> rowsOf)
         );
     }
 
-    /// <summary>The first numbers of a stream's entries in a range, whose end is exclusive.</summary>
+    /// <summary>Returns the lowest sequence numbers of a stream's entries in a range. The end is exclusive.</summary>
     public long[] ReadNumbers(StreamId stream, long from, long to, int most)
     {
         // A replica that was created again may be behind the reader.

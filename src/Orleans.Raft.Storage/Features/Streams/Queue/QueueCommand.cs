@@ -34,7 +34,7 @@ internal enum QueueCommandKind : byte
     Relay = StoredTags.QueueCommands.Relay,
 }
 
-/// <summary>A provider's options, as far as verdicts depend on them. Commands carry them, since silos may differ.</summary>
+/// <summary>A provider's options, as far as results depend on them. Commands carry them, since silos may differ.</summary>
 internal readonly record struct QueueLimits(ushort Queues, long MaxBytes, bool MayDrop)
 {
     /// <summary>Whether the queue may delete behind undelivered entries: from <see cref="FeatureLevels.StuckEvents"/> on.</summary>

@@ -4,8 +4,8 @@ namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>
 /// One entry of a queue: the events of one call to publish. Little-endian: time (8), the length of the stream's namespace
-/// (2), the stream's namespace and key (4 + n), the payload. An entry without a payload is a <b>mark</b>, which only tells
-/// the queue's reader that the stream has a new subscriber.
+/// (2), the stream's namespace and key (4 + n), the payload. An entry without a payload is an <b>announcement</b>,
+/// which only tells the queue's reader that the stream has a new subscriber.
 /// </summary>
 /// <param name="Time">When it was published, in UTC ticks.</param>
 /// <param name="NamespaceLength">Where in <paramref name="Stream"/> the key begins.</param>

@@ -12,8 +12,8 @@ namespace Orleans.Raft.Storage.Streams;
 /// </para>
 /// <para>
 /// Entries are deleted from the front, once the queue's checkpoint says that they are delivered. The front passes
-/// undelivered ones, and leaves them behind (<see cref="LaggingStreamRow"/>). Each stream loses its entries in order, and the
-/// queue remembers the last number that it deleted. That tells a subscriber with an old token whether it has missed
+/// undelivered ones, and leaves them behind (<see cref="LaggingStreamRow"/>). Each stream loses its entries in order,
+/// and the queue remembers the last number that it deleted. That tells a subscriber with an old token whether it has missed
 /// something, or whether its stream was merely silent.
 /// </para>
 /// </remarks>
@@ -85,7 +85,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
 
         public bool TryAppend(ReadOnlyMemory<byte> bytes)
         {
-            // A mark is always taken: the subscriber that it announces may be the one that empties the queue.
+            // An announcement is always taken: the subscriber that it announces may be the one that empties the queue.
             var entry = QueueEntry.Decode(bytes);
             if (!entry.IsAnnouncement && !TryMakeRoom(bytes.Length))
             {

@@ -13,8 +13,8 @@ internal readonly record struct RelayedEvent(ulong Run, long Number, ushort Slot
 /// <remarks>
 /// <para>
 /// A relay sends the oldest pending events of its group's slots, in order. So when the queue takes one, it has all
-/// events of that run and those slots up to that number. It keeps this <b>claim</b> in the run's row, and skips events
-/// that a claim covers. A run has more than one claim if a split or a restore has spread its events over several
+/// events of that run and those slots up to that number. It keeps this <b>offset</b> in the run's row, and skips events
+/// that an offset covers. A run has more than one offset if a split or a restore has spread its events over several
 /// groups.
 /// </para>
 /// <para>
@@ -123,7 +123,7 @@ internal readonly struct RelayedEvents(SlotRows rows, uint hash, int capacity)
             Slots.Contains(other.Slots.First) && Slots.Contains(other.Slots.Last) && Number >= other.Number;
     }
 
-    /// <summary>A run's row. Little-endian: stamp (8), and of each claim its first and last slot (2 each) and number (8).</summary>
+    /// <summary>A run's row. Little-endian: stamp (8), and of each offset its first and last slot (2 each) and number (8).</summary>
     private sealed record Run(long Stamp, List<RelayOffset> Offsets)
     {
         public static Run Decode(byte[]? row)

@@ -3,7 +3,7 @@ namespace Orleans.Raft.Storage.States;
 /// <summary>
 /// Extensions that later releases may add to a command. Each part is number (1), length (2, little-endian) and content.
 /// A release skips unknown parts numbered up to 127, so nothing that a group stores or answers may depend on them.
-/// Parts from <see cref="FirstNeeded"/> on change the verdict: a replica that doesn't know such a part must stop, or
+/// Parts from <see cref="FirstNeeded"/> on change the result: a replica that doesn't know such a part must stop, or
 /// its state would diverge. Such a part needs a feature level, which ensures that every replica knows it.
 /// </summary>
 internal static class CommandParts

@@ -4,7 +4,7 @@ using Orleans.Raft.Storage.Rows;
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>
-/// A page of a group as of one index. Format 1, little-endian: format byte, verdict byte
+/// A page of a group as of one index. Format 1, little-endian: format byte, result byte
 /// (<see cref="GrainResult.Read"/>), view (16), index (8), the key after which the next page begins (4 + n), then a
 /// <see cref="GrainPage"/>.
 /// </summary>
@@ -84,7 +84,7 @@ internal sealed record ExportPage(Guid View, long Index, ReadOnlyMemory<byte> Ne
         return reader.IsAtEnd && format == GrainCommand.Format && result is GrainResult.Read
             ? new ExportPage(view, index, next, GrainPage.Decode(group, rest))
             : throw new RaftException(
-                $"Group {group} answered {bytes.Length} bytes of format {format} with verdict {(byte)result} to an "
+                $"Group {group} answered {bytes.Length} bytes of format {format} with result {(byte)result} to an "
                     + $"export; expected format {GrainCommand.Format}. "
                     + "Do all silos run the same release?"
             );

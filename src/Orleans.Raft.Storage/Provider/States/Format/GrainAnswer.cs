@@ -2,7 +2,7 @@ using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.States;
 
-/// <summary>A group's verdict on a command or query.</summary>
+/// <summary>A group's result on a command or query.</summary>
 internal enum GrainResult : byte
 {
     /// <summary>The state was written; the record is the new one.</summary>
@@ -37,15 +37,15 @@ internal enum GrainResult : byte
 }
 
 /// <summary>
-/// The answer to a command or to a query for one record. Format 1, little-endian: format byte, verdict byte, flags byte
-/// (bit 0 a record follows, bit 1 it exists, bit 2 it has terms), number of groups (2, 0 while it is not fixed), then of
-/// the record version (20), operation (16), and for a read checksum (8), terms (4 + n, if any) and payload.
-/// The verdict <see cref="GrainResult.Fenced"/> has the fence (8) in place of a record. With bit 3 of the flags,
+/// The answer to a command or to a query for one record. Format 1, little-endian: format byte, result byte, flags byte
+/// (bit 0 a record follows, bit 1 it exists, bit 2 it has index keys), number of groups (2, 0 while it is not fixed),
+/// then of the record version (20), operation (16), and for a read checksum (8), index keys (4 + n, if any) and payload.
+/// The result <see cref="GrainResult.Fenced"/> has the fence (8) in place of a record. With bit 3 of the flags,
 /// the id of the record's base (8) follows the checksum.
 /// </summary>
 /// <param name="Result">What was decided.</param>
 /// <param name="Groups">Number of groups of the provider, as the answering group knows it.</param>
-/// <param name="Record">The record that the verdict is about; its payload only for a read.</param>
+/// <param name="Record">The record that the result is about; its payload only for a read.</param>
 internal readonly record struct GrainAnswer(GrainResult Result, ushort Groups, GrainRecord? Record)
 {
     private const byte RecordFlag = 1;
@@ -155,7 +155,7 @@ internal readonly record struct GrainAnswer(GrainResult Result, ushort Groups, G
         )
         {
             throw new RaftException(
-                $"Group {group} answered {bytes.Length} bytes of format {format} with verdict {(byte)result}; "
+                $"Group {group} answered {bytes.Length} bytes of format {format} with result {(byte)result}; "
                     + $"expected format {GrainCommand.Format}. "
                     + "Is the group's state machine the storage provider's, and of the same release?"
             );

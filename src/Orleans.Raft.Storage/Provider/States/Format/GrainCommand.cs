@@ -78,7 +78,7 @@ internal readonly record struct GrainCommand(
     public ReadOnlyMemory<byte> IndexKeys { get; init; }
 
     /// <summary>
-    /// Whether the payload is that of the record which it replaces, so that its terms stay. From the same level on.
+    /// Whether the payload is that of the record which it replaces, so that its index keys stay. From the same level on.
     /// </summary>
     public bool KeepsIndexKeys { get; init; }
 

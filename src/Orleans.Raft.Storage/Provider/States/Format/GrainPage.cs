@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.States;
 internal readonly record struct KeyedRecord(ReadOnlyMemory<byte> Key, GrainRecord Record);
 
 /// <summary>
-/// A page of existing records. Format 1, little-endian: format byte, verdict byte (<see cref="GrainResult.Read"/>),
+/// A page of existing records. Format 1, little-endian: format byte, result byte (<see cref="GrainResult.Read"/>),
 /// last-page byte, number of records (4), and for each key (4 + n), version (20), operation (16), checksum (8), payload
 /// (4 + n). Where the page ends among cleared records, the key up to which it looked follows.
 /// </summary>
@@ -97,7 +97,7 @@ internal sealed record GrainPage(IReadOnlyList<KeyedRecord> Records, bool IsLast
         if (!reader.IsAtEnd || format != GrainCommand.Format || result is not GrainResult.Read)
         {
             throw new RaftException(
-                $"Group {group} answered {bytes.Length} bytes of format {format} with verdict {(byte)result} to a "
+                $"Group {group} answered {bytes.Length} bytes of format {format} with result {(byte)result} to a "
                     + $"listing; expected format {GrainCommand.Format}."
             );
         }

@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Storage.States;
 
-/// <summary>The first byte of a stored term.</summary>
+/// <summary>The first byte of a stored index key.</summary>
 internal enum IndexKeyKind : byte
 {
     /// <summary>The state was written without its values, and waits for a builder. Nothing follows.</summary>
@@ -14,7 +14,8 @@ internal enum IndexKeyKind : byte
 }
 
 /// <summary>
-/// The terms that one state has in one index, each of which has an entry. Little-endian: of each term its length (2), its
+/// The index keys that one state has in one index, each of which has an entry. Little-endian: of each index key its
+/// length (2), its
 /// <see cref="IndexKeyKind"/> and its values.
 /// </summary>
 internal readonly struct IndexKeyList(ReadOnlyMemory<byte> bytes)
@@ -69,10 +70,10 @@ internal readonly struct IndexKeyList(ReadOnlyMemory<byte> bytes)
         return new IndexKeyList(bytes);
     }
 
-    /// <summary>Whether both have the same terms in the same order.</summary>
+    /// <summary>Whether both have the same index keys in the same order.</summary>
     public bool Is(IndexKeyList other) => bytes.Span.SequenceEqual(other.Bytes.Span);
 
-    /// <summary>Whether it has a term.</summary>
+    /// <summary>Whether it has an index key.</summary>
     public bool Contains(ReadOnlySpan<byte> indexKey)
     {
         foreach (var own in this)
@@ -88,7 +89,7 @@ internal readonly struct IndexKeyList(ReadOnlyMemory<byte> bytes)
 
     public Enumerator GetEnumerator() => new(bytes);
 
-    /// <summary>Gives the terms, each with its kind.</summary>
+    /// <summary>Gives the index keys, each with its kind.</summary>
     internal struct Enumerator(ReadOnlyMemory<byte> bytes)
     {
         private ByteReader _reader = new(bytes);

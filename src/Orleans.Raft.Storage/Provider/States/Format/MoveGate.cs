@@ -21,7 +21,7 @@ internal enum MoveStage : byte
 
 /// <summary>The row by which a group knows the stage of a move: stage (1), epoch (8) and first epoch (8).</summary>
 /// <param name="Stage">What the group does.</param>
-/// <param name="Epoch">That of the note in the catalog. A group never returns to a lower one.</param>
+/// <param name="Epoch">That of the move state in the catalog. A group never returns to a lower one.</param>
 /// <param name="FirstEpoch">The epoch with which the move began.</param>
 internal readonly record struct MoveGate(MoveStage Stage, ulong Epoch, ulong FirstEpoch)
 {
@@ -32,7 +32,7 @@ internal readonly record struct MoveGate(MoveStage Stage, ulong Epoch, ulong Fir
 
     private const byte Watched = 0x80;
 
-    /// <summary>Whether pending states note what the other storage must have. It is the stage's highest bit.</summary>
+    /// <summary>Whether pending states record what the other storage must have. It is the stage's highest bit.</summary>
     public bool IsWatched { get; init; }
 
     public bool IsServing => Stage is not (MoveStage.Closed or MoveStage.Discarding);

@@ -26,7 +26,7 @@ internal readonly record struct OperationId(ulong Process, ulong Number)
     /// <summary>Which serializer wrote the operation's payload.</summary>
     public SerializerId Serializer => new((uint)(Number >> CounterBits));
 
-    /// <summary>The same operation with another mark.</summary>
+    /// <summary>The same operation with another serializer id.</summary>
     public OperationId With(SerializerId serializerId) =>
         new(Process, Number & ((1UL << CounterBits) - 1), serializerId);
 

@@ -7,8 +7,8 @@ namespace Orleans.Raft.Storage.States;
 /// Rows of a group in the silo's state store. Key: a byte for the kind of row, then for a record its
 /// <see cref="RecordKey"/>. A record's row, format 1, little-endian: format byte, flags byte (bit 0 exists, bit 1 the
 /// payload is here), version (20), operation (16), checksum (8), payload. Format 2 is for a state that is indexed, and has
-/// its <see cref="StateIndexKeys"/> (4 + n) before the payload. Format 3 has the terms, and then the id (8) and length (4) of
-/// the <see cref="BaseRow"/> with which the payload begins.
+/// its <see cref="StateIndexKeys"/> (4 + n) before the payload. Format 3 has the index keys, and then the id (8) and
+/// length (4) of the <see cref="BaseRow"/> with which the payload begins.
 /// </summary>
 internal static class RecordRow
 {

@@ -1,14 +1,14 @@
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>
-/// The terms of one state in all its indexes, as a command carries them and a record keeps them. Little-endian: of each
-/// index its id (8), a length (2) and its <see cref="IndexKeyList"/>.
+/// The index keys of one state in all its indexes, as a command carries them and a record keeps them. Little-endian: of
+/// each index its id (8), a length (2) and its <see cref="IndexKeyList"/>.
 /// </summary>
 internal static class StateIndexKeys
 {
     private const int HeaderSize = sizeof(ulong) + sizeof(ushort);
 
-    /// <summary>The terms of an index; null if there is no list for it, which differs from an empty list.</summary>
+    /// <summary>The index keys of an index; null if there is no list for it, which differs from an empty list.</summary>
     public static IndexKeyList? Find(ReadOnlyMemory<byte> indexKeys, ulong index)
     {
         for (var reader = new ByteReader(indexKeys); !reader.IsAtEnd && !reader.IsBroken; )
@@ -27,7 +27,7 @@ internal static class StateIndexKeys
     /// <summary>The bytes that an index's list takes.</summary>
     public static int SizeOf(IndexKeyList list) => HeaderSize + list.Bytes.Length;
 
-    /// <summary>The terms with another list for one index.</summary>
+    /// <summary>The index keys with another list for one index.</summary>
     public static byte[] With(ReadOnlyMemory<byte> indexKeys, ulong index, IndexKeyList list)
     {
         var bytes = new byte[indexKeys.Length - (Find(indexKeys, index) is { } old ? SizeOf(old) : 0) + SizeOf(list)];
@@ -46,7 +46,7 @@ internal static class StateIndexKeys
         return bytes;
     }
 
-    /// <summary>Whether the bytes are such terms, with one list at most for each index.</summary>
+    /// <summary>Whether the bytes are such index keys, with one list at most for each index.</summary>
     public static bool AreWellFormed(ReadOnlyMemory<byte> indexKeys)
     {
         for (var (reader, read) = (new ByteReader(indexKeys), 0); !reader.IsAtEnd; )

@@ -78,7 +78,7 @@ internal static class Envelope
             : null;
     }
 
-    /// <summary>Unpacks a payload; null unless the result has the length and checksum that its writer noted.</summary>
+    /// <summary>Unpacks a payload; null unless the result has the length and checksum that its writer recorded.</summary>
     public static PlainState? TryOpen(ReadOnlyMemory<byte> payload)
     {
         if (TrailerOf(payload) is not var (serializerId, length, checksum))

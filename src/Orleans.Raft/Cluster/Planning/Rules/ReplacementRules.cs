@@ -60,7 +60,7 @@ internal static class ReplacementRules
         }
     }
 
-    /// <summary>Replaces a group's replica on a silo, or notes why that is impossible.</summary>
+    /// <summary>Replaces a group's replica on a silo, or records why that is impossible.</summary>
     /// <param name="draft">The plan.</param>
     /// <param name="kind">What it is for.</param>
     /// <param name="group">The group, which must be open.</param>
