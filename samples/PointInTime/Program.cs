@@ -33,9 +33,11 @@ Console.WriteLine("The silos and their data directories are gone.");
 await using (var silos = Cluster("new", waitsForRestore: true))
 {
     await silos.StartAsync();
-    var mark = await backups.FindBackupAtAsync(beforeBug, cancellationToken: limit.Token);
-    Console.WriteLine($"The newest restore point up to {beforeBug:O} is {mark!.Name}, as of {mark.Time:O}.");
-    await silos[0].GetRequiredService<IRaftBackups>().RestoreAsync(mark.Name, cancellationToken: limit.Token);
+    var restorePoint = await backups.FindBackupAtAsync(beforeBug, cancellationToken: limit.Token);
+    Console.WriteLine(
+        $"The newest restore point up to {beforeBug:O} is {restorePoint!.Name}, as of {restorePoint.Time:O}."
+    );
+    await silos[0].GetRequiredService<IRaftBackups>().RestoreAsync(restorePoint.Name, cancellationToken: limit.Token);
     Console.WriteLine($"After the restore, the price is {await PriceOfTea(silos).GetAsync()}.");
 }
 

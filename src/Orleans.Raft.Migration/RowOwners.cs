@@ -13,7 +13,7 @@ namespace Orleans.Raft.Migration;
 /// </summary>
 internal sealed class RowOwners(RaftMoveContext context)
 {
-    private readonly StateClasses _classes = context.Move.Classes;
+    private readonly StateTypeResolver _classes = context.Move.Classes;
     private readonly Dictionary<(string Name, string Class, bool IsScalar), GrainType[]> _types = [];
     private readonly ILookup<string, RaftMovedState> _byName = context
         .States.Concat(context.Move.Classes.Generic)
@@ -158,7 +158,7 @@ internal sealed class RowOwners(RaftMoveContext context)
         [
             first with
             {
-                GrainId = GrainId.Create(string.Join(StateClasses.Alternative, types), $"{first.GrainId.Key}"),
+                GrainId = GrainId.Create(string.Join(StateTypeResolver.Alternative, types), $"{first.GrainId.Key}"),
             },
         ];
     }

@@ -191,7 +191,7 @@ internal static class Recovery
         try
         {
             voters = File.Exists(Path.Combine(folder, IdentityFile.Name))
-                ? await FormerVoters.ReadAsync(engine, engine, Identify(new(folder, null, null)))
+                ? await FormerClusterProbe.ReadAsync(engine, engine, Identify(new(folder, null, null)))
                 : [];
         }
         catch (Exception exception)
@@ -200,7 +200,7 @@ internal static class Recovery
             return $"No voter was asked, because {folder} can't be read: {exception.Message} {Check}";
         }
 
-        var answers = await Task.WhenAll(voters.Select(static one => FormerVoters.AnswersAsync(one.Address)));
+        var answers = await Task.WhenAll(voters.Select(static one => FormerClusterProbe.AnswersAsync(one.Address)));
         var running = voters
             .Where((_, place) => answers[place])
             .Select(static one => $"{one.Name} at {one.Address}")

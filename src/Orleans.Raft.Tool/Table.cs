@@ -60,7 +60,7 @@ internal static class Table
         for (var row = 0; row < columns[0].Cells.Length; row++)
         {
             var cells = columns.Select(column => column.Cells[row]);
-            table.AddRow(cells.Select(cell => new Text(Format(cell), new Style((cell as Coloured)?.Colour))));
+            table.AddRow(cells.Select(cell => new Text(Format(cell), new Style((cell as ColouredText)?.Colour))));
         }
 
         return table;
@@ -74,7 +74,7 @@ internal static class Table
         return Array.ConvertAll(texts, text => IsNumber(cells[0]) ? text.PadLeft(width) : text.PadRight(width));
     }
 
-    private static bool IsNumber(object cell) => cell is int or long or Figure;
+    private static bool IsNumber(object cell) => cell is int or long or NumericText;
 
     private static string Format(object cell) =>
         Terminal.Printable(string.Format(CultureInfo.InvariantCulture, cell is int or long ? "{0:N0}" : "{0}", cell));

@@ -40,10 +40,10 @@ internal sealed record Terminal(TextReader Input, TextWriter Output, TextWriter 
 }
 
 /// <summary>A text that has a colour on a terminal.</summary>
-internal sealed record Coloured(string Text, Color Colour)
+internal sealed record ColouredText(string Text, Color Colour)
 {
     /// <summary>A health status, or the state of a silo, group or job, in the colour of its meaning.</summary>
-    public static Coloured State(string word) =>
+    public static ColouredText State(string word) =>
         new(
             word,
             word.ToLowerInvariant() switch
@@ -59,13 +59,13 @@ internal sealed record Coloured(string Text, Color Colour)
 }
 
 /// <summary>A text that is aligned like a number.</summary>
-internal sealed record Figure(string Text)
+internal sealed record NumericText(string Text)
 {
     private static readonly string[] Units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
 
-    public static Figure Of(long? number) => new(number?.ToString("N0", CultureInfo.InvariantCulture) ?? "-");
+    public static NumericText Of(long? number) => new(number?.ToString("N0", CultureInfo.InvariantCulture) ?? "-");
 
-    public static Figure Bytes(long? bytes)
+    public static NumericText Bytes(long? bytes)
     {
         var unit = bytes > 0 ? Math.Min((int)Math.Log2(bytes.Value) / 10, Units.Length - 1) : 0;
         var scaled = (bytes / Math.Pow(1024, unit))?.ToString(unit == 0 ? "0" : "0.0", CultureInfo.InvariantCulture);

@@ -119,7 +119,10 @@ public sealed class FormatTests
     [Fact]
     public void A_checkpoint_with_too_many_open_streams_goes_back_to_the_first_that_it_omits()
     {
-        var open = Enumerable.Range(1, 10_000).Select(static n => new OpenStream(StreamId.Create("s", n), n)).Reverse();
+        var open = Enumerable
+            .Range(1, 10_000)
+            .Select(static n => new UndeliveredStreamPosition(StreamId.Create("s", n), n))
+            .Reverse();
         var checkpoint = QueueCheckpoint.Decode(QueueCheckpoint.Of(20_000, open).Encode());
         Assert.InRange(checkpoint.Open.Count, 1000, 9999);
         Assert.Equal((1, checkpoint.Open.Count + 1), (checkpoint.Undelivered, checkpoint.Position));

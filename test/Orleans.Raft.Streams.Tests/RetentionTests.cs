@@ -163,7 +163,10 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
         cache.OnJoining(stream, subscription, timestamp: 5);
         await silo.PublishAsync("s", ["1"]);
         await Until.TrueAsync(() => cache.Read(rows.ReadHead()).Count > 0, () => "The entry is not read.");
-        Assert.Equal([new OpenStream(stream, next)], cache.TakeCheckpoint([], joinedAfter: 0).ToWhole().Open);
+        Assert.Equal(
+            [new UndeliveredStreamPosition(stream, next)],
+            cache.TakeCheckpoint([], joinedAfter: 0).ToWhole().Open
+        );
         cache.OnLeft(stream, subscription);
         Assert.Equal(next + 1, cache.TakeCheckpoint([], joinedAfter: 0).ToWhole().Undelivered);
 
@@ -173,7 +176,10 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
             cache.OnLookedUp(stream);
         }
 
-        Assert.Equal([new OpenStream(stream, next)], cache.TakeCheckpoint([], joinedAfter: 0).ToWhole().Open);
+        Assert.Equal(
+            [new UndeliveredStreamPosition(stream, next)],
+            cache.TakeCheckpoint([], joinedAfter: 0).ToWhole().Open
+        );
         Assert.Equal(next, Assert.Single(cache.Read(rows.ReadHead())).SequenceToken.SequenceNumber);
     }
 

@@ -35,7 +35,9 @@ internal abstract class StateFromJson
                     services
                         .GetRequiredService<IGrainFactory>()
                         .GetGrain(
-                            new GrainIdTexts(services.GetService<IClusterManifestProvider>()).Restore(GrainId.Parse(id))
+                            new GrainIdParseRepair(services.GetService<IClusterManifestProvider>()).Restore(
+                                GrainId.Parse(id)
+                            )
                         )
                         .AsReference(type)
         );

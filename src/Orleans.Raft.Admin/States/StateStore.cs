@@ -34,7 +34,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
     private const int PageBytes = 16 * 1024;
     private const int ParallelGroups = 32;
 
-    private static readonly Comparer<ReadOnlyMemory<byte>> KeyOrder = Comparer<ReadOnlyMemory<byte>>.Create(
+    private static readonly Comparer<ReadOnlyMemory<byte>> ArenaKeySorter = Comparer<ReadOnlyMemory<byte>>.Create(
         static (left, right) => left.Span.SequenceCompareTo(right.Span)
     );
 
@@ -86,7 +86,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         return found
             .SelectMany(kinds => kinds)
             .Distinct()
-            .OrderBy(kind => (ReadOnlyMemory<byte>)kind.KeyOf(""), KeyOrder);
+            .OrderBy(kind => (ReadOnlyMemory<byte>)kind.KeyOf(""), ArenaKeySorter);
     }
 
     /// <summary>The records whose keys have a prefix and are greater than <paramref name="after"/>, in order.</summary>
@@ -98,7 +98,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         ListAsync(
             SlotMap.All,
             prefix,
-            KeyOrder.Compare(after, prefix) >= 0 ? after : Before(prefix),
+            ArenaKeySorter.Compare(after, prefix) >= 0 ? after : Before(prefix),
             PageBytes,
             cancellationToken
         );
@@ -181,7 +181,8 @@ internal sealed class StateStore(IServiceProvider services, string provider)
             }
         }
 
-        bool IsBeyond(ReadOnlyMemory<byte> key) => !key.Span.StartsWith(prefix) && KeyOrder.Compare(key, prefix) > 0;
+        bool IsBeyond(ReadOnlyMemory<byte> key) =>
+            !key.Span.StartsWith(prefix) && ArenaKeySorter.Compare(key, prefix) > 0;
     }
 
     private async Task<List<StateKind>> FindKindsAsync(
@@ -207,7 +208,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
             }
 
             byte[] end = [.. kind.KeyOf(""), byte.MaxValue];
-            after = KeyOrder.Compare(end, key) > 0 ? end : key.ToArray();
+            after = ArenaKeySorter.Compare(end, key) > 0 ? end : key.ToArray();
         }
 
         return kinds;

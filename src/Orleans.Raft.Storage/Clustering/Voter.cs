@@ -63,7 +63,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         _channels = new SerialScheduler(failure => LogFailed(failure, Name));
         _siloSettings = NewSettings(settings, node, _logger) with { ControlMachine = NewMachine };
         var groups = new GroupRegistry(_time, _siloSettings.Errors);
-        var progress = new SiloProgress { Renewal = settings.Renewal };
+        var progress = new SiloJoinProgress { Renewal = settings.Renewal };
         var members = new VoterMembers(node);
         _silo = new RaftSilo(
             _siloSettings,

@@ -33,7 +33,7 @@ internal sealed record VoterSettings
     /// <inheritdoc cref="RaftSiloSettings.Files"/>
     public IDataDirectory? Files { get; init; }
 
-    /// <inheritdoc cref="SiloProgress.Renewal"/>
+    /// <inheritdoc cref="SiloJoinProgress.Renewal"/>
     public string? Renewal { get; init; }
 
     /// <summary>The service that the data belongs to.</summary>

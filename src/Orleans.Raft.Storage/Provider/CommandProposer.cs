@@ -53,7 +53,7 @@ internal sealed partial class CommandProposer(
     private async Task<GrainAnswer> SendAsync<T>(
         StateCall<T> call,
         GrainCommand command,
-        SlotWait? wait,
+        SlotOwnerWait? wait,
         CancellationToken cancellationToken
     )
     {

@@ -310,7 +310,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
 
         var view = query.View == Guid.Empty ? rows.HoldView() : rows.Views.Find(query.View);
         using var scope = rows.Views.BeginPage(view);
-        var owned = new OwnedRows(this, view);
+        var owned = new OwnedSlotRows(this, view);
         return owned.Label(scope.Complete(ExportPage.Read(view, query, owned.Scan)).Encode());
     }
 
@@ -318,7 +318,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
 
     private byte[] ListPage(GenerationRows rows, in GrainQuery query)
     {
-        var owned = new OwnedRows(this, rows);
+        var owned = new OwnedSlotRows(this, rows);
         var builder = new PageBuilder(query.PageBytes, rows.Get);
         var after = query.Key;
         GrainPage? full = null;

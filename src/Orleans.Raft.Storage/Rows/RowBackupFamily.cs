@@ -53,7 +53,7 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
         BarrierView group,
         CancellationToken cancellationToken
     ) =>
-        RangeReading
+        RowRangeReader
             .ReadPagesAsync(group, cancellationToken)
             .Select(static page => new BarrierViewPage([.. page.Rows.Select(RecordOf)], page.Index, page.IsLast));
 

@@ -62,7 +62,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
         var ring = await RingAsync(cancellationToken);
         var encoded = command.Encode();
         var hash = RowKey.HashOf(command.Key.Span);
-        for (SlotWait? wait = null; ; )
+        for (SlotOwnerWait? wait = null; ; )
         {
             var group = ring.GroupOf(hash);
             var bytes = await (
@@ -101,7 +101,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
     /// <param name="cancellationToken">Ends the wait.</param>
     public Task<List<Row>> ReadAsync(uint hash, KeyRange[] ranges, CancellationToken cancellationToken) =>
         FollowAsync(
-            (ring, token) => RangeReading.ReadAsync(SingleReplicaReads.Of(ring.GroupOf(hash)), ranges, token),
+            (ring, token) => RowRangeReader.ReadAsync(SingleReplicaReads.Of(ring.GroupOf(hash)), ranges, token),
             cancellationToken
         );
 
@@ -109,7 +109,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
     /// The same rows, with each page as of its own moment. That needs no view, of which a replica has only a few.
     /// </summary>
     public IAsyncEnumerable<Row> ReadLiveAsync(uint hash, KeyRange[] ranges, CancellationToken cancellationToken) =>
-        PagesAsync(new RowQuery(ranges, RangeReading.PageBytes) { IsLive = true }, query =>
+        PagesAsync(new RowQuery(ranges, RowRangeReader.PageBytes) { IsLive = true }, query =>
             FollowAsync((ring, token) => AskAsync(ring.GroupOf(hash), query, token), cancellationToken)
         );
 
@@ -124,12 +124,12 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
     {
         var owners = await OwnersAsync(cancellationToken);
         var groups = owners.PartsOf(SlotMap.All).Count;
-        var pageBytes = Math.Clamp(ListingBytes / groups, LeastPageBytes, RangeReading.PageBytes);
+        var pageBytes = Math.Clamp(ListingBytes / groups, LeastPageBytes, RowRangeReader.PageBytes);
         var listing = new SlotListing<Row>(
             owners,
             after => new RowQuery([range], pageBytes, After: after) { IsLive = true }.Encode(),
             static (group, bytes) =>
-                RangeReading.Decode(group, bytes) is var page && page.Index == RowAnswer.More
+                RowRangeReader.Decode(group, bytes) is var page && page.Index == RowAnswer.More
                     ? new(page.Rows, page.Rows[^1].Key, IsLast: false)
                     : new(page.Rows, default, IsLast: true),
             static row => row.Key
@@ -157,7 +157,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
         }
 
         IAsyncEnumerable<BarrierViewPage> PagesOf(IReplicaReads group) =>
-            RangeReading
+            RowRangeReader
                 .ReadPagesAsync(group, [KeyRange.All], isExport: true, cancellationToken)
                 .OneAheadAsync()
                 .Select(page => new BarrierViewPage([.. page.Rows.Select(recordOf)], page.Index, page.IsLast));
@@ -170,7 +170,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
     )
     {
         var ring = await RingAsync(cancellationToken);
-        for (SlotWait? wait = null; ; )
+        for (SlotOwnerWait? wait = null; ; )
         {
             try
             {
@@ -203,7 +203,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
     }
 
     private static async Task<RowAnswer> AskAsync(IRaftGroup group, RowQuery query, CancellationToken token) =>
-        RangeReading.Decode(group.Id, await group.ReadAsync(query.Encode(), RaftReadOptions.Linearizable, token));
+        RowRangeReader.Decode(group.Id, await group.ReadAsync(query.Encode(), RaftReadOptions.Linearizable, token));
 
     private async ValueTask<HashRing> RingAsync(CancellationToken cancellationToken) =>
         _ring ??= new HashRing(await GroupFamily.FindAsync(factory, name, cancellationToken));

@@ -22,7 +22,7 @@ internal sealed record RowFamilyOptions(string Source, int Groups, int Replicati
 internal static partial class RowFamilyRegistration
 {
     // An upper bound for a page or a command, with the longest key and the headers of all layers.
-    private const int LargestMessage = 2 * RangeReading.PageBytes;
+    private const int LargestMessage = 2 * RowRangeReader.PageBytes;
 
     /// <summary>Whether a family is registered.</summary>
     public static bool HasRowFamily(this IServiceCollection services, string name) =>

@@ -70,11 +70,11 @@ internal sealed class BackupCommand : IRemoteCommand
 
     /// <summary>Says what a backup contains.</summary>
     public static string Describe(JsonNode backup) =>
-        $"{Figure.Of(Sum(backup, "records", "states"))} states and {Figure.Of(Sum(backup, "records", "reminders"))} "
+        $"{NumericText.Of(Sum(backup, "records", "states"))} states and {NumericText.Of(Sum(backup, "records", "reminders"))} "
         + "reminders"
         + (
             Sum(backup, "records", "rows") is > 0 and var rows
-                ? $", and {Figure.Of(rows)} rows of journals and streams,"
+                ? $", and {NumericText.Of(rows)} rows of journals and streams,"
                 : ""
         )
         + $" as of {ExactTime(backup, "time")}";
@@ -219,7 +219,9 @@ internal sealed class BackupCommand : IRemoteCommand
             : "manual");
         yield return ("states", backup => CountAtLastRestorePoint(backup, "states"));
         yield return ("reminders", backup => CountAtLastRestorePoint(backup, "reminders"));
-        yield return ("size", backup => Figure.Bytes(Sum(backup, "bytes") + (backup["chain"].Number("bytes") ?? 0)));
+        yield return ("size", backup =>
+            NumericText.Bytes(Sum(backup, "bytes") + (backup["chain"].Number("bytes") ?? 0))
+        );
         yield return ("service", backup => backup.Text("serviceId"));
         yield return ("cluster", backup => ClusterOf(backup, all));
         yield return ("on", backup =>
@@ -228,7 +230,7 @@ internal sealed class BackupCommand : IRemoteCommand
         yield return ("verified", backup => backup["verified"] is null ? "-" : ExactTime(backup, "verified"));
         if (all.Items("backups").Any(backup => backup["chain"] is not null))
         {
-            yield return ("increments", backup => Figure.Of(backup["chain"].Number("increments")));
+            yield return ("increments", backup => NumericText.Of(backup["chain"].Number("increments")));
             yield return ("until", backup => backup["chain"] is { } chain ? ExactTime(chain, "until") : "-");
         }
 
@@ -244,9 +246,9 @@ internal sealed class BackupCommand : IRemoteCommand
 
     // Increments of earlier releases have no counts, nor have those that were written while the keys were being read.
     private static object CountAtLastRestorePoint(JsonNode backup, string kind) =>
-        backup["chain"].Number(kind) is { } count ? Figure.Of(count)
-        : backup["chain"] is null ? Figure.Of(Sum(backup, "records", kind))
-        : $"{Figure.Of(Sum(backup, "records", kind))} at first";
+        backup["chain"].Number(kind) is { } count ? NumericText.Of(count)
+        : backup["chain"] is null ? NumericText.Of(Sum(backup, "records", kind))
+        : $"{NumericText.Of(Sum(backup, "records", kind))} at first";
 
     private static string ClusterOf(JsonNode one, JsonNode all) =>
         one.Text("cluster") == all.Text("cluster") ? "this" : one.Text("cluster")[..8];
@@ -264,7 +266,7 @@ internal sealed class BackupCommand : IRemoteCommand
         [
             .. all.Items("spans")
                 .Select(span =>
-                    $"Restorable with --at: {Figure.Of(span.Number("marks"))} restore points from {ExactTime(span, "from")} to "
+                    $"Restorable with --at: {NumericText.Of(span.Number("marks"))} restore points from {ExactTime(span, "from")} to "
                     + $"{ExactTime(span, "until")} (cluster: {ClusterOf(span, all)})."
                     + (
                         all["cluster"] is null || ClusterOf(span, all) == "this"

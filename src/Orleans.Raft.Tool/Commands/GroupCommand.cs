@@ -131,7 +131,7 @@ internal sealed class GroupCommand : IRemoteCommand
         var plan = await session.Client.GetAsync(route);
         await session.ConfirmAsync(
             plan.Text("description"),
-            $"Its copies take {Figure.Bytes(plan.Number("bytes"))} together."
+            $"Its copies take {NumericText.Bytes(plan.Number("bytes"))} together."
         );
         return await session.RunJobAsync(session.Client.PostAsync(route, ("confirmation", plan.Text("confirmation"))));
     }
@@ -156,18 +156,18 @@ internal sealed class GroupCommand : IRemoteCommand
     private static void Print(Session session, JsonNode group)
     {
         session.Line(
-            Coloured.State(group.Text("health")),
+            ColouredText.State(group.Text("health")),
             $"  {group["id"]}, leader {group.Text("leader", "none")}, term {group["term"]}, committed {group["committed"]}, "
-                + $"size {Figure.Bytes(group.Number("bytes"))}{(group.Is("isPinned") ? ", pinned" : "")}"
+                + $"size {NumericText.Bytes(group.Number("bytes"))}{(group.Is("isPinned") ? ", pinned" : "")}"
         );
         Table.Write(
             session.Terminal.Output,
             group.Items("replicas"),
             ("silo", replica => replica.Text("silo")),
-            ("replica", replica => Figure.Of(replica.Number("replica"))),
-            ("role", replica => Coloured.State(replica.Text("role"))),
-            ("applied", replica => Figure.Of(replica.Number("applied"))),
-            ("lag", replica => Figure.Of(replica.Number("lag"))),
+            ("replica", replica => NumericText.Of(replica.Number("replica"))),
+            ("role", replica => ColouredText.State(replica.Text("role"))),
+            ("applied", replica => NumericText.Of(replica.Number("applied"))),
+            ("lag", replica => NumericText.Of(replica.Number("lag"))),
             ("state", replica => replica.Text("state"))
         );
         session.Line(group["audit"] is { } audit ? DescribeAudit(audit) : "Last audit: none yet");
@@ -207,14 +207,14 @@ internal sealed class GroupCommand : IRemoteCommand
                 all.Items("groups"),
                 "No group matches.",
                 ("group", group => group.Text("id")),
-                ("health", group => Coloured.State(group.Text("health"))),
+                ("health", group => ColouredText.State(group.Text("health"))),
                 ("leader", group => group.Text("leader", "-")),
                 ("replicas", group => string.Join(',', group.Items("replicas").Select(Describe))),
-                ("lag", group => Figure.Of(group.Number("lag"))),
-                ("size", group => Figure.Bytes(group.Number("bytes"))),
-                ("states", group => Figure.Of(group.Number("states"))),
-                ("writes/s", group => Figure.Of(RateOf(group["writesPerSecond"]))),
-                ("reads/s", group => Figure.Of(RateOf(group["readsPerSecond"])))
+                ("lag", group => NumericText.Of(group.Number("lag"))),
+                ("size", group => NumericText.Bytes(group.Number("bytes"))),
+                ("states", group => NumericText.Of(group.Number("states"))),
+                ("writes/s", group => NumericText.Of(RateOf(group["writesPerSecond"]))),
+                ("reads/s", group => NumericText.Of(RateOf(group["readsPerSecond"])))
             )
         );
     }
@@ -254,7 +254,7 @@ internal sealed class GroupCommand : IRemoteCommand
                     ],
                     ("group", row => row.Group.Text("group")),
                     ("silo", row => row.Replica.Text("silo")),
-                    ("applied", row => Figure.Of(row.Replica.Number("applied"))),
+                    ("applied", row => NumericText.Of(row.Replica.Number("applied"))),
                     ("sha256", row => row.Replica.Text("sha256", row.Replica.Text("error")))
                 )
         );

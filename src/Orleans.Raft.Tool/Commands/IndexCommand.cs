@@ -68,13 +68,13 @@ internal sealed class IndexCommand : IRemoteCommand
             indexes,
             "No index is declared.",
             ("index", index => index.Text("name")),
-            ("version", index => Figure.Of(index.Number("version"))),
+            ("version", index => NumericText.Of(index.Number("version"))),
             ("provider", index => index.Text("provider")),
             ("states", index => $"{index["type"]}: {index["stateName"]}"),
-            ("state", index => Coloured.State(index.Text("state"))),
-            ("groups", index => new Figure($"{index["builtGroups"]}/{index["groups"]}")),
-            ("visited", index => Figure.Of(index.Number("builtStates"))),
-            ("pending", index => Figure.Of(index.Number("pendingStates"))),
+            ("state", index => ColouredText.State(index.Text("state"))),
+            ("groups", index => new NumericText($"{index["builtGroups"]}/{index["groups"]}")),
+            ("visited", index => NumericText.Of(index.Number("builtStates"))),
+            ("pending", index => NumericText.Of(index.Number("pendingStates"))),
             ("columns", index => string.Join(", ", index.Items("columns").Select(Describe)))
         );
         foreach (var index in indexes)

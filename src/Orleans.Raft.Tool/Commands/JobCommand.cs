@@ -40,8 +40,8 @@ internal sealed class JobCommand : IRemoteCommand
                 all.Items("jobs"),
                 "No job has run since the silos started.",
                 ("id", job => job.Text("id")),
-                ("state", job => Coloured.State(job.Text("state"))),
-                ("progress", job => new Figure($"{job["done"]}/{job["total"]}")),
+                ("state", job => ColouredText.State(job.Text("state"))),
+                ("progress", job => new NumericText($"{job["done"]}/{job["total"]}")),
                 ("started", job => job.Time("started")),
                 ("job", job => job.Text("title"))
             )

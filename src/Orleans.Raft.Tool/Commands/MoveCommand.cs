@@ -102,11 +102,11 @@ internal sealed class MoveCommand : IRemoteCommand
             ("provider", static one => one.Text("provider")),
             ("direction", static one => $"{(one.Is("isOutward") ? "to" : "from")} {one["otherProvider"]}"),
             ("phase", static one => one.Text("phase")),
-            ("copied", static one => Figure.Of(one.Number("copied"))),
-            ("failed", static one => Figure.Of(one.Number("failed"))),
-            ("pending", static one => Figure.Of(one.Number("pending"))),
-            ("unlisted", static one => Figure.Of(one.Number("unlisted"))),
-            ("skipped", static one => Figure.Of(one.Number("skipped")))
+            ("copied", static one => NumericText.Of(one.Number("copied"))),
+            ("failed", static one => NumericText.Of(one.Number("failed"))),
+            ("pending", static one => NumericText.Of(one.Number("pending"))),
+            ("unlisted", static one => NumericText.Of(one.Number("unlisted"))),
+            ("skipped", static one => NumericText.Of(one.Number("skipped")))
         );
         foreach (var move in moves)
         {

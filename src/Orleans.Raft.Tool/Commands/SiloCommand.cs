@@ -24,7 +24,7 @@ internal sealed class SiloCommand : IRemoteCommand
             session.Terminal.Output,
             silos,
             ("silo", silo => silo.Text("name")),
-            ("state", silo => Coloured.State(silo.Text("state"))),
+            ("state", silo => ColouredText.State(silo.Text("state"))),
             ("role", silo => (
                     silo.Is("isDraining") ? "draining"
                     : silo.Is("isHolder") ? "holder"
@@ -32,10 +32,10 @@ internal sealed class SiloCommand : IRemoteCommand
                 ) + (silo.Is("isVoter") ? ",voter" : "")),
             ("zone", silo => silo.Text("zone", "-")),
             ("address", silo => silo.Text("address", "-")),
-            ("replicas", silo => Figure.Of(silo.Number("replicas"))),
-            ("leads", silo => Figure.Of(silo.Number("leads"))),
-            ("data", silo => Figure.Bytes(silo["disk"].Number("dataBytes"))),
-            ("free", silo => Figure.Bytes(silo["disk"].Number("freeBytes"))),
+            ("replicas", silo => NumericText.Of(silo.Number("replicas"))),
+            ("leads", silo => NumericText.Of(silo.Number("leads"))),
+            ("data", silo => NumericText.Bytes(silo["disk"].Number("dataBytes"))),
+            ("free", silo => NumericText.Bytes(silo["disk"].Number("freeBytes"))),
             ("version", silo => silo.Text("version", "-"))
         );
 

@@ -171,7 +171,7 @@ internal sealed class StateCommand : IRemoteCommand
                     ("key", state => state.Text("key")),
                     ("state", state => state.Text("name")),
                     ("group", state => state.Text("group")),
-                    ("bytes", state => Figure.Of(state.Number("bytes"))),
+                    ("bytes", state => NumericText.Of(state.Number("bytes"))),
                     ("program key", state => state.ProgramKey())
                 ),
             [.. Filters(session), ("prefix", session.Get(_prefix))]
@@ -260,7 +260,7 @@ internal sealed class StateCommand : IRemoteCommand
                 found.Items("versions"),
                 "No backup has it.",
                 ("as of", version => RestorePointTime.Show((DateTimeOffset)version["time"]!)),
-                ("bytes", version => version.Number("bytes") is { } bytes ? Figure.Of(bytes) : "deleted"),
+                ("bytes", version => version.Number("bytes") is { } bytes ? NumericText.Of(bytes) : "deleted"),
                 ("checksum", version => version.Text("checksum", "-")),
                 ("cluster", version => Lineage.Show((Guid)version["cluster"]!)),
                 ("restore point", version => version.Text("mark"))
@@ -322,10 +322,10 @@ internal sealed class StateCommand : IRemoteCommand
                     await WriteLinesAsync(writer);
                 }));
         var message =
-            $"States exported: {Figure.Of(count)}."
+            $"States exported: {NumericText.Of(count)}."
             + (
                 withoutJson > 0
-                    ? $" Of these, {Figure.Of(withoutJson)} have only a 'payload', and a 'note' on why."
+                    ? $" Of these, {NumericText.Of(withoutJson)} have only a 'payload', and a 'note' on why."
                     : ""
             );
         session.Note(message);

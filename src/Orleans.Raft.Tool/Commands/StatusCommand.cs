@@ -92,7 +92,7 @@ internal sealed class StatusCommand : IRemoteCommand
         var silos = status.Items("silos");
         var groups = status["groups"]!;
         var disk = status["disk"];
-        session.Line(Coloured.State(status.Text("verdict").ToUpperInvariant()), $"  {status.Text("summary")}");
+        session.Line(ColouredText.State(status.Text("verdict").ToUpperInvariant()), $"  {status.Text("summary")}");
         session.Line();
         session.Line(
             $"Service  {status.Text("serviceId")}, as seen by {status.Text("answeredBy")} at {status.Time("time")}"
@@ -111,7 +111,7 @@ internal sealed class StatusCommand : IRemoteCommand
         if (disk is not null)
         {
             session.Line(
-                $"Disk     {Figure.Bytes(disk.Number("dataBytes"))} of data, {Figure.Bytes(disk.Number("freeBytes"))} free"
+                $"Disk     {NumericText.Bytes(disk.Number("dataBytes"))} of data, {NumericText.Bytes(disk.Number("freeBytes"))} free"
             );
         }
 
@@ -139,7 +139,7 @@ internal sealed class StatusCommand : IRemoteCommand
         var problems = status.Items("problems");
         foreach (var (place, problem) in problems.Index())
         {
-            session.Line(Coloured.State(problem.Text("severity")), $": {problem.Text("message")}");
+            session.Line(ColouredText.State(problem.Text("severity")), $": {problem.Text("message")}");
             if (problems.ElementAtOrDefault(place + 1)?.Text("remedy") != problem.Text("remedy"))
             {
                 session.Line($"  {problem.Text("remedy")}");

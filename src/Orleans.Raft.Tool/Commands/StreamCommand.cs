@@ -31,11 +31,11 @@ internal sealed class StreamCommand : IRemoteCommand
             "There are no queues. Only those of AddRaftStreams are listed.",
             ("provider", queue => queue.Text("provider")),
             ("queue", queue => queue.Text("queue")),
-            ("entries", Known(queue => Figure.Of(queue.Number("entries")))),
-            ("size", Known(queue => Figure.Bytes(queue.Number("bytes")))),
-            ("lag", Known(queue => Figure.Of(queue.Number("lag")))),
+            ("entries", Known(queue => NumericText.Of(queue.Number("entries")))),
+            ("size", Known(queue => NumericText.Bytes(queue.Number("bytes")))),
+            ("lag", Known(queue => NumericText.Of(queue.Number("lag")))),
             ("seconds", Known(queue => queue.Text("lagSeconds"))),
-            ("dropped", Known(queue => Figure.Of(queue.Number("dropped")))),
+            ("dropped", Known(queue => NumericText.Of(queue.Number("dropped")))),
             ("furthest behind", queue => queue.Items("lagging") is [var first, ..] ? first.ToString() : "-")
         );
         foreach (var queue in queues.Where(static queue => queue["problem"] is not null))

@@ -39,14 +39,14 @@ internal sealed class UsageCommand : IRemoteCommand
                 Text("provider"),
                 Text("type"),
                 Text("name"),
-                ("states", row => Figure.Of(row.Number("states"))),
+                ("states", row => NumericText.Of(row.Number("states"))),
                 Bytes("size", "bytes"),
             ]
         );
         Section(
             "One copy of the data, uncompressed",
             "parts",
-            [Text("family"), Text("part"), Bytes("size", "bytes"), ("rows", row => Figure.Of(row.Number("rows")))]
+            [Text("family"), Text("part"), Bytes("size", "bytes"), ("rows", row => NumericText.Of(row.Number("rows")))]
         );
         Section(
             "Data directories",
@@ -79,5 +79,5 @@ internal sealed class UsageCommand : IRemoteCommand
         (title, row => row.Text(field ?? title));
 
     private static (string, Func<JsonNode, object>) Bytes(string title, string? field = null) =>
-        (title, row => Figure.Bytes(row.Number(field ?? title)));
+        (title, row => NumericText.Bytes(row.Number(field ?? title)));
 }

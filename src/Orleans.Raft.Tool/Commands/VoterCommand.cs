@@ -40,7 +40,7 @@ internal sealed class VoterCommand : IRemoteCommand
                     // A silo of release 0.3.0 does not say whether voters run.
                     + (voter["isRunning"] is null || voter.Is("isRunning") ? "" : " (down)")),
                 ("address", voter => voter.Text("address")),
-                ("replica", voter => Figure.Of(voter.Number("replica"))),
+                ("replica", voter => NumericText.Of(voter.Number("replica"))),
                 ("store", voter => voter.Text("store", "-"))
             )
         );

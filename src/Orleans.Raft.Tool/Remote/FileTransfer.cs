@@ -61,7 +61,7 @@ internal sealed class FileTransfer
         );
         if (present.Count > 0)
         {
-            session.Note($"Intact folders of this backup that {sink} has already: {Figure.Of(present.Count)}.");
+            session.Note($"Intact folders of this backup that {sink} has already: {NumericText.Of(present.Count)}.");
         }
 
         return new(session, sink, new FolderWriter(sink, name), (backup, file) =>
@@ -87,7 +87,7 @@ internal sealed class FileTransfer
                 _session.Note(
                     IncrementName.Parse(folder) is null
                         ? $"It is in {BackupPlace.FolderOf(_sink, folder)}."
-                        : $"It is in {_sink}, with a folder for each increment. New folders: {Figure.Of(_writer.Count)}."
+                        : $"It is in {_sink}, with a folder for each increment. New folders: {NumericText.Of(_writer.Count)}."
                 );
             }
 

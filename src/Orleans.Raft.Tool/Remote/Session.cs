@@ -42,7 +42,7 @@ internal sealed class Session(
 
     public void Line(string text = "") => terminal.Output.WriteLine(Terminal.Printable(text));
 
-    public void Line(Coloured start, string rest)
+    public void Line(ColouredText start, string rest)
     {
         if (Screen is { } screen)
         {

@@ -47,7 +47,7 @@ internal sealed partial class RaftSilo
         IChannelTransport transport,
         GroupRegistry groups,
         GroupFinder finder,
-        SiloProgress progress
+        SiloJoinProgress progress
     )
     {
         _settings = settings;
@@ -171,7 +171,7 @@ internal sealed partial class RaftSilo
     public SiloRecord Record { get; }
 
     /// <summary>What the silo waits for.</summary>
-    public SiloProgress Progress { get; }
+    public SiloJoinProgress Progress { get; }
 
     /// <summary>Introduces the silo's store to the cluster.</summary>
     public StoreRegistration Introduction { get; }
@@ -608,7 +608,7 @@ internal sealed partial class RaftSilo
 
     private LeaderBalancer NewBalancer(TimeSpan interval)
     {
-        var preferred = new PreferredGroups(_settings, Catalog, Groups, Channels, Peers, _stalls, () =>
+        var preferred = new PreferredLeaderGroups(_settings, Catalog, Groups, Channels, Peers, _stalls, () =>
             IsInService
             && Progress is { Refusal: null, Damage: null }
             && !Disk.IsStalled

@@ -379,7 +379,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
             Finder = new GroupFinder(settings, Groups, Progress);
         }
 
-        public SiloProgress Progress { get; } = new();
+        public SiloJoinProgress Progress { get; } = new();
 
         public GroupRegistry Groups { get; }
 

@@ -56,7 +56,9 @@ public sealed class AnchorTests
     public void Names_are_matched_exactly(string listed, string name, bool isSilo) =>
         Assert.Equal(
             isSilo,
-            new PeerRights(new RaftTlsOptions { SiloNames = { listed } }).WhyNoSilo(Team.Issue(name).Certificate)
+            new PeerCertificateRoles(new RaftTlsOptions { SiloNames = { listed } }).WhyNoSilo(
+                Team.Issue(name).Certificate
+            )
                 is null
         );
 

@@ -366,7 +366,7 @@ public sealed class LeaseSceneTests : IDisposable
             silo.Services.AddHealthChecks().AddRaftSingleActivation();
             silo.Services.AddSingleton<IMembershipReads>(services =>
             {
-                Reads = new ClusteringReads(services.GetRequiredService<ClusteringNode>());
+                Reads = new MembershipQuorumReads(services.GetRequiredService<ClusteringNode>());
                 return this;
             });
         }

@@ -33,7 +33,7 @@ internal sealed class CopyHold
             Create = (services, origin) => new Held(this, (SplitMachine)family.Create(services, origin)),
         };
 
-    private sealed class Held(CopyHold hold, SplitMachine machine) : IScanningStateMachine, IViewingStateMachine
+    private sealed class Held(CopyHold hold, SplitMachine machine) : IScanningStateMachine, IPagedViewStateMachine
     {
         public ReadOnlyMemory<byte> Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
             machine.Apply(rows, position, command);

@@ -3,7 +3,7 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>An open state store. Writes are visible before they are durable, and may have to wait for the disk.</summary>
 internal sealed class SimStates(SimMachine machine)
     : IStateStore,
-        IColdRows,
+        IBackgroundRowReads,
         ISizedStateStore,
         IStateStoreBacklog,
         IMultiViewStore

@@ -101,7 +101,7 @@ public sealed class BulkReadingTests
     public void The_time_left_follows_the_rate_since_the_first_report()
     {
         var time = new FakeTimeProvider();
-        var left = new RemainingTime(time);
+        var left = new RemainingTimeEstimator(time);
         Assert.Null(left.After(done: 500, total: 1000));
         time.Advance(TimeSpan.FromSeconds(10));
         Assert.Null(left.After(done: 500, total: 1000));

@@ -137,7 +137,12 @@ public sealed class GoldenTests
         buffer.Add(5, new Entry(2, 4, EntryType.EntryConfChange, new byte[] { 1, 2, 3 }));
         buffer.AddCompact(5, new EntryId(2, 4));
         buffer.AddReset(5, new EntryId(3, 10), conf, 4294967298);
-        buffer.AddMoved(5, new LogSlot(2, EntryType.EntryNormal, null!, 0, 2), 4, new byte[RecordHeader.Size + 2]);
+        buffer.AddMoved(
+            5,
+            new LogEntryLocation(2, EntryType.EntryNormal, null!, 0, 2),
+            4,
+            new byte[RecordHeader.Size + 2]
+        );
         buffer.AddNamed(RecordKind.RemoveGroup, 5, group, 0, 6);
         yield return ("batch", buffer.Seal(3, 10, 9, BatchFlags.Carry, WalLog.TagOf(store), 6).ToArray());
         buffer.Clear(0);

@@ -140,7 +140,10 @@ public sealed class HeldEntryTests(ITestOutputHelper output)
                 open.Remove(Streams[random.Next(Streams.Length)]);
                 var checkpoint = new QueueCheckpoint(
                     Head.Next - random.Next(2),
-                    [.. open.OrderBy(static one => one.Value).Select(static one => new OpenStream(one.Key, one.Value))]
+                    [
+                        .. open.OrderBy(static one => one.Value)
+                            .Select(static one => new UndeliveredStreamPosition(one.Key, one.Value)),
+                    ]
                 );
                 Assert.True(
                     step < rowsFrom ? Apply(QueueCommandKind.Checkpoint, 0, checkpoint.Encode()) : ChangeTo(checkpoint)
@@ -190,7 +193,7 @@ public sealed class HeldEntryTests(ITestOutputHelper output)
 
     private bool ChangeTo(QueueCheckpoint checkpoint)
     {
-        var closed = Streams.Select(static stream => new OpenStream(stream, CheckpointChange.Closed));
+        var closed = Streams.Select(static stream => new UndeliveredStreamPosition(stream, CheckpointChange.Closed));
         var streams = checkpoint.Open.UnionBy(closed, static one => one.Stream).Except(ReadCheckpoint().ReadOpen());
         var change = new CheckpointChange(ReadCheckpoint().Revision, checkpoint.Position, [.. streams]);
         var isDone = Apply(QueueCommandKind.ChangeCheckpoint, 0, change.Encode());

@@ -28,7 +28,7 @@ public sealed class MovedReminderTests
         Assert.Equal(isDone ? RowResult.Done : RowResult.NotOwned, answer.Result);
 
         // An export takes what is there.
-        var export = new RowQuery(KeyRange.Of(0, 0), RangeReading.PageBytes, IsExport: true);
+        var export = new RowQuery(KeyRange.Of(0, 0), RowRangeReader.PageBytes, IsExport: true);
         Assert.True(RowAnswer.TryDecode(machine.Query(export.Encode()), out var rows));
         Assert.Equal(isDone ? 1 : 0, rows.Rows.Count);
     }

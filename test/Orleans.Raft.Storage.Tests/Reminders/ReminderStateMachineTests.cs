@@ -80,7 +80,7 @@ public sealed class ReminderStateMachineTests
             Upsert($"20{pages}", Row.Encode());
             Upsert(names[0], (Row with { ETag = Guid.NewGuid() }).Encode());
         });
-        var read = await RangeReading.ReadAsync(group, KeyRange.Of(0, 0), CancellationToken.None);
+        var read = await RowRangeReader.ReadAsync(group, KeyRange.Of(0, 0), CancellationToken.None);
         Assert.InRange(pages, 4, 20);
         Assert.Equal(names, read.Select(row => ReminderKey.Parse(row.Key).Name));
         Assert.All(read, row => Assert.Equal(Row.Encode(), row.Value.ToArray()));
@@ -88,7 +88,7 @@ public sealed class ReminderStateMachineTests
         // The views are closed: more reads than a replica holds views at a time find one.
         for (var time = 0; time <= OpenViews.MaxViews; time++)
         {
-            read = await RangeReading.ReadAsync(new Reads(_machine, () => { }), KeyRange.Of(0, 0), default);
+            read = await RowRangeReader.ReadAsync(new Reads(_machine, () => { }), KeyRange.Of(0, 0), default);
             Assert.Equal(names.Length - 1 + pages, read.Count);
         }
     }
@@ -99,7 +99,7 @@ public sealed class ReminderStateMachineTests
         FillThreePages();
         var group = new Reads(_machine, () => throw new RaftException("it has stopped"));
         await Assert.ThrowsAsync<RaftUnavailableException>(() =>
-            RangeReading.ReadAsync(group, KeyRange.Of(0, 0), CancellationToken.None)
+            RowRangeReader.ReadAsync(group, KeyRange.Of(0, 0), CancellationToken.None)
         );
     }
 
@@ -110,7 +110,7 @@ public sealed class ReminderStateMachineTests
     {
         FillThreePages();
         var group = new Reads(_machine, () => { }) { LosesFirstAnswers = true };
-        var pages = await RangeReading.ReadPagesAsync(group, KeyRange.Of(0, 0), isExport, default).ToArrayAsync();
+        var pages = await RowRangeReader.ReadPagesAsync(group, KeyRange.Of(0, 0), isExport, default).ToArrayAsync();
         Assert.Equal(20, pages.Sum(page => page.Rows.Count));
     }
 
@@ -123,7 +123,7 @@ public sealed class ReminderStateMachineTests
         for (var time = 0; time <= OpenViews.MaxViews; time++)
         {
             using var stop = new CancellationTokenSource();
-            await using var pages = RangeReading
+            await using var pages = RowRangeReader
                 .ReadPagesAsync(new Reads(_machine, () => { }), KeyRange.Of(0, 0), isExport: true, stop.Token)
                 .GetAsyncEnumerator();
             Assert.True(await pages.MoveNextAsync());
@@ -148,7 +148,7 @@ public sealed class ReminderStateMachineTests
         Decoded(_machine.ApplyAlone(new CommandPosition(1, ++_index, 0), command));
 
     private RowAnswer Read(KeyRange[] ranges) =>
-        Decoded(_machine.Query(new RowQuery(ranges, RangeReading.PageBytes).Encode()));
+        Decoded(_machine.Query(new RowQuery(ranges, RowRangeReader.PageBytes).Encode()));
 
     private static RowAnswer Decoded(ReadOnlyMemory<byte> bytes)
     {

@@ -58,7 +58,7 @@ public sealed class ViewReaderTests : IReplicaReads
         CancellationToken cancellationToken
     )
     {
-        if (query.Span.SequenceEqual(new RowQuery([], RangeReading.PageBytes, View: _view).Encode()))
+        if (query.Span.SequenceEqual(new RowQuery([], RowRangeReader.PageBytes, View: _view).Encode()))
         {
             _closedOn.SetResult(replica);
         }
@@ -67,7 +67,7 @@ public sealed class ViewReaderTests : IReplicaReads
     }
 
     private Task<List<Row>> ReadAsync(CancellationToken cancellationToken) =>
-        RangeReading.ReadAsync(this, [KeyRange.All], cancellationToken);
+        RowRangeReader.ReadAsync(this, [KeyRange.All], cancellationToken);
 
     private void Answer(Guid view) =>
         _first.SetResult(

@@ -166,8 +166,8 @@ public sealed class RaftSiloTests : IAsyncLifetime
             leader = await LeaderAsync();
         }
 
-        _nodes["Learner1"].Silo.Channels.Phase = SiloPhase.Stopping;
-        await Until.TrueAsync(() => leader.Silo.Channels.To("Learner1")!.PeerPhase == SiloPhase.Stopping);
+        _nodes["Learner1"].Silo.Channels.Phase = SiloShutdownPhase.Stopping;
+        await Until.TrueAsync(() => leader.Silo.Channels.To("Learner1")!.PeerPhase == SiloShutdownPhase.Stopping);
         var refused = await TransferAsync(leader, 1);
         Assert.Equal(GroupOutcome.Types.Result.Refused, refused.Result);
         Assert.Contains("Learner1 is stopping", refused.Reason, StringComparison.Ordinal);
@@ -624,7 +624,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
                     CheckQuorum = true,
                 },
             };
-            var progress = new SiloProgress();
+            var progress = new SiloJoinProgress();
             var groups = new GroupRegistry(settings.Time, settings.Errors);
             Silo = new RaftSilo(
                 settings,

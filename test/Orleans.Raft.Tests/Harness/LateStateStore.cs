@@ -4,7 +4,7 @@ namespace Orleans.Raft.Tests.Hosting;
 /// A state store in memory that can fall behind: what is written then is neither seen nor done until it is let go, in
 /// order. A crash loses it.
 /// </summary>
-internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore, IStateStoreBacklog, IColdRows
+internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore, IStateStoreBacklog, IBackgroundRowReads
 {
     private readonly Queue<(Func<ValueTask> Write, TaskCompletionSource Done)> _held = new();
 
@@ -26,7 +26,7 @@ internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore, ISta
     /// <summary>Reads that wait for the disk, until the test runs them.</summary>
     public Queue<Action> Aside { get; } = new();
 
-    bool IColdRows.IsSlow => IsCold is not null;
+    bool IBackgroundRowReads.IsSlow => IsCold is not null;
 
     public RowPrefixCache? Heads { get; set; }
 
@@ -66,14 +66,14 @@ internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore, ISta
             : inner.Get(generation, key);
     }
 
-    bool IColdRows.TryGetCached(long generation, ReadOnlySpan<byte> key, out byte[]? row)
+    bool IBackgroundRowReads.TryGetCached(long generation, ReadOnlySpan<byte> key, out byte[]? row)
     {
         var isCached = !IsCold!(key.ToArray());
         row = isCached ? Get(generation, key) : null;
         return isCached;
     }
 
-    bool IColdRows.TryReadAside(Action read, bool isUrgent)
+    bool IBackgroundRowReads.TryReadAside(Action read, bool isUrgent)
     {
         Aside.Enqueue(read);
         return true;

@@ -353,7 +353,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         Assert.False(_host.Opened.Exit.IsGone("s2"));
         Assert.True(_host.TryFind(CatalogGroups.MetaId, out var meta));
         Assert.False(_host.Opened.Exit.IsNeeded(meta));
-        PhaseOf(_host.Opened.Channels.To("s2")!) = SiloPhase.Stopping;
+        PhaseOf(_host.Opened.Channels.To("s2")!) = SiloShutdownPhase.Stopping;
         Assert.True(_host.Opened.Exit.IsNeeded(meta));
         await _host.DisposeAsync();
     }
@@ -385,10 +385,10 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         _host.Opened.OpenChannels();
         Assert.True(_host.TryFind(CatalogGroups.MetaId, out var meta));
         IsStopping("s5");
-        Answers("s4", SiloPhase.Running);
-        Answers("s3", SiloPhase.Running);
+        Answers("s4", SiloShutdownPhase.Running);
+        Answers("s3", SiloShutdownPhase.Running);
         Assert.True(_host.Opened.Exit.IsNeeded(meta));
-        Answers("s2", SiloPhase.Running);
+        Answers("s2", SiloShutdownPhase.Running);
         Assert.False(_host.Opened.Exit.IsNeeded(meta));
         IsStopping("s2");
         Assert.True(_host.Opened.Exit.IsNeeded(meta));
@@ -405,14 +405,14 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         IsStopping("s2");
         IsStopping("s3");
         Assert.True(_host.Opened.Exit.IsNeeded(meta));
-        PhaseOf(_host.Opened.Channels.To("s2")!) = PhaseOf(_host.Opened.Channels.To("s3")!) = SiloPhase.Drained;
+        PhaseOf(_host.Opened.Channels.To("s2")!) = PhaseOf(_host.Opened.Channels.To("s3")!) = SiloShutdownPhase.Drained;
         Assert.False(_host.Opened.Exit.IsNeeded(meta));
         await _host.DisposeAsync();
     }
 
-    private void IsStopping(string silo) => Answers(silo, SiloPhase.Stopping);
+    private void IsStopping(string silo) => Answers(silo, SiloShutdownPhase.Stopping);
 
-    private void Answers(string silo, SiloPhase phase)
+    private void Answers(string silo, SiloShutdownPhase phase)
     {
         var channel = _host.Opened.Channels.To(silo)!;
         LifeOf(channel) = new StoreIdentity(Guid.NewGuid(), 1);
@@ -423,7 +423,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     private static extern ref StoreIdentity LifeOf(ChannelSender channel);
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_peerPhase")]
-    private static extern ref SiloPhase PhaseOf(ChannelSender channel);
+    private static extern ref SiloShutdownPhase PhaseOf(ChannelSender channel);
 
     [Fact]
     public async Task The_span_of_a_command_is_not_left_to_its_caller_as_the_parent_of_all_that_follows()
@@ -454,7 +454,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         Assert.True(SpinWait.SpinUntil(() => meta.Replica!.IsLeader, TimeSpan.FromSeconds(10)));
 
         // As at each tick while the silo stops.
-        _host.Opened.Channels.Phase = SiloPhase.Stopping;
+        _host.Opened.Channels.Phase = SiloShutdownPhase.Stopping;
         _host.Opened.Exit.FailCallsWithoutMajority();
         await meta.Client.ProposeAsync(MetaCodec.Encode(new MetaCommand.Move()), CancellationToken.None);
         await _host.DisposeAsync();

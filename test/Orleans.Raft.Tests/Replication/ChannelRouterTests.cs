@@ -51,12 +51,12 @@ public sealed class ChannelRouterTests : IChannelTransport
     [Fact]
     public void The_other_silos_learn_with_each_batch_how_far_a_silo_is_on_its_way_out()
     {
-        _silos["s2"].Hub.Phase = SiloPhase.Stopping;
+        _silos["s2"].Hub.Phase = SiloShutdownPhase.Stopping;
         Open();
-        Assert.Equal(SiloPhase.Stopping, _silos["s1"].Hub.To("s2")!.PeerPhase);
-        _silos["s2"].Hub.Phase = SiloPhase.Drained;
+        Assert.Equal(SiloShutdownPhase.Stopping, _silos["s1"].Hub.To("s2")!.PeerPhase);
+        _silos["s2"].Hub.Phase = SiloShutdownPhase.Drained;
         Pass();
-        Assert.Equal(SiloPhase.Drained, _silos["s1"].Hub.To("s2")!.PeerPhase);
+        Assert.Equal(SiloShutdownPhase.Drained, _silos["s1"].Hub.To("s2")!.PeerPhase);
     }
 
     [Fact]

@@ -4,8 +4,8 @@ namespace Orleans.Raft.Storage.Clustering;
 /// Where a starting voter meets a directory of the 0.1.0 preview (docs/internals/safety.md#earlier-directories). This
 /// folder has all that knows that release. The directory is converted once, by <see cref="PreviewTable"/>. The
 /// converted log still has that release's entries, and a voter that replays them must get what that release got:
-/// <see cref="PreviewVoters"/>, <see cref="PreviewStarts"/> and <see cref="PreviewSessions"/> apply those entries, and
-/// no others.
+/// <see cref="PreviewVoters"/>, <see cref="PreviewVoterStarts"/> and <see cref="PreviewSessions"/> apply those entries,
+/// and no others.
 /// </summary>
 internal static class PreviewDirectory
 {

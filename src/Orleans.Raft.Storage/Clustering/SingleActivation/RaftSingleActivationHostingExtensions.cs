@@ -93,7 +93,7 @@ public static class RaftSingleActivationHostingExtensions
         services.AddSingleton(static services => new DeathDeclarations(
             services.GetRequiredKeyedService<TimeProvider>(typeof(SiloLease))
         ));
-        services.AddSingleton<IMembershipReads>(static services => new ClusteringReads(
+        services.AddSingleton<IMembershipReads>(static services => new MembershipQuorumReads(
             services.GetRequiredService<ClusteringNode>()
         ));
         services.AddSingleton(static services => new LeaseKeeper(

@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Clustering;
 /// State of the control group that holds the membership table: the catalog, which says which stores vote, and the
 /// table. The first byte marks commands and queries of the table; all others go to the catalog.
 /// </summary>
-internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMachine, ILeveledStateMachine
+internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMachine, IFeatureLevelStateMachine
 {
     // The protobuf tag of a bytes field whose number is reserved in the catalog's commands.
     private const byte Tag = (15 << 3) | 2;
@@ -119,7 +119,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
         if (PreviewVoters.FollowsConfiguration(_catalog.Catalog))
         {
             _catalog.Change(PreviewVoters.Change(_catalog.Catalog, position.Index, change, members));
-            KeepStarts(PreviewStarts.Change(_starts.Values, change, members));
+            KeepStarts(PreviewVoterStarts.Change(_starts.Values, change, members));
             Publish();
         }
     }
@@ -168,9 +168,9 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
             RequireCluster(command.Cluster);
         }
 
-        if (PreviewStarts.Owns(command))
+        if (PreviewVoterStarts.Owns(command))
         {
-            return PreviewStarts.Apply(position.Index, command, _starts, _table);
+            return PreviewVoterStarts.Apply(position.Index, command, _starts, _table);
         }
 
         var start = command.Voter! with { OwnSilo = command.OwnSilo };

@@ -35,7 +35,7 @@ internal sealed partial class VoterAutopilot(
     private readonly Lock _gate = new();
     private (string Text, TimeSpan Since) _list = (settings.ReadList().ToString(), own.Clock.Now);
     private (GroupPlacement Placement, TimeSpan Since)? _placed;
-    private SiloTimers _timers = new();
+    private SiloUptimeTracker _timers = new();
     private volatile Round? _last;
     private volatile VoterSurvey? _survey;
 

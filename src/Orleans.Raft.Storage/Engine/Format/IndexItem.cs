@@ -21,11 +21,11 @@ internal readonly record struct IndexItem(
 {
     public const int Size = 32;
 
-    public static IndexItem Entry(RecordKind kind, uint group, in LogSlot slot, long index) =>
+    public static IndexItem Entry(RecordKind kind, uint group, in LogEntryLocation slot, long index) =>
         new(kind, (byte)slot.Type, 0, group, slot.Term, index, slot.Offset, slot.PayloadLength);
 
     public static IndexItem State(RecordKind kind, uint group, EntryId position) =>
         new(kind, 0, 0, group, position.Term, position.Index, 0, 0);
 
-    public LogSlot ToSlot(Segment segment) => new(Term, (EntryType)Type, segment, Offset, PayloadLength);
+    public LogEntryLocation ToSlot(Segment segment) => new(Term, (EntryType)Type, segment, Offset, PayloadLength);
 }

@@ -7,7 +7,7 @@ internal sealed partial class WalGroup
 {
     public bool TryRead(long low, long high, long maxBytes, List<Entry> into)
     {
-        List<LogSlot>? onDisk = null;
+        List<LogEntryLocation>? onDisk = null;
         var position = into.Count;
         lock (_lock)
         {
@@ -50,7 +50,7 @@ internal sealed partial class WalGroup
     }
 
     /// <summary>Reads one record and checks that it is the one that was looked for.</summary>
-    public byte[] ReadRecord(in LogSlot slot, long index)
+    public byte[] ReadRecord(in LogEntryLocation slot, long index)
     {
         var record = new byte[slot.RecordSize];
         var file = slot.Segment!.File;
@@ -86,7 +86,7 @@ internal sealed partial class WalGroup
         "This replica stops; the others of its group still have the entry. Check the disk, and rebuild the "
         + "replica as 'orleans-raft status' says, or with RemoveReplicaAsync and AddReplicaAsync.";
 
-    private void ReadFromDisk(long low, List<LogSlot> slots, int position, List<Entry> into)
+    private void ReadFromDisk(long low, List<LogEntryLocation> slots, int position, List<Entry> into)
     {
         try
         {

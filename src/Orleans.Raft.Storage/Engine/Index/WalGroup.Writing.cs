@@ -25,7 +25,7 @@ internal sealed partial class WalGroup
         for (var i = 0; i < entries.Count; i++)
         {
             var entry = entries[i];
-            var slot = new LogSlot(entry.Term, entry.Type, segment, offset, entry.Data.Length);
+            var slot = new LogEntryLocation(entry.Term, entry.Type, segment, offset, entry.Data.Length);
             _slots.PushBack(slot);
             _recent.PushBack(entry.Data);
             Count(in slot);
@@ -36,7 +36,7 @@ internal sealed partial class WalGroup
     }
 
     /// <summary>Recovery: adds an entry that was found in a segment.</summary>
-    public void Append(in LogSlot slot, long index)
+    public void Append(in LogEntryLocation slot, long index)
     {
         BeginAppend(index);
         _slots.PushBack(slot);
@@ -44,7 +44,7 @@ internal sealed partial class WalGroup
     }
 
     /// <summary>Records an entry's new location. Does nothing if the index is no longer live.</summary>
-    public void Move(in LogSlot slot, long index)
+    public void Move(in LogEntryLocation slot, long index)
     {
         if (index < First || index > Last)
         {
@@ -151,13 +151,13 @@ internal sealed partial class WalGroup
         }
     }
 
-    private void Count(in LogSlot slot)
+    private void Count(in LogEntryLocation slot)
     {
         slot.Segment!.AddLive(slot.RecordSize);
         _bytes += slot.RecordSize;
     }
 
-    private void Release(in LogSlot slot)
+    private void Release(in LogEntryLocation slot)
     {
         if (slot.Segment is { } segment)
         {

@@ -12,7 +12,7 @@ internal sealed partial class WalGroup(object home, uint number, RaftGroupId id,
         ICachedLog
 {
     private readonly Lock _lock = new();
-    private readonly RingDeque<LogSlot> _slots = new();
+    private readonly RingDeque<LogEntryLocation> _slots = new();
 
     // Payloads of the latest entries, aligned with the end of _slots. Never longer than _slots.
     private readonly RingDeque<ReadOnlyMemory<byte>> _recent = new();
@@ -132,7 +132,7 @@ internal sealed partial class WalGroup(object home, uint number, RaftGroupId id,
     }
 
     /// <summary>Where an entry stands, or false if it is not live.</summary>
-    public bool TryGetSlot(long index, out LogSlot slot)
+    public bool TryGetSlot(long index, out LogEntryLocation slot)
     {
         lock (_lock)
         {

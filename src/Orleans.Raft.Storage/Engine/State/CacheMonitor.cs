@@ -18,10 +18,10 @@ internal sealed class CacheMonitor(long cacheBytes)
     private volatile RowPrefixCache? _heads;
     private volatile float _hits = float.NaN;
 
-    /// <inheritdoc cref="IColdRows.Heads"/>
+    /// <inheritdoc cref="IBackgroundRowReads.Heads"/>
     public RowPrefixCache? Heads => _heads;
 
-    /// <inheritdoc cref="IColdRows.CacheHits"/>
+    /// <inheritdoc cref="IBackgroundRowReads.CacheHits"/>
     public double? Hits => _hits is var hits && float.IsNaN(hits) ? null : hits;
 
     /// <summary>How many blocks this thread has read from files.</summary>

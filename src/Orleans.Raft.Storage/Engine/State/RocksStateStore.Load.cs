@@ -3,7 +3,7 @@ using RocksDbSharp;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <content>What the store tells replicas about its load: how far compaction lags, and which reads are slow.</content>
-internal sealed partial class RocksStateStore : IStateStoreBacklog, IColdRows
+internal sealed partial class RocksStateStore : IStateStoreBacklog, IBackgroundRowReads
 {
     // Reads only memtables and cached blocks.
     private const int CacheTier = 1;

@@ -49,7 +49,7 @@ internal sealed partial class RocksStateStore
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private readonly ReadOptions _cached = new ReadOptions().SetReadTier(CacheTier);
-    private readonly RowReaders _readers = new();
+    private readonly RowReaderThreads _readers = new();
     private readonly SlowReadDetector _speed = new(TimeProvider.System);
     private readonly CacheMonitor _cache;
     private volatile float _debt;

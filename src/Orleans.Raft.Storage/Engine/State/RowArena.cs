@@ -24,13 +24,13 @@ internal sealed class RowArena
     private byte[] _bytes = [];
     private ArenaSlice[] _keys = [];
     private int _keyCount;
-    private KeyOrder? _order;
+    private ArenaKeySorter? _order;
 
     /// <summary>Bytes in use, without the large values.</summary>
     public int Length { get; private set; }
 
     /// <summary>The keys that have been stored so far.</summary>
-    public ArenaKeys Keys => new(_bytes, _keys.AsMemory(0, _keyCount), _order ??= new KeyOrder());
+    public ArenaKeys Keys => new(_bytes, _keys.AsMemory(0, _keyCount), _order ??= new ArenaKeySorter());
 
     /// <summary>The bytes of a key.</summary>
     public ReadOnlySpan<byte> Key(ArenaSlice key) => _bytes.AsSpan(key.Start, key.Length);

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// Gives the disk space of deleted rows back, on a thread of its own. It compacts the key range of a large deleted
-/// generation, and the whole database when <see cref="GarbagePolicy"/> says so. On a volume with little room
+/// generation, and the whole database when <see cref="FullCompactionPolicy"/> says so. On a volume with little room
 /// it makes compactions go in small steps. A compaction changes no row.
 /// </summary>
 /// <param name="path">The database's directory.</param>
@@ -22,7 +22,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
     private const int MostFilesInStep = 25;
     private const int LeastFilesInStep = 2;
 
-    private readonly GarbagePolicy _policy = new(leastBytes: options.StateFileBytes / 2);
+    private readonly FullCompactionPolicy _policy = new(leastBytes: options.StateFileBytes / 2);
     private readonly ConcurrentQueue<long> _deleted = new();
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly object _signal = new();
@@ -95,7 +95,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
                 _deletedSince = _deleted.IsEmpty ? _clock.Elapsed : _deletedSince;
                 var isDue =
                     !_deleted.IsEmpty
-                    && GarbagePolicy.AreRangesDue(
+                    && FullCompactionPolicy.AreRangesDue(
                         _clock.Elapsed - _deletedSince,
                         ReadFiles(),
                         Volatile.Read(ref _written),

@@ -33,7 +33,7 @@ internal sealed class BatchBuffer
     }
 
     /// <summary>Adds an entry's record as it was read from an old segment, as a moved one.</summary>
-    public void AddMoved(uint group, in LogSlot slot, long index, ReadOnlySpan<byte> record)
+    public void AddMoved(uint group, in LogEntryLocation slot, long index, ReadOnlySpan<byte> record)
     {
         record[RecordHeader.Size..].CopyTo(Reserve(slot.PayloadLength));
         Seal(new RecordHeader(RecordKind.MovedEntry, (byte)slot.Type, group, slot.Term, index, slot.PayloadLength));

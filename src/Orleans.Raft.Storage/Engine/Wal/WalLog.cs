@@ -456,7 +456,7 @@ internal sealed class WalLog : IDisposable
             var entry = entries[i];
             var offset = _start + _buffer.BodyLength;
             _buffer.Add(group.Number, entry);
-            var slot = new LogSlot(entry.Term, entry.Type, segment, offset, entry.Data.Length);
+            var slot = new LogEntryLocation(entry.Term, entry.Type, segment, offset, entry.Data.Length);
             _segments.Record(IndexItem.Entry(RecordKind.Entry, group.Number, in slot, entry.Index));
         }
     }
@@ -553,7 +553,7 @@ internal sealed class WalLog : IDisposable
             using var change = group.Change();
             if (group.TryGetSlot(index, out var old))
             {
-                var slot = new LogSlot(old.Term, old.Type, active, _start + offset, old.PayloadLength);
+                var slot = new LogEntryLocation(old.Term, old.Type, active, _start + offset, old.PayloadLength);
                 group.Move(in slot, index);
                 _segments.Record(IndexItem.Entry(RecordKind.MovedEntry, group.Number, in slot, index));
             }

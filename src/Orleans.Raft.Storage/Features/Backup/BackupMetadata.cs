@@ -45,7 +45,7 @@ internal sealed record BackupMetadata(
     [JsonIgnore]
     public IEnumerable<(string Name, DateTimeOffset Time)> RestorePoints =>
         CheckOrNone
-            .Kept.Where(static one => one is { IsScheduled: true, Retired: Retirement.None })
+            .Kept.Where(static one => one is { IsScheduled: true, Retired: ChainDeletion.None })
             .Select(static one => (one.Name, one.Time))
             .Concat(Chain?.Last is { } last ? [(last.Name, last.Time)] : []);
 
@@ -55,7 +55,7 @@ internal sealed record BackupMetadata(
         CheckOrNone
             .Kept.Select(one =>
                 FaultOf(one.Name) is { } fault
-                && one.Retired < (fault.Number == 0 ? Retirement.All : Retirement.Increments)
+                && one.Retired < (fault.Number == 0 ? ChainDeletion.All : ChainDeletion.Increments)
                     ? fault
                     : null
             )

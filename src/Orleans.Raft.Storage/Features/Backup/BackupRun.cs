@@ -400,7 +400,7 @@ internal sealed class BackupRun(
                     _owners.Open(id, barrierId, step?.Previous?.Round, _elsewhere.Contains(id.Name), SlotsOf(id))
                 ),
         ];
-        var left = new RemainingTime(silo.Time);
+        var left = new RemainingTimeEstimator(silo.Time);
         var before = _done;
         var message = $"Saving the {family.Kind} of '{family.Name}'.";
         var producing = family.WriteAsync(writer.AsStream(leaveOpen: true), groups, Report, cancellationToken);

@@ -92,7 +92,7 @@ internal sealed class BackupScheduler(BackupContext silo, BackupPeers peers) : L
 
     private static bool IsNewestUnusable(BackupMetadata metadata) =>
         metadata
-            .Check?.Kept.Where(static one => one.IsScheduled && one.Retired is not Retirement.All)
+            .Check?.Kept.Where(static one => one.IsScheduled && one.Retired is not ChainDeletion.All)
             .MaxBy(static one => one.Time)
             is { } newest
         && metadata.IsUnusable(newest.Name);
@@ -192,7 +192,7 @@ internal sealed class BackupScheduler(BackupContext silo, BackupPeers peers) : L
                 {
                     Check = metadata.CheckOrNone.Retire(
                         backup,
-                        whole.Contains(backup) ? Retirement.All : Retirement.Increments
+                        whole.Contains(backup) ? ChainDeletion.All : ChainDeletion.Increments
                     ),
                 }
                 : metadata;

@@ -179,7 +179,7 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
         )
         {
             // Only the report of its loss is left.
-            await RetireAsync(new RaftBackup { Name = name }, Retirement.All);
+            await RetireAsync(new RaftBackup { Name = name }, ChainDeletion.All);
             return;
         }
 
@@ -251,7 +251,8 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
             // An increment that is only incomplete names no damage. Nothing builds on it. Nor is it damage if the
             // schedule has deleted the backup meanwhile.
             if (
-                (silo.MetadataStore.Known.Check?.Find(name)?.Retired ?? Retirement.None) == (retired ?? Retirement.None)
+                (silo.MetadataStore.Known.Check?.Find(name)?.Retired ?? ChainDeletion.None)
+                == (retired ?? ChainDeletion.None)
             )
             {
                 await ForgetAsync(BackupManifest.NameIn(exception) ?? name, isDamaged: true);
@@ -264,8 +265,8 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
     private async Task DeleteCopiesAsync((string Silo, RaftBackup Backup)[] copies, CancellationToken cancellationToken)
     {
         var backup = copies[0].Backup;
-        var before = silo.MetadataStore.Known.Check?.Find(backup.Name)?.Retired ?? Retirement.None;
-        await RetireAsync(backup, Retirement.All);
+        var before = silo.MetadataStore.Known.Check?.Find(backup.Name)?.Retired ?? ChainDeletion.None;
+        await RetireAsync(backup, ChainDeletion.All);
         try
         {
             foreach (var (holder, _) in copies)
@@ -286,7 +287,7 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
     }
 
     // The checks watch only scheduled backups for their loss, and others once they know them.
-    private Task RetireAsync(RaftBackup backup, Retirement what) =>
+    private Task RetireAsync(RaftBackup backup, ChainDeletion what) =>
         (backup.IsScheduled && backup.Cluster == silo.Cluster)
         || silo.MetadataStore.Known.Check?.Find(backup.Name) is not null
             ? RecordAsync(backup.Name, metadata => metadata with { Check = metadata.CheckOrNone.Retire(backup, what) })

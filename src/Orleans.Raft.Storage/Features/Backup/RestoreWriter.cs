@@ -20,7 +20,7 @@ internal sealed class RestoreWriter(
 {
     private static readonly TimeSpan CheckpointInterval = TimeSpan.FromSeconds(5);
 
-    private readonly RemainingTime _left = new(silo.Time);
+    private readonly RemainingTimeEstimator _left = new(silo.Time);
     private readonly long _total = backup.Parts.Sum(static part => part.Records);
     private readonly List<RaftBackupPart> _finished = [];
     private Deadline? _nextCheckpoint;

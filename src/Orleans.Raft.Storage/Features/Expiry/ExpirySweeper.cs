@@ -11,7 +11,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>
-/// Runs a <see cref="GroupSweep"/> for each expiry in each group that this silo leads. A sweep reads only local rows
+/// Runs a <see cref="GroupExpirySweep"/> for each expiry in each group that this silo leads. A sweep reads only local rows
 /// until something is due, so idle groups keep sleeping.
 /// </summary>
 internal sealed partial class ExpirySweeper(IServiceProvider services, IFeatureHost raft)
@@ -26,7 +26,7 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, IFeatureH
 
     private readonly BackgroundWork _work = new(raft.Time);
     private readonly ILogger _logger = services.GetSummarizedLog<ExpirySweeper>();
-    private volatile Dictionary<(Replica Replica, LocalIndex Expiry), GroupSweep> _sweeps = [];
+    private volatile Dictionary<(Replica Replica, LocalIndex Expiry), GroupExpirySweep> _sweeps = [];
     private (string? Pause, bool IsClockWrong) _logged;
 
     /// <inheritdoc/>
@@ -37,7 +37,7 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, IFeatureH
         {
             Expiry = await peers.AnswerAsync(request.Expiry),
         });
-        _work.RunFrom(observer, nameof(GroupSweep), ServiceLifecycleStage.Active, RunAsync);
+        _work.RunFrom(observer, nameof(GroupExpirySweep), ServiceLifecycleStage.Active, RunAsync);
     }
 
     private StateExpiry[] Providers =>
@@ -78,14 +78,14 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, IFeatureH
     private async Task StartSweepsAsync(SweepContext context, CancellationToken cancellationToken)
     {
         var pause = context.Pause.Reason;
-        var sweeps = new Dictionary<(Replica, LocalIndex), GroupSweep>();
+        var sweeps = new Dictionary<(Replica, LocalIndex), GroupExpirySweep>();
         foreach (var replica in pause is null && context.Pause.IsSupported ? raft.Leaders : [])
         {
             var provider = Array.Find(Providers, one => one.Provider == replica.Group.Name);
             foreach (var expiry in provider?.All ?? [])
             {
                 sweeps[(replica, expiry)] = _sweeps.GetValueOrDefault((replica, expiry))
-                    ?? new GroupSweep(
+                    ?? new GroupExpirySweep(
                         context,
                         provider!,
                         expiry,

@@ -17,7 +17,7 @@ internal sealed class MirrorInsertGate(ProviderMove move)
     // A silo that has stalled for longer since it was admitted sends no insert.
     private static readonly TimeSpan SendLimit = TimeSpan.FromSeconds(5);
 
-    private readonly ConcurrentDictionary<RaftStateId, Doubt> _doubts = new();
+    private readonly ConcurrentDictionary<RaftStateId, InDoubtInsert> _doubts = new();
     private volatile int _round;
 
     /// <summary>How many states wait on this silo for an insert whose outcome is unknown.</summary>
@@ -84,7 +84,7 @@ internal sealed class MirrorInsertGate(ProviderMove move)
     }
 
     // The time counts from this silo's first look, so it needs no other silo's clock.
-    private Doubt Observe(RaftStateId id, ulong number) =>
+    private InDoubtInsert Observe(RaftStateId id, ulong number) =>
         _doubts[id] =
             _doubts.TryGetValue(id, out var known) && known.Number == number
                 ? known with
@@ -100,5 +100,5 @@ internal sealed class MirrorInsertGate(ProviderMove move)
         return (await move.Groups.SendAsync(message, cancellationToken)).Result is GrainResult.Written;
     }
 
-    private sealed record Doubt(ulong Number, long Since, int Round, string? Cause);
+    private sealed record InDoubtInsert(ulong Number, long Since, int Round, string? Cause);
 }

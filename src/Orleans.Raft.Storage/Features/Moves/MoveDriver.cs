@@ -180,7 +180,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
         var probe = new StorageProbe(move, "copy");
         var skipped = 0L;
         await pass.VisitListedAsync(
-            ListingOrder.BySlotAsync(move, cancellationToken),
+            ListingSlotSorter.BySlotAsync(move, cancellationToken),
             moveState.IsOutward ? move.Transfer.RequireKnownAsync : CopyExactAsync,
             cancellationToken
         );

@@ -132,7 +132,7 @@ internal sealed class MoveGroups(GroupRouter router)
     {
         var owners = await router.OwnersAsync(cancellationToken);
         var bytes = message.Encode();
-        for (SlotWait? wait = null; ; )
+        for (SlotOwnerWait? wait = null; ; )
         {
             var group = owners[message.Slot];
             var answer = MoveAnswer.Decode(

@@ -67,7 +67,7 @@ internal sealed class MovePeers(string provider, FeaturePeers peers)
     /// <summary>Returns when each silo has recorded any setback that it can see, or after a limit.</summary>
     public Task CheckAsync() => AskAsync(new(provider, Checks: true));
 
-    /// <summary>Returns when each silo has loaded its <see cref="HeldETags"/>, or after a limit.</summary>
+    /// <summary>Returns when each silo has loaded its <see cref="OutstandingETags"/>, or after a limit.</summary>
     public Task AwaitETagsAsync() => AskAsync(new(provider, Follows: true, Checks: true));
 
     /// <summary>Like <see cref="AskAsync()"/>, and each silo's mirror begins its next round without a rest.</summary>

@@ -90,13 +90,13 @@ internal sealed class ProviderMove
 
     public MoveGroups Groups { get; }
 
-    public StateClasses Classes { get; }
+    public StateTypeResolver Classes { get; }
 
     public MirrorInsertGate Inserts { get; }
 
     public MoveMonitor Watch { get; }
 
-    public HeldETags Held { get; }
+    public OutstandingETags Held { get; }
 
     public StateTransfer Transfer { get; }
 
@@ -127,7 +127,7 @@ internal sealed class ProviderMove
     /// <summary>Whether this silo has calls of the other storage under way, for grains or for the mirror.</summary>
     public bool HasOpenCalls => Volatile.Read(ref _openCalls) > 0;
 
-    private GrainIdTexts Texts => field ??= new(_services.GetService<IClusterManifestProvider>());
+    private GrainIdParseRepair Texts => field ??= new(_services.GetService<IClusterManifestProvider>());
 
     /// <summary>Yields to callers after the work on one state, which began at a timestamp.</summary>
     public Task RestAsync(long began, Func<bool>? isUrgent, CancellationToken cancellationToken) =>

@@ -167,7 +167,7 @@ internal sealed class RaftReminderCatalog(
         const uint Step = uint.MaxValue / SourceParts + 1;
 
         // Orleans' databases keep the grains' ids as text.
-        var texts = new GrainIdTexts(services.GetService<IClusterManifestProvider>());
+        var texts = new GrainIdParseRepair(services.GetService<IClusterManifestProvider>());
         for (uint part = 0; part < SourceParts; part++)
         {
             // The last part ends where the ring does, at 0.

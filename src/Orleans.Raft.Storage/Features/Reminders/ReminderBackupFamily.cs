@@ -64,7 +64,7 @@ internal sealed class ReminderBackupFamily(
         BarrierView group,
         CancellationToken cancellationToken
     ) =>
-        RangeReading
+        RowRangeReader
             .ReadPagesAsync(group, cancellationToken)
             .Select(static page => new BarrierViewPage(
                 [.. page.Rows.Select(RaftReminderCatalog.RecordOf)],

@@ -86,7 +86,10 @@ internal sealed record QueueReport(string Provider, int Queue, string Group)
         }
     }
 
-    private static async Task<IEnumerable<OpenStream>> ReadLaggingAsync(StreamQueue queue, CancellationToken token) =>
+    private static async Task<IEnumerable<UndeliveredStreamPosition>> ReadLaggingAsync(
+        StreamQueue queue,
+        CancellationToken token
+    ) =>
         CheckpointHead.Decode(await queue.ReadRowAsync(queue.Keys.CheckpointHead, token)) is { } head
             ? await queue
                 .ReadRowsAsync(queue.Keys.OpenFrom(head.OpenFrom), token)

@@ -48,7 +48,7 @@ internal sealed partial class SiloStreamAdapter
         );
         _watch = new SubscriptionMonitor(queues.Name, silo, OnSubscriptionEvent);
         services.GetRequiredService<StreamMetrics>().Add(queues);
-        var abandoned = new AbandonedRegistrations(services, queues, _logger);
+        var abandoned = new DeadSiloProducerRemover(services, queues, _logger);
         var stopping = _stopping.Token;
         Task.Run(() => abandoned.RunAsync(stopping), stopping).Ignore();
         var stalls = new QueueMonitor(queues, queue => _agents.GetValueOrDefault(queue), _logger);

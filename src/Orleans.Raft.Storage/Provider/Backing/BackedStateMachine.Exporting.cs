@@ -100,7 +100,7 @@ internal sealed partial class BackedStateMachine
         {
             foreach (var row in await Task.WhenAll(chunk.Select(WithPayloadAsync)).ConfigureAwait(false))
             {
-                if (!ChangePages.TryAdd(page, row, RangeReading.PageBytes, ref bytes))
+                if (!ChangePages.TryAdd(page, row, RowRangeReader.PageBytes, ref bytes))
                 {
                     page.Next = page.Rows[^1].Key;
                     return answer;

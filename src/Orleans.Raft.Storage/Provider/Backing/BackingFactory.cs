@@ -32,7 +32,7 @@ internal static class BackingFactory
         var rows = new BackingRows(
             backing,
             services.GetRequiredKeyedService<IGrainStorage>(backing),
-            services.GetRequiredService<BackingGate>(),
+            services.GetRequiredService<BackingStorageStartGate>(),
             metrics,
             time,
             logger

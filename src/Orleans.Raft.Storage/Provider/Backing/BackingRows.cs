@@ -15,7 +15,7 @@ namespace Orleans.Raft.Storage.Provider;
 internal sealed partial class BackingRows(
     string backing,
     IGrainStorage storage,
-    BackingGate gate,
+    BackingStorageStartGate gate,
     BackingMetrics metrics,
     TimeProvider time,
     ILogger logger

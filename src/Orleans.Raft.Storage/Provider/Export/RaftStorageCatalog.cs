@@ -15,7 +15,7 @@ internal sealed class RaftStorageCatalog(
     string provider,
     GroupRouter router,
     StateSerializers serializers,
-    GrainIdTexts texts,
+    GrainIdParseRepair texts,
     int maxStateSize,
     TimeProvider time,
     DeclaredIndexes declared,
@@ -25,7 +25,7 @@ internal sealed class RaftStorageCatalog(
     /// <summary>
     /// Page size in bytes. Small, because a listing holds a page of every group, and each page is one message.
     /// </summary>
-    internal const int PageBytes = RangeReading.PageBytes;
+    internal const int PageBytes = RowRangeReader.PageBytes;
 
     /// <summary>Is paused by a restore; null if the provider declares no expiry.</summary>
     public StateExpiry? Expiry { get; init; }

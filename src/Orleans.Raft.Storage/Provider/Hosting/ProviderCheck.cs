@@ -84,7 +84,7 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
         var provider = grain.GetCustomAttribute<StorageProviderAttribute>()?.ProviderName;
         return
             (provider ?? ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME) == name
-            && StateClasses.EventSourcedStateOf(grain, services) is { GenericTypeArguments: [var stored] }
+            && StateTypeResolver.EventSourcedStateOf(grain, services) is { GenericTypeArguments: [var stored] }
             ? shown.Concat(
                 stored.IsAbstract
                     ? stored.Assembly.GetTypes().Where(one => !one.IsAbstract && one.IsAssignableTo(stored))
@@ -96,7 +96,7 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
     private void CheckClass<T>(Type grain, RaftGrainStorageOptions options)
     {
         var serializer = options.SiloSerializer ?? options.GrainStorageSerializer;
-        var sample = new StateSample();
+        var sample = new SampleStateBuilder();
         try
         {
             if (sample.Create(typeof(T)) is not T state)

@@ -97,7 +97,7 @@ internal static class RaftGrainStorageFactory
     public static IRaftStorageCatalog CreateCatalog(IServiceProvider services, string name)
     {
         var (options, router, serializers) = PartsOf(services, name);
-        var texts = new GrainIdTexts(services.GetService<IClusterManifestProvider>());
+        var texts = new GrainIdParseRepair(services.GetService<IClusterManifestProvider>());
         var time = SiloTime.Of(services);
         var declared = services.GetRequiredKeyedService<LocalIndexes>(name).Declared;
         var reader = services.GetRequiredKeyedService<IIndexReader>(name);

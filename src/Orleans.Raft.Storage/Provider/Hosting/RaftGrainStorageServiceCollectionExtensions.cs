@@ -130,9 +130,9 @@ public static class RaftGrainStorageServiceCollectionExtensions
                     ? DeactivatingStorage.FindDifferences()
                     : []
             );
-            services.AddSingleton<BackingGate>();
+            services.AddSingleton<BackingStorageStartGate>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
-                provider.GetRequiredService<BackingGate>()
+                provider.GetRequiredService<BackingStorageStartGate>()
             );
             services.AddSingleton(provider => new BackingMetrics(
                 provider.GetRequiredService<IMeterFactory>().Create(RaftMetrics.Name)

@@ -106,7 +106,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     )
     {
         var query = GrainQuery.Get(location.Slot, location.Groups, location.Key).Encode();
-        for (SlotWait? wait = null; ; )
+        for (SlotOwnerWait? wait = null; ; )
         {
             var bytes = await location.Group.ReadAsync(query, options, cancellationToken);
             var answer = GrainAnswer.Decode(location.Group.Id, bytes);
@@ -165,7 +165,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         CancellationToken cancellationToken
     )
     {
-        for (SlotWait? wait = null; ; )
+        for (SlotOwnerWait? wait = null; ; )
         {
             var bytes = await location.Group.ProposeAsync(command, cancellationToken);
             var answer = GrainAnswer.Decode(location.Group.Id, bytes);
@@ -181,10 +181,10 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     /// <summary>After a group has refused: the location to try next, and the wait to pass in after another refusal.</summary>
     /// <exception cref="RaftException">The refusal had another reason, or no group has taken the slot over in time. The
     /// state is unchanged.</exception>
-    public async ValueTask<(StateLocation Location, SlotWait Wait)> FollowAsync(
+    public async ValueTask<(StateLocation Location, SlotOwnerWait Wait)> FollowAsync(
         StateLocation location,
         GrainResult refusal,
-        SlotWait? wait,
+        SlotOwnerWait? wait,
         CancellationToken cancellationToken
     )
     {

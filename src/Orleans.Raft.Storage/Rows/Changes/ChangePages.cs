@@ -132,7 +132,7 @@ internal static class ChangePages
                     View = view.ToBytes(),
                     Since = since,
                     After = UnsafeByteOperations.UnsafeWrap(after),
-                    PageBytes = RangeReading.PageBytes,
+                    PageBytes = RowRangeReader.PageBytes,
                 }
             );
 

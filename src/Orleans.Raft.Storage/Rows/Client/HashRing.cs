@@ -3,7 +3,7 @@ namespace Orleans.Raft.Storage.Rows;
 /// <summary>One group's part of a range of the ring.</summary>
 /// <param name="Group">The group.</param>
 /// <param name="Ranges">Keys to ask it for, in ascending order.</param>
-internal readonly record struct RingPart(IRaftGroup Group, KeyRange[] Ranges);
+internal readonly record struct HashRingPart(IRaftGroup Group, KeyRange[] Ranges);
 
 /// <summary>
 /// Maps hashes to groups. When the family is created each group gets an equal, contiguous part of the ring, so a silo's
@@ -22,12 +22,12 @@ internal sealed class HashRing(GroupFamily family)
         family.HasSlotsOfRing ? Owners[hash >> RowKey.SlotShift] : _groups[IndexOf(hash)];
 
     /// <summary>The groups that have hashes of a range, see <see cref="KeyRange.Of(uint, uint)"/>.</summary>
-    public IReadOnlyList<RingPart> PartsOf(uint begin, uint end)
+    public IReadOnlyList<HashRingPart> PartsOf(uint begin, uint end)
     {
         if (!family.HasSlotsOfRing)
         {
             var ranges = KeyRange.Of(begin, end);
-            return [.. GroupsOf(begin, end).Select(group => new RingPart(group, ranges))];
+            return [.. GroupsOf(begin, end).Select(group => new HashRingPart(group, ranges))];
         }
 
         // A group refuses what it does not own, so each is asked for its own slots only.
@@ -52,7 +52,7 @@ internal sealed class HashRing(GroupFamily family)
             }
         }
 
-        return [.. parts.Select(part => new RingPart(part.Key, [.. part.Value]))];
+        return [.. parts.Select(part => new HashRingPart(part.Key, [.. part.Value]))];
     }
 
     private int IndexOf(uint hash) => (int)(((ulong)hash * (ulong)_groups.Length) >> 32);

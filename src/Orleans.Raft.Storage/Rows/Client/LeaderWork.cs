@@ -55,7 +55,7 @@ internal sealed partial class LeaderWork(
     {
         try
         {
-            var found = RangeReading.Decode(
+            var found = RowRangeReader.Decode(
                 replica.Group,
                 await replica.QueryAsync(query).WaitAsync(cancellationToken)
             );

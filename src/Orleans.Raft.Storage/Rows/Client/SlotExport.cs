@@ -26,7 +26,7 @@ internal static class SlotExport
     )
     {
         var (done, next) = before;
-        for (SlotWait? wait = null; next < SlotMap.Count; )
+        for (SlotOwnerWait? wait = null; next < SlotMap.Count; )
         {
             var first = next;
             var group = await owners.FindFirstAsync(next, cancellationToken);

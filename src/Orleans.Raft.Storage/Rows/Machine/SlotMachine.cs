@@ -125,7 +125,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
     {
         if (query.View == Guid.Empty && !query.IsExport)
         {
-            var owned = new OwnedRows(this, rows);
+            var owned = new OwnedSlotRows(this, rows);
             if (!MayRead(owned, query))
             {
                 return RowAnswer.Of(RowResult.NotOwned).Encode();
@@ -133,7 +133,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
 
             var page = IsListing(query)
                 ? RowPage.Read(query, owned.Scan, null)
-                : RowPage.Read(query, OwnedRows.ScanOf(rows), query.After.IsEmpty ? rows.Get : null);
+                : RowPage.Read(query, OwnedSlotRows.ScanOf(rows), query.After.IsEmpty ? rows.Get : null);
             if (page.IsLast || query.IsLive)
             {
                 return Encode(new(RowResult.Done, page.Rows, Index: page.IsLast ? 0 : RowAnswer.More), owned, query);
@@ -155,7 +155,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
         using var scope = rows.Views.BeginPage(view);
 
         // A new view may be of a later moment than the rows that were checked before.
-        var owned = new OwnedRows(this, view);
+        var owned = new OwnedSlotRows(this, view);
         if (!MayRead(owned, query))
         {
             return RowAnswer.Of(RowResult.NotOwned).Encode();
@@ -176,9 +176,9 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
     private static bool IsListing(in RowQuery query) =>
         query.IsExport || Array.Exists(query.Ranges, static range => range.IsOfNames);
 
-    private bool MayRead(OwnedRows owned, in RowQuery query) =>
+    private bool MayRead(OwnedSlotRows owned, in RowQuery query) =>
         query.IsExport || !_hasSlots || OwnsAll(owned.Facts, query.Ranges);
 
-    private static byte[] Encode(in RowAnswer answer, OwnedRows owned, in RowQuery query) =>
+    private static byte[] Encode(in RowAnswer answer, OwnedSlotRows owned, in RowQuery query) =>
         IsListing(query) ? owned.Label(answer.Encode()) : answer.Encode();
 }

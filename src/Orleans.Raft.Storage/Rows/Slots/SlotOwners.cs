@@ -44,7 +44,7 @@ internal sealed class SlotOwners(GroupFamily family)
     }
 
     /// <summary>Begins an operation's wait for owners, which is over after the family's request timeout.</summary>
-    public SlotWait BeginWait() => new(family.Catalog, family.Name);
+    public SlotOwnerWait BeginWait() => new(family.Catalog, family.Name);
 
     /// <summary>Called after a group has refused slots. Returns when it is worth asking their last known owner.</summary>
     /// <param name="refusing">The group.</param>
@@ -52,7 +52,12 @@ internal sealed class SlotOwners(GroupFamily family)
     /// <param name="wait">The operation's wait.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="RaftException">No owner was found in time. Nothing was done.</exception>
-    public async Task FollowAsync(RaftGroupId refusing, int? slot, SlotWait wait, CancellationToken cancellationToken)
+    public async Task FollowAsync(
+        RaftGroupId refusing,
+        int? slot,
+        SlotOwnerWait wait,
+        CancellationToken cancellationToken
+    )
     {
         for (var probes = 0; probes < MaxProbes; probes++)
         {
@@ -83,7 +88,7 @@ internal sealed class SlotOwners(GroupFamily family)
     /// <exception cref="RaftException">It has not taken over in time.</exception>
     public async ValueTask<IRaftGroup> FindFirstAsync(int slot, CancellationToken cancellationToken)
     {
-        SlotWait? wait = null;
+        SlotOwnerWait? wait = null;
         while (Refresh().Owners is var owners && slot > 0 && owners[slot] == owners[slot - 1])
         {
             await FollowAsync(owners[slot].Id, slot, wait ??= BeginWait(), cancellationToken);
@@ -153,7 +158,7 @@ internal sealed class SlotOwners(GroupFamily family)
 }
 
 /// <summary>One operation's wait for slots that are between two owners.</summary>
-internal sealed class SlotWait(IFamilyCatalog catalog, string family)
+internal sealed class SlotOwnerWait(IFamilyCatalog catalog, string family)
 {
     private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(32));
 

@@ -3,7 +3,11 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>A family's state machine, as a <see cref="SplitMachine"/> runs it. Each command stays within one slot.</summary>
-internal interface ISlotMachine : IScanningStateMachine, IViewingStateMachine, IKeyedStateMachine, ISharingStateMachine
+internal interface ISlotMachine
+    : IScanningStateMachine,
+        IPagedViewStateMachine,
+        IKeyedStateMachine,
+        IZeroCopyStateMachine
 {
     /// <summary>The facts by which it refuses slots.</summary>
     StoredGroupConstants Facts { get; }

@@ -16,9 +16,9 @@ namespace Orleans.Raft.Storage.Rows;
 /// <param name="machine">The family's own state machine.</param>
 internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     : IScanningStateMachine,
-        IViewingStateMachine,
+        IPagedViewStateMachine,
         IKeyedStateMachine,
-        ISharingStateMachine
+        IZeroCopyStateMachine
 {
     private static readonly byte[] ProgressKey = [StoredTags.GroupRows.Own, StoredTags.OwnRows.SplitProgress];
 

@@ -64,7 +64,7 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
         var end = ChangeRecordOf(isSealed ? uint.MaxValue : progress.Round, []);
         if (from.Span.SequenceCompareTo(end) < 0)
         {
-            OwnedRows.ScanOf(rows)(from.Memory, end, changeRecord =>
+            OwnedSlotRows.ScanOf(rows)(from.Memory, end, changeRecord =>
                 TryAdd(
                     changeRecord,
                     changeRecord.Key[RememberHeader..] is var key && IsCopied(layout.SlotOf(key), progress)
@@ -88,7 +88,7 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
             return EndAt(FirstChangeRecord);
         }
 
-        OwnedRows.ScanOf(rows)(from.Memory, default, changeRecord => TryAdd(changeRecord, KeyOf(changeRecord)));
+        OwnedSlotRows.ScanOf(rows)(from.Memory, default, changeRecord => TryAdd(changeRecord, KeyOf(changeRecord)));
         _page.IsLast = _page.Next.IsEmpty;
         return _page;
     }
@@ -97,8 +97,8 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
         new() { Key = UnsafeByteOperations.UnsafeWrap(row.Key), Size = row.Value.Length };
 
     private void Scan(SlotRange slots, ByteString from, Func<StateRow, int, bool> wantsMore) =>
-        OwnedRows.Scan(
-            OwnedRows.ScanOf(rows),
+        OwnedSlotRows.Scan(
+            OwnedSlotRows.ScanOf(rows),
             layout,
             slots,
             new KeyRange(from.IsEmpty ? FirstRow : from.Memory, FirstChangeRecord),

@@ -32,7 +32,7 @@ internal sealed partial class CatalogFollower(
     CatalogMaintenance? upkeep,
     FamilyCreator creator,
     SiloSplits? splits,
-    SiloProgress progress
+    SiloJoinProgress progress
 )
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);

@@ -15,7 +15,7 @@ internal sealed class CatalogView(
     RaftSiloSettings settings,
     IClusterMembers members,
     PeerClient peers,
-    SiloProgress progress
+    SiloJoinProgress progress
 )
 {
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(1);

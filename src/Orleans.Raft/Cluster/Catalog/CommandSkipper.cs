@@ -23,7 +23,7 @@ internal sealed partial class CommandSkipper(
     GroupRegistry groups,
     ReplicaKeeper keeper,
     ControlGroup control,
-    SiloProgress progress
+    SiloJoinProgress progress
 )
 {
     private readonly ILogger _logger = settings.Logger;

@@ -17,7 +17,12 @@ internal readonly record struct CatalogPlan<T>(T Result, ImmutableArray<CatalogS
 /// <param name="finder">Waits for the group.</param>
 /// <param name="progress">Receives the reason when the group does not answer.</param>
 /// <param name="errors">Makes the errors of operators' requests.</param>
-internal sealed class ControlGroup(GroupRegistry groups, GroupFinder finder, SiloProgress progress, IGroupErrors errors)
+internal sealed class ControlGroup(
+    GroupRegistry groups,
+    GroupFinder finder,
+    SiloJoinProgress progress,
+    IGroupErrors errors
+)
 {
     /// <summary>True while this silo knows a leader of the group.</summary>
     public bool HasLeader => groups.TryFind(CatalogGroups.MetaId, out var group) && !group.Client.Leader.IsNone;

@@ -13,7 +13,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="settings">The silo, with the families that it has registered.</param>
 /// <param name="groups">The silo's groups.</param>
 /// <param name="progress">Gets what the silo waits for.</param>
-internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry groups, SiloProgress progress)
+internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry groups, SiloJoinProgress progress)
 {
     // More waiting callers than this are a burst.
     private const int Burst = 256;

@@ -12,7 +12,7 @@ namespace Orleans.Raft.Cluster;
 /// to which silo. The answer to a command is a byte for success or refusal; after a refusal the reason
 /// follows.
 /// </summary>
-internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachine, ILeveledStateMachine
+internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachine, IFeatureLevelStateMachine
 {
     private static readonly byte[] Accepted = [1];
 

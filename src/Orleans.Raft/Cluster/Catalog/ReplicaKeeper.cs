@@ -28,7 +28,7 @@ internal sealed partial class ReplicaKeeper(
     GroupRegistry groups,
     GroupFinder finder,
     ReplicaFactory factory,
-    SiloProgress progress
+    SiloJoinProgress progress
 )
 {
     private readonly ILogger _logger = settings.Logger;

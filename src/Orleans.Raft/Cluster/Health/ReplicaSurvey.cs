@@ -51,7 +51,7 @@ internal sealed class ReplicaSurvey(
 
     private readonly ConcurrentDictionary<string, PeerAnswer> _answers = new(StringComparer.Ordinal);
     private readonly Lock _gate = new();
-    private readonly SiloTimers _timers = new();
+    private readonly SiloUptimeTracker _timers = new();
     private volatile Observations _seen = Observations.None;
     private Task _round = Task.CompletedTask;
     private TimeSpan? _roundBegan;

@@ -9,7 +9,7 @@ namespace Orleans.Raft.Cluster;
 /// <para>
 /// Any other silo <b>rests</b> after a round, for a time that grows with the number of replicas. It thus receives reports
 /// at a fixed rate, whatever the cluster's size. Meanwhile it takes the findings of a surveyor, which are small.
-/// Its own rounds keep its <see cref="SiloTimers"/> going, and tell it the truth when no surveyor does.
+/// Its own rounds keep its <see cref="SiloUptimeTracker"/> going, and tell it the truth when no surveyor does.
 /// </para>
 /// </summary>
 internal static class SurveyThrottle

@@ -21,7 +21,7 @@ internal sealed partial class ClusterJoin(
     SiloRecord record,
     IClusterMembers members,
     PeerClient peers,
-    SiloProgress progress
+    SiloJoinProgress progress
 )
 {
     private readonly ILogger _logger = settings.Logger;

@@ -18,7 +18,7 @@ internal sealed class HighWaterMarkKeeper(
     SiloRecord record,
     CatalogView catalog,
     ChannelHub channels,
-    SiloProgress progress
+    SiloJoinProgress progress
 )
 {
     // Each save raises this silo's own sequence. Without a threshold, idle silos would keep each other saving.

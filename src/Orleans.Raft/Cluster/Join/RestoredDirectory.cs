@@ -39,7 +39,7 @@ internal sealed partial class RestoredDirectory(
     CatalogView catalog,
     ControlGroup control,
     GroupRegistry groups,
-    SiloProgress progress
+    SiloJoinProgress progress
 )
 {
     private const string Cause = "its directory was restored from a copy, and lacks writes that it had acknowledged";

@@ -31,7 +31,7 @@ internal sealed class SiloRecord(string silo, ILogStore store)
     /// <summary>Reads the record, if there is one, and ends a removal that was interrupted.</summary>
     public async Task OpenAsync(CancellationToken cancellationToken)
     {
-        await MetaRemoval.EndAsync(store);
+        await ControlReplicaRemoval.EndAsync(store);
         if (store.Groups.Contains(CatalogGroups.MetaId))
         {
             var log = await store.OpenAsync(CatalogGroups.MetaId, cancellationToken);
@@ -126,7 +126,7 @@ internal sealed class SiloRecord(string silo, ILogStore store)
     public async Task EraseReplicaAsync(Replica replica)
     {
         var value = Value with { Replica = ReplicaId.None };
-        await MetaRemoval.RunAsync(store, value, replica.EraseAsync);
+        await ControlReplicaRemoval.RunAsync(store, value, replica.EraseAsync);
         _log = await store.OpenAsync(CatalogGroups.MetaId, CancellationToken.None);
         _value = value;
     }

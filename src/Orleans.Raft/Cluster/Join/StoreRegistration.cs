@@ -26,7 +26,7 @@ internal sealed partial class StoreRegistration(
     GroupRegistry groups,
     IClusterMembers members,
     PeerClient peers,
-    SiloProgress progress
+    SiloJoinProgress progress
 )
 {
     private readonly ILogger _logger = settings.Logger;

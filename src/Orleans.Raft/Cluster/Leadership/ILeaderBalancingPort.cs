@@ -16,7 +16,7 @@ internal interface ILeaderBalancingPort
     bool WasBusy();
 
     /// <summary>The groups of which this silo is the first choice.</summary>
-    IReadOnlyCollection<LeaderView> Look();
+    IReadOnlyCollection<PreferredGroupView> Look();
 
     /// <summary>Requests the leadership from a group's leader.</summary>
     Task<LeadershipRequestOutcome> RequestLeadershipAsync(RaftGroupId group, CancellationToken cancellationToken);

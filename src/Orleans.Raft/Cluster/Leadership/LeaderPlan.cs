@@ -38,7 +38,10 @@ internal static class LeaderPlan
         string[] names = [.. holders.SelectMany(static silos => silos).Distinct().Order(StringComparer.Ordinal)];
         var numbers = PlacesOf(names);
         var numberOf = (string silo) => numbers[silo];
-        var chosen = LeaderShares.Balance([.. holders.Select(silos => silos.Select(numberOf).ToArray())], names.Length);
+        var chosen = LeaderDistribution.Balance(
+            [.. holders.Select(silos => silos.Select(numberOf).ToArray())],
+            names.Length
+        );
         return Array.ConvertAll(chosen, silo => silo < 0 ? null : names[silo]);
     }
 

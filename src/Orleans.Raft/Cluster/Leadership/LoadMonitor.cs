@@ -52,8 +52,8 @@ internal sealed partial class LoadMonitor(
     /// <summary>The most restraint that this silo or any that answers has asked for, as of the last tick.</summary>
     public int Restraint { get; private set; }
 
-    /// <inheritdoc cref="IColdRows.CacheHits"/>
-    public double? CacheHits => (states as IColdRows)?.CacheHits;
+    /// <inheritdoc cref="IBackgroundRowReads.CacheHits"/>
+    public double? CacheHits => (states as IBackgroundRowReads)?.CacheHits;
 
     /// <summary>True while the silo is too far behind to request leadership.</summary>
     public bool IsBehind => Own.Debt > SiloLoad.MostDebt - SuccessorsLead;

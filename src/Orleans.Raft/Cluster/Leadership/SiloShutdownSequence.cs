@@ -27,7 +27,7 @@ internal sealed partial class SiloShutdownSequence(
     /// <summary>Hands all leadership over.</summary>
     public Task HandOverAsync(CancellationToken cancellationToken)
     {
-        channels.Phase = SiloPhase.Stopping;
+        channels.Phase = SiloShutdownPhase.Stopping;
 
         // Checks repeatedly: a successor may have ended unnoticed, and this silo may still become a leader, by an
         // election or by an earlier transfer. The wait is limited; groups that it still leads afterwards elect a new
@@ -41,7 +41,7 @@ internal sealed partial class SiloShutdownSequence(
     /// </summary>
     public Task DrainAsync(CancellationToken cancellationToken)
     {
-        channels.Phase = SiloPhase.Drained;
+        channels.Phase = SiloShutdownPhase.Drained;
         WarnOfLostMajorities();
         return WaitWhileAsync(() => groups.All.Any(IsNeeded), MaxDrainTime, cancellationToken);
     }
@@ -52,7 +52,7 @@ internal sealed partial class SiloShutdownSequence(
     /// </summary>
     public void FailCallsWithoutMajority()
     {
-        if (channels.Phase == SiloPhase.Running)
+        if (channels.Phase == SiloShutdownPhase.Running)
         {
             return;
         }
@@ -77,9 +77,12 @@ internal sealed partial class SiloShutdownSequence(
     /// </summary>
     public bool IsNeeded(GroupRuntime group) =>
         group.Replica is { Fault: null } replica
-        && channels.Senders.Any(peer => peer.Value.PeerPhase is SiloPhase.Stopping && !IsSilentForLong(peer.Value))
+        && channels.Senders.Any(peer =>
+            peer.Value.PeerPhase is SiloShutdownPhase.Stopping && !IsSilentForLong(peer.Value)
+        )
         && !replica.MayDecide(peer =>
-            !IsThis(peer) && channels.To(peer) is { PeerIncarnation.IsDefault: false, PeerPhase: SiloPhase.Running }
+            !IsThis(peer)
+            && channels.To(peer) is { PeerIncarnation.IsDefault: false, PeerPhase: SiloShutdownPhase.Running }
         );
 
     /// <summary>
@@ -96,7 +99,7 @@ internal sealed partial class SiloShutdownSequence(
     {
         var staying = channels
             .Senders.Where(channel =>
-                channel.Value.PeerPhase is SiloPhase.Running
+                channel.Value.PeerPhase is SiloShutdownPhase.Running
                 && !IsSilentForLong(channel.Value)
                 && members.IsActive(channel.Key)
             )

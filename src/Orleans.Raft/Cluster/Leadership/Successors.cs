@@ -13,7 +13,7 @@ internal sealed class Successors(RaftSiloSettings settings, IClusterMembers memb
     public bool CanLead(string peer) =>
         peer != settings.Silo
         && members.IsActive(peer)
-        && channels.To(peer) is { PeerIncarnation.IsDefault: false, PeerPhase: SiloPhase.Running };
+        && channels.To(peer) is { PeerIncarnation.IsDefault: false, PeerPhase: SiloShutdownPhase.Running };
 
     /// <summary>
     /// Whether this silo leads a group that another silo could lead. Asks the replica, not the client: a client forgets

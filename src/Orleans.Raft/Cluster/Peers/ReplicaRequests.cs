@@ -19,7 +19,7 @@ internal sealed class ReplicaRequests(
     RaftSiloSettings settings,
     GroupRegistry groups,
     ChannelHub channels,
-    SiloProgress progress,
+    SiloJoinProgress progress,
     SiloReporter gauge,
     SiloAudit audit,
     SiloFindings findings
@@ -121,7 +121,7 @@ internal sealed class ReplicaRequests(
         if (
             group!.Descriptor.SiloOf(to) is { } target
             && target != settings.Silo
-            && channels.To(target)?.PeerPhase is > SiloPhase.Running
+            && channels.To(target)?.PeerPhase is > SiloShutdownPhase.Running
         )
         {
             return Refused($"{target} is stopping and does not accept leadership");

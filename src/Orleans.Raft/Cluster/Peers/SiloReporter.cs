@@ -19,7 +19,7 @@ internal sealed class SiloReporter(
     GroupRegistry groups,
     SiloRecord record,
     DiskMonitor disk,
-    SiloProgress progress
+    SiloJoinProgress progress
 )
 {
     private static readonly TimeSpan MeasuringPause = TimeSpan.FromSeconds(1);

@@ -16,7 +16,7 @@ internal sealed partial class FamilyCreator(
     RaftSiloSettings settings,
     ControlGroup control,
     SiloRoster roster,
-    SiloProgress progress
+    SiloJoinProgress progress
 )
 {
     private readonly Dictionary<string, StartLogPolicy> _lines = new(StringComparer.Ordinal);

@@ -23,7 +23,7 @@ internal sealed partial class PlacementController(
     GroupRegistry groups,
     ControlGroup control,
     PeerClient peers,
-    SiloProgress progress
+    SiloJoinProgress progress
 )
 {
     private const int TicksPerRound = 4;

@@ -16,7 +16,7 @@ internal sealed partial class Autopilot(
     RaftSiloSettings settings,
     ControlGroup control,
     ReplicaSurvey survey,
-    SiloProgress progress
+    SiloJoinProgress progress
 )
 {
     private static readonly TimeSpan RestingPause = TimeSpan.FromSeconds(2);

@@ -19,7 +19,7 @@ internal static partial class ClusterPlanner
     private static readonly Action<PlanDraft>[] Rules =
     [
         ReplicationFactorRules.FollowConfiguration,
-        RedirectRule.Apply,
+        FailedMoveTargetRule.Apply,
         ReplacementRules.Repair,
         RebuildRule.Apply,
         ReplicationFactorRules.Grow,

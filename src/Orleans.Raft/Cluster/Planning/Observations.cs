@@ -26,7 +26,7 @@ internal sealed record SiloObservation(SiloReport? Report, bool IsGone)
     /// <summary>A silo that has not been asked yet.</summary>
     public static SiloObservation None { get; } = new(null, IsGone: false);
 
-    /// <summary>How long it has been silent or failed, as <see cref="SiloTimers"/> counts.</summary>
+    /// <summary>How long it has been silent or failed, as <see cref="SiloUptimeTracker"/> counts.</summary>
     public TimeSpan DownFor { get; init; }
 
     /// <summary>How long it has been running without a break.</summary>

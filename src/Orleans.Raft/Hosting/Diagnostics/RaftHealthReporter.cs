@@ -9,7 +9,7 @@ namespace Orleans.Raft.Hosting;
 /// <param name="raft">Its groups.</param>
 /// <param name="silos">Silos that run.</param>
 /// <param name="progress">What the silo waits for.</param>
-internal sealed class RaftHealthReporter(string silo, RaftSilo raft, SiloDirectory silos, SiloProgress progress)
+internal sealed class RaftHealthReporter(string silo, RaftSilo raft, SiloDirectory silos, SiloJoinProgress progress)
 {
     private const int MostAdvised = 4;
 

@@ -9,12 +9,12 @@ namespace Orleans.Raft.Hosting;
 /// that takes every silo out of the load balancer, although the other groups work. So this check ignores such groups. But
 /// Kubernetes has one readiness probe for traffic and for rolling updates, so a silo that has just started passes only when
 /// its other replicas have caught up and its voter votes. After that, only its own faults count,
-/// and that it can serve nothing while <see cref="ServingSilos"/> finds a silo that can.
+/// and that it can serve nothing while <see cref="ServingSiloFinder"/> finds a silo that can.
 /// </para>
 /// </summary>
 internal sealed class TrafficHealthCheck(LocalRaft raft) : IHealthCheck
 {
-    private readonly ServingSilos _others = new(raft);
+    private readonly ServingSiloFinder _others = new(raft);
     private volatile bool _hasCaughtUp;
 
     /// <inheritdoc/>

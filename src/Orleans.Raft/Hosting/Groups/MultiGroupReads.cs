@@ -108,7 +108,7 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
             return Task.FromResult<T?[]>([]);
         }
 
-        if (rows[0].Store is not IColdRows disk)
+        if (rows[0].Store is not IBackgroundRowReads disk)
         {
             return Task.Run(Read);
         }

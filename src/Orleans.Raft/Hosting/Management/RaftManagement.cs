@@ -18,7 +18,7 @@ internal sealed class RaftManagement(
     RaftSilo raft,
     GroupFinder finder,
     SiloDirectory silos,
-    SiloProgress progress
+    SiloJoinProgress progress
 )
 {
     /// <summary>Plans and requests the recovery of groups that have lost their majority.</summary>

@@ -14,7 +14,7 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
 
     // Addresses of the silos that are not dead. Cached for each membership snapshot, since every channel looks them up
     // with every tick.
-    private volatile Living? _living;
+    private volatile LiveSilos? _living;
 
     // Resolved on first use, to avoid a dependency cycle through the membership service.
     private IClusterMembershipService Membership => field ??= services.GetRequiredService<IClusterMembershipService>();
@@ -194,11 +194,11 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
             var addresses = snapshot
                 .Members.Values.Where(static member => member.Status != SiloStatus.Dead)
                 .ToLookup(static member => member.Name, static member => member.SiloAddress, StringComparer.Ordinal);
-            _living = living = new Living(snapshot, addresses);
+            _living = living = new LiveSilos(snapshot, addresses);
         }
 
         return living.Addresses;
     }
 
-    private sealed record Living(ClusterMembershipSnapshot Snapshot, ILookup<string, SiloAddress> Addresses);
+    private sealed record LiveSilos(ClusterMembershipSnapshot Snapshot, ILookup<string, SiloAddress> Addresses);
 }

@@ -99,7 +99,7 @@ internal sealed class ClusterRecovery
         {
             // The log is removed with the record's return; its rows are deleted at the next start.
             var record = silo.Record with { Replica = ReplicaId.None, IsRecovering = true };
-            await MetaRemoval.RunAsync(silo.Store, record, static () => Task.CompletedTask);
+            await ControlReplicaRemoval.RunAsync(silo.Store, record, static () => Task.CompletedTask);
         }
 
         var cluster = Guid.NewGuid();

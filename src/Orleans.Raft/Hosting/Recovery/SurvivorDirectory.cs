@@ -29,7 +29,7 @@ internal sealed record SurvivorDirectory(
         CancellationToken cancellationToken
     )
     {
-        await MetaRemoval.EndAsync(store);
+        await ControlReplicaRemoval.EndAsync(store);
         if (!store.Groups.Contains(CatalogGroups.MetaId))
         {
             return null;

@@ -5,7 +5,7 @@ namespace Orleans.Raft;
 /// <summary>The clustering port's options as <see cref="TlsFiles"/> makes them. Silos and clients share that port.</summary>
 internal sealed class ClusteringPortTls : SslServerAuthenticationOptions
 {
-    public ClusteringPortTls(PeerRights rights)
+    public ClusteringPortTls(PeerCertificateRoles rights)
     {
         Rights = rights;
         ClientCertificateRequired = true;
@@ -14,5 +14,5 @@ internal sealed class ClusteringPortTls : SslServerAuthenticationOptions
     }
 
     /// <summary>Tells them apart after the handshake.</summary>
-    public PeerRights Rights { get; }
+    public PeerCertificateRoles Rights { get; }
 }

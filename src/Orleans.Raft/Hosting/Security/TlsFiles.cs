@@ -44,7 +44,7 @@ internal sealed partial class TlsFiles : IDisposable
         _isSilo = isSilo;
         _time = time;
         _logger = logger;
-        Server = new(new PeerRights(options));
+        Server = new(new PeerCertificateRoles(options));
         string?[] given =
         [
             options.CertificateFile,
@@ -97,7 +97,7 @@ internal sealed partial class TlsFiles : IDisposable
     public SslClientAuthenticationOptions Client { get; } = new();
 
     /// <summary>Which certificates are accepted as what.</summary>
-    public PeerRights Rights => Server.Rights;
+    public PeerCertificateRoles Rights => Server.Rights;
 
     /// <summary>Gives the server's side of a handshake the present certificate, and accepts peers with these usages.</summary>
     public void Apply(SslServerAuthenticationOptions server, params string[] usages)

@@ -28,9 +28,9 @@ internal sealed record TlsIdentity(
         var fault =
             now > own.NotAfter ? $"expired at {CertificateAuthorities.Show(own.NotAfter)}"
             : now < own.NotBefore ? $"is not valid before {CertificateAuthorities.Show(own.NotBefore)}"
-            : PeerRights.Lacks(own, CertificateAuthorities.ClientUsage)
+            : PeerCertificateRoles.Lacks(own, CertificateAuthorities.ClientUsage)
                 ? "lacks the usage clientAuth, which it needs to open connections"
-            : isSilo ? new PeerRights(options).WhyNoSilo(own)
+            : isSilo ? new PeerCertificateRoles(options).WhyNoSilo(own)
             : null;
         if (fault is not null)
         {

@@ -14,7 +14,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     private readonly List<long> _roundTrips = [];
     private readonly List<string> _answering = [];
     private volatile Opening? _open;
-    private volatile SiloPhase _phase;
+    private volatile SiloShutdownPhase _phase;
     private volatile bool _isClosed;
 
     // Above the sessions of all channels that were dropped: a peer ignores sessions below the last that it has seen, and
@@ -42,7 +42,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     private HeartbeatThrottle Pace => field ??= new HeartbeatThrottle(() => _open!.Settings.Neighbors());
 
     /// <summary>How far this silo's shutdown has come; each batch carries it, and one leaves now.</summary>
-    public SiloPhase Phase
+    public SiloShutdownPhase Phase
     {
         get => _phase;
         set
@@ -84,7 +84,11 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     /// </summary>
     public TimeSpan? BeginIdle()
     {
-        if (_open is not { } open || _phase != SiloPhase.Running || !_senders.All(static pair => pair.Value.IsIdle))
+        if (
+            _open is not { } open
+            || _phase != SiloShutdownPhase.Running
+            || !_senders.All(static pair => pair.Value.IsIdle)
+        )
         {
             return null;
         }
@@ -178,7 +182,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
         var to = new StoreIdentity(header.ToStore, header.ToOpenCounter);
         var isRefused = to.IsDefault ? batch.Items.Length > 0 : to != settings.Incarnation;
         To(header.FromSilo, open).OnBatch(header, isRefused, shortOf);
-        if (batch.Items.Length > 0 || (SiloPhase)header.FromPhase != SiloPhase.Running)
+        if (batch.Items.Length > 0 || (SiloShutdownPhase)header.FromPhase != SiloShutdownPhase.Running)
         {
             // Its receipt may wait for a tick, and the end of a peer that stops is to be noticed soon.
             TicksNeeded?.Invoke();
@@ -217,7 +221,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
         _answering.Clear();
         foreach (var (peer, sender) in _senders)
         {
-            sender.OnTick(_phase == SiloPhase.Running ? Pace.StretchOf(peer) : 1);
+            sender.OnTick(_phase == SiloShutdownPhase.Running ? Pace.StretchOf(peer) : 1);
             if (sender.NetworkDelay is { } distance)
             {
                 _roundTrips.Add(distance.RoundTrip.Ticks);

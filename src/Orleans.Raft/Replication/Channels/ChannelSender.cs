@@ -17,7 +17,7 @@ namespace Orleans.Raft.Replication;
 /// <para>
 /// <b>Receipts.</b> Batches are numbered, and none is answered. The header of every batch in the other direction says
 /// which numbers have arrived, so this class also writes the receipts for the peer (<see cref="ReceivedBatches"/>). A
-/// batch is <em>open</em> until its receipt comes (<see cref="OpenBatches"/>). The first few open batches let the peer
+/// batch is <em>open</em> until its receipt comes (<see cref="InFlightBatches"/>). The first few open batches let the peer
 /// wait for a batch of its own, or for its next tick. A further or a large one asks for its receipt at once, and frames
 /// that come meanwhile share the next batch. So a quiet channel adds no delay, and a busy one makes few calls. More
 /// batches may be open to a peer at a <see cref="Replication.NetworkDelay"/>.
@@ -34,8 +34,8 @@ namespace Orleans.Raft.Replication;
 /// <para>
 /// <b>Three queues.</b> <em>Control</em> frames, such as heartbeats and votes, go first and have the last open batch to
 /// themselves, so that bulk data causes no elections. <em>Load</em> is entries and requests: groups take turns
-/// (<see cref="ChannelLoad"/>), and the bytes in flight follow the link's speed (<see cref="ChannelFlow"/>).
-/// <em>Parts</em> of snapshots travel one at a time, outside the numbered batches (<see cref="ChannelParts"/>).
+/// (<see cref="ChannelLoad"/>), and the bytes in flight follow the link's speed (<see cref="ChannelFlowControl"/>).
+/// <em>Parts</em> of snapshots travel one at a time, outside the numbered batches (<see cref="SnapshotPartSender"/>).
 /// </para>
 /// <para>
 /// <b>Threads.</b> Any thread may queue a frame. One lock guards all state, and methods that end in <c>_Locked</c>
@@ -69,17 +69,17 @@ internal sealed class ChannelSender
     // Of the batch that is being made; used by the scheduler only.
     private readonly List<ChannelItem> _frames = [];
     private readonly ChannelLoad _load;
-    private readonly ChannelFlow _flow;
+    private readonly ChannelFlowControl _flow;
     private readonly ChannelDeadline _deadline;
-    private readonly ChannelParts _parts;
-    private readonly OpenBatches _open;
+    private readonly SnapshotPartSender _parts;
+    private readonly InFlightBatches _open;
     private readonly ReceivedBatches _received = new();
     private readonly SlowRoundTrips _slow = new();
 
     // The peer's incarnation once it has a batch of this session; default while the channel is broken.
     private StoreIdentity _peerIncarnation;
     private StoreIdentity _lastIncarnation;
-    private volatile SiloPhase _peerPhase;
+    private volatile SiloShutdownPhase _peerPhase;
     private SiloLoad _peerLoad;
     private TimeSpan _silentSince;
     private long _controlBytes;
@@ -102,7 +102,7 @@ internal sealed class ChannelSender
         long firstSession = 1
     )
     {
-        _open = new OpenBatches(firstSession);
+        _open = new InFlightBatches(firstSession);
         _peer = peer;
         _settings = settings;
         _transport = transport;
@@ -111,9 +111,9 @@ internal sealed class ChannelSender
         _events = events;
         _silentSince = clock.Now;
         _load = new ChannelLoad(settings.WindowBytes);
-        _parts = new ChannelParts(settings.PartWindowBytes);
+        _parts = new SnapshotPartSender(settings.PartWindowBytes);
         _deadline = new ChannelDeadline(settings.Deadline);
-        _flow = new ChannelFlow(settings, _deadline);
+        _flow = new ChannelFlowControl(settings, _deadline);
     }
 
     /// <summary>Frames that were refused, lost with a break, or addressed to an incarnation that is over.</summary>
@@ -159,7 +159,7 @@ internal sealed class ChannelSender
     }
 
     /// <summary>How far the peer's shutdown has come, by the last batch of its present incarnation.</summary>
-    public SiloPhase PeerPhase => _peerPhase;
+    public SiloShutdownPhase PeerPhase => _peerPhase;
 
     /// <summary>The peer's load by its last batch; null while the channel is broken.</summary>
     public SiloLoad? PeerLoad
@@ -224,7 +224,7 @@ internal sealed class ChannelSender
                     && (
                         _peerIncarnation.IsDefault
                             ? !_hasAddress && _clock.Now - _silentSince > _settings.Deadline
-                            : _peerPhase == SiloPhase.Running
+                            : _peerPhase == SiloShutdownPhase.Running
                     );
             }
         }
@@ -232,7 +232,7 @@ internal sealed class ChannelSender
 
     // The end of a peer that stops is to be noticed soon.
     private TimeSpan IdleInterval =>
-        _peerPhase == SiloPhase.Running ? _settings.IdleInterval * _stretch : _settings.BeatInterval;
+        _peerPhase == SiloShutdownPhase.Running ? _settings.IdleInterval * _stretch : _settings.BeatInterval;
 
     /// <summary>The next tick sends a heartbeat, whenever the last batch left, unless heartbeats are stretched.</summary>
     public void MakeHeartbeatDue()
@@ -331,7 +331,7 @@ internal sealed class ChannelSender
                 isLost = true;
             }
 
-            SeePhase_Locked(incarnation, (SiloPhase)header.FromPhase);
+            SeePhase_Locked(incarnation, (SiloShutdownPhase)header.FromPhase);
             _received.Add(incarnation, header, isRefused);
             _received.ShortOf = shortOf;
             _peerLoad = header.FromLoad;
@@ -403,7 +403,7 @@ internal sealed class ChannelSender
         _events.PeerUnreachable(_peer);
     }
 
-    private TimeSpan DeadlineFor(in OpenBatch batch) =>
+    private TimeSpan DeadlineFor(in InFlightBatch batch) =>
         DeadlineFor(batch.LoadBytes) + (batch.WantsReceipt ? TimeSpan.Zero : _settings.BeatInterval);
 
     // A batch with one oversized frame gets more time in proportion, or it would never pass a slow link.
@@ -512,7 +512,7 @@ internal sealed class ChannelSender
         return true;
     }
 
-    private bool TryTakePart(out ChannelHeader header, out SentPart part)
+    private bool TryTakePart(out ChannelHeader header, out SentSnapshotPart part)
     {
         lock (_gate)
         {
@@ -693,18 +693,18 @@ internal sealed class ChannelSender
     }
 
     // A receipt that was not requested may wait for the peer's next tick.
-    private void RecordTrip_Locked(in OpenBatch batch, TimeSpan now)
+    private void RecordTrip_Locked(in InFlightBatch batch, TimeSpan now)
     {
         var allowed = batch.WantsReceipt || batch.IsHeartbeat ? TimeSpan.Zero : _settings.BeatInterval;
         _slow.OnAnswer(now, (now - batch.SentAt - allowed) / SizeOf(batch.LoadBytes), _flow.NetworkDelay);
     }
 
-    private void SeePhase_Locked(StoreIdentity incarnation, SiloPhase phase)
+    private void SeePhase_Locked(StoreIdentity incarnation, SiloShutdownPhase phase)
     {
         if (_lastIncarnation != incarnation)
         {
             _lastIncarnation = incarnation;
-            _peerPhase = SiloPhase.Running;
+            _peerPhase = SiloShutdownPhase.Running;
             _slow.Clear();
         }
 

@@ -27,7 +27,7 @@ internal sealed record ChannelSettings
     /// noticed that much later at most. A silo that stops sends one each tick: its peers wait for its phase.
     /// </summary>
     public TimeSpan IdleInterval =>
-        BeatInterval * (Phase() == SiloPhase.Running ? Math.Clamp(Deadline / BeatInterval / 2, 1, 5) : 1);
+        BeatInterval * (Phase() == SiloShutdownPhase.Running ? Math.Clamp(Deadline / BeatInterval / 2, 1, 5) : 1);
 
     /// <summary>Batches on their way at once.</summary>
     public int MaxInFlight { get; init; } = 4;
@@ -77,7 +77,7 @@ internal sealed record ChannelSettings
     public Func<SiloLoad> Load { get; init; } = static () => default;
 
     /// <summary>How far this silo's shutdown has come; each batch carries it.</summary>
-    public Func<SiloPhase> Phase { get; init; } = static () => SiloPhase.Running;
+    public Func<SiloShutdownPhase> Phase { get; init; } = static () => SiloShutdownPhase.Running;
 
     /// <summary>Where sizes and drops are counted.</summary>
     public RaftMetrics Metrics { get; init; } = RaftMetrics.Unobserved;

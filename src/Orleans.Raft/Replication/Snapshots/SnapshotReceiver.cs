@@ -158,7 +158,7 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
             var applied = message?.Snapshot is { } snapshot
                 ? new AppliedState(snapshot.Id, snapshot.ConfState)
                 : (AppliedState?)null;
-            install.Rows ??= new ReceivedRows(context.Silo.StateStore, install.Generation);
+            install.Rows ??= new SnapshotRowWriter(context.Silo.StateStore, install.Generation);
             if (isWhole && !await install.Rows.TryAddAsync(rows, applied).ConfigureAwait(false))
             {
                 Post(() => Refuse(install, silo, from, part));

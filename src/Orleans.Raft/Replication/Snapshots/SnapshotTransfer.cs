@@ -235,7 +235,7 @@ internal sealed class SnapshotInstall(Guid id, long generation, long term) : IDi
     public Task Storing { get; set; } = Task.CompletedTask;
 
     /// <summary>Takes the rows; null before the first part is stored.</summary>
-    public ReceivedRows? Rows { get; set; }
+    public SnapshotRowWriter? Rows { get; set; }
 
     /// <summary>Its place in the silo's queue; null for a snapshot of one part.</summary>
     public SnapshotQueue.Ticket? Ticket { get; init; }

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Replication;
 /// <para>
 /// <b>Commands</b> must be applied on the loop and in order. When their entry is committed, the store's threads load
 /// the rows that they will read, all at once and in small batches. The entry is applied afterwards, and finds the rows
-/// in <see cref="LoadedRows"/> or in the store's cache. A row that is in neither is read on the loop.
+/// in <see cref="PrefetchedRowHandoff"/> or in the store's cache. A row that is in neither is read on the loop.
 /// </para>
 /// <para><b>Queries</b> change nothing, so they run on the store's threads altogether.</para>
 /// <para>
@@ -22,14 +22,14 @@ namespace Orleans.Raft.Replication;
 /// <param name="machine">Knows which rows its commands and queries read.</param>
 /// <param name="store">The state store.</param>
 /// <param name="disk">The same store.</param>
-internal sealed class ColdRowPrefetcher(IKeyedStateMachine machine, IStateStore store, IColdRows disk)
+internal sealed class ColdRowPrefetcher(IKeyedStateMachine machine, IStateStore store, IBackgroundRowReads disk)
 {
     /// <summary>Loads the rows that the commands of some entries will read. The task never fails.</summary>
     /// <param name="generation">The replica's rows.</param>
     /// <param name="entries">The entries.</param>
     /// <param name="kept">Gets the rows; with null they are only brought into the store's cache.</param>
     /// <param name="hints">Tells which commands need no row.</param>
-    public Task LoadAsync(long generation, ReadOnlySpan<Entry> entries, LoadedRows? kept, WriteHints? hints)
+    public Task LoadAsync(long generation, ReadOnlySpan<Entry> entries, PrefetchedRowHandoff? kept, WriteHints? hints)
     {
         if (!disk.IsSlow)
         {
@@ -155,7 +155,7 @@ internal sealed class ColdRowPrefetcher(IKeyedStateMachine machine, IStateStore 
     }
 
     /// <summary>Rows that are being read from the disk.</summary>
-    private sealed class Load(IStateStore store, IColdRows disk, long generation)
+    private sealed class Load(IStateStore store, IBackgroundRowReads disk, long generation)
     {
         private readonly TaskCompletionSource _done = new();
 

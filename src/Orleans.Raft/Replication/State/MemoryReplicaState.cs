@@ -23,7 +23,7 @@ internal sealed class MemoryReplicaState(IStateMachine machine, IStateStore stor
     public override long SavedBytes => Volatile.Read(ref _savedBytes);
 
     /// <inheritdoc/>
-    public override int FeatureLevel => (_machine as ILeveledStateMachine)?.FeatureLevel ?? 0;
+    public override int FeatureLevel => (_machine as IFeatureLevelStateMachine)?.FeatureLevel ?? 0;
 
     /// <inheritdoc/>
     public override ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command) =>
@@ -100,7 +100,7 @@ internal sealed class MemoryReplicaState(IStateMachine machine, IStateStore stor
     }
 
     /// <inheritdoc/>
-    public override ComparedRows OpenRows()
+    public override ComparableRows OpenRows()
     {
         if (_machine is not ISnapshotStateMachine saved)
         {

@@ -14,7 +14,7 @@ namespace Orleans.Raft.Replication;
 /// </remarks>
 /// <param name="machine">Knows the heads of its rows.</param>
 /// <param name="store">Has the table, while its data exceeds its cache.</param>
-internal sealed class ReplicaRowPrefixCache(IKeyedStateMachine machine, IColdRows store)
+internal sealed class ReplicaRowPrefixCache(IKeyedStateMachine machine, IBackgroundRowReads store)
 {
     // After so many changes without a question, the replica has ceased to lead, and leaves the room to those that do.
     private const int MostUnasked = 100_000;

@@ -134,7 +134,7 @@ internal abstract class ReplicaState(IStateStore store, long generation)
     public abstract Task<byte[]?> HashAsync();
 
     /// <summary>The state as it is now, for a comparison with other replicas. The caller disposes it.</summary>
-    public abstract ComparedRows OpenRows();
+    public abstract ComparableRows OpenRows();
 
     /// <summary>The rows are another generation's from now on.</summary>
     protected virtual void OnGeneration()

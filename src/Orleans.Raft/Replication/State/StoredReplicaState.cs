@@ -25,7 +25,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     private volatile StableRowCache? _steady;
     private volatile bool _isStopped;
     private OpenViews? _views;
-    private LoadedRows? _loaded;
+    private PrefetchedRowHandoff? _loaded;
 
     // There only while a reader waits for the rows to change.
     private volatile TaskCompletionSource? _change;
@@ -48,12 +48,12 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         _projected = machine as IProjectedStateMachine;
         Keyed = machine as IKeyedStateMachine;
         _cold =
-            machine is IKeyedStateMachine keyed && store is IColdRows disk
+            machine is IKeyedStateMachine keyed && store is IBackgroundRowReads disk
                 ? new ColdRowPrefetcher(keyed, store, disk)
                 : null;
         WriteHints = machine is IKeyedStateMachine { TakesHints: true } hinted ? new WriteHints(hinted) : null;
         Heads =
-            WriteHints is not null && store is IColdRows cached
+            WriteHints is not null && store is IBackgroundRowReads cached
                 ? new ReplicaRowPrefixCache(WriteHints.Machine, cached)
                 : null;
         _home = home;
@@ -91,7 +91,8 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     public ReplicaRowPrefixCache? Heads { get; }
 
     /// <summary>Whether its rows compete for a cache that is smaller than the silo's data. From any thread.</summary>
-    public bool ExceedsCache => _cold is not null && _projected is null && Store is IColdRows { Heads: not null };
+    public bool ExceedsCache =>
+        _cold is not null && _projected is null && Store is IBackgroundRowReads { Heads: not null };
 
     /// <summary>Completes when further commands have become visible in <see cref="Rows"/>; from any thread.</summary>
     public Task NextChange
@@ -107,7 +108,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
 
     // Whether a row that was read ahead can stand for a later read: all changes so far are visible, and the machine
     // leaves the row as it is.
-    private bool MayKeepRows => _committing.IsCompleted && _projected is null && _machine is ISharingStateMachine;
+    private bool MayKeepRows => _committing.IsCompleted && _projected is null && _machine is IZeroCopyStateMachine;
 
     /// <inheritdoc/>
     public override bool IsSavedAsWhole => false;
@@ -141,7 +142,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
 
         // A copy: the state machine may answer the next query from the same buffer.
         var answer = _machine.Query(rows, query);
-        return _machine is ISharingStateMachine ? answer : answer.ToArray();
+        return _machine is IZeroCopyStateMachine ? answer : answer.ToArray();
     }
 
     /// <inheritdoc/>
@@ -175,7 +176,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     /// <summary>Reads rows as they are visible now, or later. The task never fails.</summary>
     public Task ReadRowsAsync(List<PrefetchKey> wanted)
     {
-        if (_cold is not null && Store is IColdRows { IsSlow: true })
+        if (_cold is not null && Store is IBackgroundRowReads { IsSlow: true })
         {
             return _cold.LoadAsync(Generation, wanted);
         }
@@ -270,7 +271,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     }
 
     /// <inheritdoc/>
-    public override ComparedRows OpenRows()
+    public override ComparableRows OpenRows()
     {
         var view = Store.OpenView(Generation);
         return new(
@@ -289,7 +290,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         {
             var value =
                 _loaded is not null && _loaded.TryTake(full, out var loaded) ? loaded
-                : _machine is ISharingStateMachine ? Batch.Peek(full)
+                : _machine is IZeroCopyStateMachine ? Batch.Peek(full)
                 : Batch.Get(full);
             _lastRead = value is null ? default : (KeyComparer.Instance.GetHashCode(key), value.Length);
             return value;
@@ -449,4 +450,4 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
 /// A state machine that changes neither the rows that it gets nor the answers that it has given, so that they need no
 /// copies.
 /// </summary>
-internal interface ISharingStateMachine : IStoredStateMachine;
+internal interface IZeroCopyStateMachine : IStoredStateMachine;

@@ -16,7 +16,7 @@ internal sealed class ModelVoters
     public const int SettleTime = 10;
 
     private readonly Dictionary<string, Silo> _silos = [];
-    private readonly SiloTimers _timers = new();
+    private readonly SiloUptimeTracker _timers = new();
     private readonly LaggingSpares _lagging = new();
     private HashSet<long> _voting;
     private Catalog _catalog;

@@ -122,7 +122,7 @@ public sealed class SpaceComesBackTests : IDisposable
     public void A_few_large_rows_among_many_count_by_their_bytes_once_the_store_is_calm_and_has_room()
     {
         var (policy, files) = (
-            new GarbagePolicy(32 * MiB),
+            new FullCompactionPolicy(32 * MiB),
             new StateFiles(1000 * MiB, OldRows: 1_000_000, NewRows: 500)
         );
         Assert.False(policy.IsDue(TimeSpan.Zero, files, 0, 0, long.MaxValue, 1600 * MiB));
@@ -135,11 +135,11 @@ public sealed class SpaceComesBackTests : IDisposable
     public void Under_load_neither_an_estimate_nor_a_replica_that_has_just_left_starts_a_compaction()
     {
         var files = new StateFiles(1000 * MiB, OldRows: 1000, NewRows: 1000);
-        Assert.False(new GarbagePolicy(32 * MiB).IsDue(TimeSpan.Zero, files, 3 * MiB, 0, long.MaxValue, 0));
-        Assert.False(GarbagePolicy.AreRangesDue(TimeSpan.Zero, files, 3 * MiB, long.MaxValue));
-        Assert.True(GarbagePolicy.AreRangesDue(TimeSpan.Zero, files, 0, long.MaxValue));
-        Assert.True(GarbagePolicy.AreRangesDue(TimeSpan.Zero, files, 3 * MiB, room: 1000 * MiB));
-        Assert.True(GarbagePolicy.AreRangesDue(TimeSpan.FromMinutes(4), files, 3 * MiB, long.MaxValue));
+        Assert.False(new FullCompactionPolicy(32 * MiB).IsDue(TimeSpan.Zero, files, 3 * MiB, 0, long.MaxValue, 0));
+        Assert.False(FullCompactionPolicy.AreRangesDue(TimeSpan.Zero, files, 3 * MiB, long.MaxValue));
+        Assert.True(FullCompactionPolicy.AreRangesDue(TimeSpan.Zero, files, 0, long.MaxValue));
+        Assert.True(FullCompactionPolicy.AreRangesDue(TimeSpan.Zero, files, 3 * MiB, room: 1000 * MiB));
+        Assert.True(FullCompactionPolicy.AreRangesDue(TimeSpan.FromMinutes(4), files, 3 * MiB, long.MaxValue));
     }
 
     [Theory]
@@ -147,7 +147,10 @@ public sealed class SpaceComesBackTests : IDisposable
     [InlineData(5000, false)]
     public void An_estimate_waits_until_writes_and_reads_have_paused_for_more_than_a_minute(int reads, bool isDue)
     {
-        var (policy, files) = (new GarbagePolicy(32 * MiB), new StateFiles(1000 * MiB, OldRows: 1000, NewRows: 1000));
+        var (policy, files) = (
+            new FullCompactionPolicy(32 * MiB),
+            new StateFiles(1000 * MiB, OldRows: 1000, NewRows: 1000)
+        );
         var verdicts = Enumerable
             .Range(0, 24)
             .Select(check => policy.IsDue(TimeSpan.FromSeconds(5 * check), files, 0, 0, long.MaxValue, 0, reads))
@@ -159,7 +162,10 @@ public sealed class SpaceComesBackTests : IDisposable
     [Fact]
     public void An_estimate_that_stays_wrong_leads_to_few_compactions_in_a_day()
     {
-        var (policy, files) = (new GarbagePolicy(32 * MiB), new StateFiles(1000 * MiB, OldRows: 1000, NewRows: 1000));
+        var (policy, files) = (
+            new FullCompactionPolicy(32 * MiB),
+            new StateFiles(1000 * MiB, OldRows: 1000, NewRows: 1000)
+        );
         var compactions = 0;
         for (var now = TimeSpan.Zero; now < TimeSpan.FromDays(1); now += TimeSpan.FromSeconds(5))
         {

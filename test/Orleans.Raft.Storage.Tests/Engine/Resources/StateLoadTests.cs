@@ -99,7 +99,7 @@ public sealed class StateLoadTests : IDisposable
     [Fact]
     public async Task Reads_that_wait_for_the_disk_overlap()
     {
-        var readers = new RowReaders();
+        var readers = new RowReaderThreads();
         using var together = new Barrier(50);
         var met = new ConcurrentBag<bool>();
         for (var read = 0; read < together.ParticipantCount; read++)

@@ -42,7 +42,7 @@ internal sealed class BackedReplica
     )
     {
         _store = store;
-        var gate = new BackingGate();
+        var gate = new BackingStorageStartGate();
         gate.Open();
         var metrics = new BackingMetrics(new Meter(RaftMetrics.Name));
         var rows = new BackingRows(

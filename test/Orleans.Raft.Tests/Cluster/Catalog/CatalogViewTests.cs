@@ -21,7 +21,7 @@ public sealed class CatalogViewTests : IClusterMembers, IPeers
     );
 
     private readonly List<(PeerRequest Request, TaskCompletionSource<PeerAnswer?> Answer)> _calls = [];
-    private readonly SiloProgress _progress = new();
+    private readonly SiloJoinProgress _progress = new();
     private readonly ImpatientTime _time = new();
     private readonly CatalogView _catalog;
     private string _address = "first";
@@ -100,7 +100,7 @@ public sealed class CatalogViewTests : IClusterMembers, IPeers
     [Fact]
     public async Task After_a_delta_that_does_not_fit_the_whole_catalog_is_fetched_once()
     {
-        var other = new CatalogView(Fakes.Silo("s2"), this, null!, new SiloProgress { HasCatalog = true });
+        var other = new CatalogView(Fakes.Silo("s2"), this, null!, new SiloJoinProgress { HasCatalog = true });
         var (known, group) = (Catalog(3), CatalogGroups.MetaId);
         _catalog.Take(known with { Placements = known.Placements.Add(group, new(group, 9, [], [])) });
         foreach (var (sent, isDelta, expected) in new[] { (4, true, 3), (4, false, 4), (5, true, 5) })

@@ -73,7 +73,10 @@ public sealed class SurveyThrottleTests
     {
         var silo = new SiloBinding(new(1), "s1", Guid.NewGuid(), 1, default);
         var dead = new SiloBinding(new(2), "dead", Guid.NewGuid(), 1, default);
-        var (timers, catalog) = (new SiloTimers(), CatalogGroups.Begin(new Genesis(Guid.NewGuid(), [silo, dead])));
+        var (timers, catalog) = (
+            new SiloUptimeTracker(),
+            CatalogGroups.Begin(new Genesis(Guid.NewGuid(), [silo, dead]))
+        );
         var (rest, occupied) = (TimeSpan.FromSeconds(30), new HashSet<string> { "s1" });
         Observations Round(bool isLateOneGone) =>
             new(

@@ -246,9 +246,9 @@ public sealed class LeaderBalancerTests
             }
         }
 
-        IReadOnlyCollection<LeaderView> ILeaderBalancingPort.Look() =>
+        IReadOnlyCollection<PreferredGroupView> ILeaderBalancingPort.Look() =>
             [
-                .. Groups.Select(group => new LeaderView(
+                .. Groups.Select(group => new PreferredGroupView(
                     group,
                     _test._leaders[group] == Name,
                     _test._leaders[group] != Name

@@ -41,7 +41,7 @@ internal sealed class ModelSilo(string name)
     public TimeSpan Since { get; set; }
 
     /// <summary>Its process's timers.</summary>
-    public SiloTimers Timers { get; set; } = new();
+    public SiloUptimeTracker Timers { get; set; } = new();
 
     public Observations Seen { get; set; } = Observations.None;
 

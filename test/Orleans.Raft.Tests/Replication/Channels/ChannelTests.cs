@@ -50,7 +50,7 @@ public sealed class ChannelTests
     )
     {
         Connect();
-        _here.Phase = isStopping ? SiloPhase.Stopping : SiloPhase.Running;
+        _here.Phase = isStopping ? SiloShutdownPhase.Stopping : SiloShutdownPhase.Running;
         var heartbeats = 0;
         for (var tick = 0; tick < 20; tick++)
         {
@@ -87,7 +87,7 @@ public sealed class ChannelTests
         }
 
         Assert.NotNull(_here.BeginIdle());
-        _there.Phase = SiloPhase.Stopping;
+        _there.Phase = SiloShutdownPhase.Stopping;
         _scheduler.Run();
         DeliverAll();
         Assert.Null(_here.BeginIdle());
@@ -99,7 +99,7 @@ public sealed class ChannelTests
     {
         Connect();
         Assert.Equal(0, _tickRequests);
-        _here.Phase = SiloPhase.Stopping;
+        _here.Phase = SiloShutdownPhase.Stopping;
         _scheduler.Run();
         DeliverAll();
         Assert.NotEqual(0, _tickRequests);
@@ -160,10 +160,10 @@ public sealed class ChannelTests
     public void A_silo_says_that_it_is_drained_without_waiting_for_a_tick()
     {
         Connect();
-        _here.Phase = SiloPhase.Drained;
+        _here.Phase = SiloShutdownPhase.Drained;
         _scheduler.Run();
         DeliverAll();
-        Assert.Equal(SiloPhase.Drained, _there.To("s1")!.PeerPhase);
+        Assert.Equal(SiloShutdownPhase.Drained, _there.To("s1")!.PeerPhase);
     }
 
     [Fact]
@@ -552,22 +552,22 @@ public sealed class ChannelTests
         Connect();
         Assert.True(_there.To("s1")!.TrySend(Channels.Frame(1)));
         _scheduler.Run();
-        _there.Phase = SiloPhase.Stopping;
+        _there.Phase = SiloShutdownPhase.Stopping;
         Assert.True(_there.To("s1")!.TrySend(Channels.Frame(2)));
         _scheduler.Run();
         _here.Receive(_wayBack.Take(1));
-        Assert.Equal(SiloPhase.Stopping, _channel.PeerPhase);
+        Assert.Equal(SiloShutdownPhase.Stopping, _channel.PeerPhase);
 
         // One from before that comes late.
         _here.Receive(_wayBack.Take());
-        Assert.Equal(SiloPhase.Stopping, _channel.PeerPhase);
+        Assert.Equal(SiloShutdownPhase.Stopping, _channel.PeerPhase);
         Assert.Null(_channel.SilentSince);
 
         var restarted = Start(Channels.There with { OpenCounter = Channels.There.OpenCounter + 1 });
         restarted.To("s1")!.OnTick();
         _scheduler.Run();
         _here.Receive(_wayBack.Take());
-        Assert.Equal(SiloPhase.Running, _channel.PeerPhase);
+        Assert.Equal(SiloShutdownPhase.Running, _channel.PeerPhase);
         Assert.Equal(_clock.Now, _channel.SilentSince);
     }
 

@@ -6,13 +6,13 @@ namespace Orleans.Raft.Tests.Hosting;
 /// <summary>Windows open further only on links that are really long.</summary>
 public sealed class DistanceTests
 {
-    private readonly ChannelFlow _flow;
+    private readonly ChannelFlowControl _flow;
     private TimeSpan _now;
 
     public DistanceTests()
     {
         var settings = Channels.Settings(Channels.There, "s2");
-        _flow = new ChannelFlow(settings, new ChannelDeadline(settings.Deadline));
+        _flow = new ChannelFlowControl(settings, new ChannelDeadline(settings.Deadline));
     }
 
     [Fact]

@@ -86,7 +86,7 @@ public sealed class ColdRowPrefetcherTests
     [Fact]
     public void A_loaded_row_is_not_used_after_a_command_has_changed_it()
     {
-        var loaded = new LoadedRows();
+        var loaded = new PrefetchedRowHandoff();
         var (changed, unchanged) = (loaded.Expect([1]), loaded.Expect([2]));
         loaded.OnChanged([1]);
         changed.OnRead([10]);
@@ -141,7 +141,7 @@ public sealed class ColdRowPrefetcherTests
     }
 
     /// <summary>A command counts up the row of its number, and a query reads it.</summary>
-    private sealed class Counters : IKeyedStateMachine, ISharingStateMachine
+    private sealed class Counters : IKeyedStateMachine, IZeroCopyStateMachine
     {
         public ReadOnlyMemory<byte> Apply(IStateRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
         {

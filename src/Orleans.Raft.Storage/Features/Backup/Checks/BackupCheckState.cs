@@ -50,14 +50,14 @@ internal sealed record BackupCheckState : MetadataObject
         };
 
     /// <summary>Announces a deletion, so that no check takes it for a loss.</summary>
-    public BackupCheckState Retire(RaftBackup backup, Retirement what) =>
+    public BackupCheckState Retire(RaftBackup backup, ChainDeletion what) =>
         (Find(backup.Name) ?? RetainedBackup.Of(backup)) is var kept && kept.Retired != what
             ? With(
                 kept with
                 {
                     Retired = what,
                     Fault =
-                        what is Retirement.None || kept.Fault?.Number == 0 && what is Retirement.Increments
+                        what is ChainDeletion.None || kept.Fault?.Number == 0 && what is ChainDeletion.Increments
                             ? kept.Fault
                             : null,
                 }
@@ -71,7 +71,7 @@ internal sealed record BackupCheckState : MetadataObject
     {
         var valid = results
             .Where(one =>
-                (Find(one.Key)?.Retired ?? Retirement.None) == (before.Find(one.Key)?.Retired ?? Retirement.None)
+                (Find(one.Key)?.Retired ?? ChainDeletion.None) == (before.Find(one.Key)?.Retired ?? ChainDeletion.None)
             )
             .ToDictionary();
         var found = valid
@@ -116,7 +116,7 @@ internal sealed record RetainedBackup(string Name, DateTimeOffset Time, string S
     public string? Refusal { get; init; }
 
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
-    public Retirement Retired { get; init; }
+    public ChainDeletion Retired { get; init; }
 
     /// <summary>
     /// What a full backup's manifest tells. The schedule reads each backup back before it writes that.
@@ -142,7 +142,7 @@ internal sealed record BackupFault(string Name, int Number, string Problem) : Me
 }
 
 /// <summary>What of a chain is being deleted on purpose, or has been. The numbers are stored.</summary>
-internal enum Retirement
+internal enum ChainDeletion
 {
     None = 0,
     Increments = 1,

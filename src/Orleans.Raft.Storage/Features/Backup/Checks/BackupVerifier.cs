@@ -68,7 +68,7 @@ internal sealed class BackupVerifier(
 
     // A backup that has failed a verification is read again too, since it may have been repaired.
     private bool IsDue(RetainedBackup kept) =>
-        kept is { Fault: null, Refusal: null, Retired: not Retirement.All }
+        kept is { Fault: null, Refusal: null, Retired: not ChainDeletion.All }
         && kept.Silo == silo.Name
         && !_failed.ContainsKey(kept.Name)
         && (kept.Verified is not { } verified || IsOld(verified));

@@ -171,13 +171,13 @@ internal sealed class CheckScheduler(BackupContext silo, BackupPeers peers) : Le
             && !(listed is { Problem: null } && listed.Time != recorded.Time)
                 ? recorded
                 : null;
-        if (known?.Retired is Retirement.All)
+        if (known?.Retired is ChainDeletion.All)
         {
             return listed is null ? null : known;
         }
 
         // The increments after the catalog's last one are attempts that may still fail.
-        var limit = known?.Retired is Retirement.Increments ? 0 : int.MaxValue;
+        var limit = known?.Retired is ChainDeletion.Increments ? 0 : int.MaxValue;
         if (before.Chain?.Last is { } last && last.Base == name)
         {
             limit = last.Number;
@@ -195,7 +195,7 @@ internal sealed class CheckScheduler(BackupContext silo, BackupPeers peers) : Le
             {
                 Silo = Silo.Name,
                 Refusal = null,
-                Retired = known?.Retired ?? Retirement.None,
+                Retired = known?.Retired ?? ChainDeletion.None,
             }
             : WhenGone(known);
     }

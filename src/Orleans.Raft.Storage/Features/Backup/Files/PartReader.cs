@@ -14,7 +14,7 @@ internal sealed class PartReader(
     IProgress<RaftBackupProgress>? progress
 )
 {
-    private readonly RemainingTime _left = new(Platform.Current.Time);
+    private readonly RemainingTimeEstimator _left = new(Platform.Current.Time);
     private long _done;
 
     /// <summary>Hands the stored bytes of a part to a function, and compares them with the manifest afterwards.</summary>

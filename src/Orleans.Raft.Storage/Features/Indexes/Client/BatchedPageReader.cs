@@ -14,7 +14,7 @@ namespace Orleans.Raft.Storage.Indexes;
 /// </summary>
 internal sealed class BatchedPageReader(string provider, IFeatureHost raft)
 {
-    private const int MaxBytes = 4 * RangeReading.PageBytes;
+    private const int MaxBytes = 4 * RowRangeReader.PageBytes;
 
     // Pages beyond it are left out of an answer to another silo. Only pending states can make it so large.
     private const int MaxAnswerBytes = 8 << 20;

@@ -90,7 +90,7 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
         async Task<List<(IRaftGroup, IndexPage)>> AskAsync(SlotRange slots)
         {
             var found = new List<(IRaftGroup, IndexPage)>();
-            var wait = (SlotWait?)null;
+            var wait = (SlotOwnerWait?)null;
             for (int slot = slots.First; slot <= slots.Last; )
             {
                 var group = await owners.FindFirstAsync(slot, cancellationToken);

@@ -69,7 +69,7 @@ internal sealed class IndexManagement(
         LocalIndex[] all = [tried, .. others.Where(other => other.Stored.Name != tried.Stored.Name)];
         var prefix = tried.Stored.States;
         var owners = await groups.OwnersAsync(cancellationToken);
-        var listing = GrainPage.ListingOf(owners, RangeReading.PageBytes, RaftReadOptions.Linearizable, key =>
+        var listing = GrainPage.ListingOf(owners, RowRangeReader.PageBytes, RaftReadOptions.Linearizable, key =>
             !key.Span.StartsWith(prefix) && key.Span.SequenceCompareTo(prefix) > 0
         );
         var states = 0L;

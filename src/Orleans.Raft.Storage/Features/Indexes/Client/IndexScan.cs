@@ -158,7 +158,7 @@ internal sealed class IndexScan(
         async Task ReadOneAsync(int at)
         {
             var cursor = cursors[at];
-            var wait = (SlotWait?)null;
+            var wait = (SlotOwnerWait?)null;
             while (
                 !cursor.Takes(
                     pages[at] = await IndexGroups.ReadAsync(cursor.Group, ReadOf(cursor.Slots.Count), cancellationToken)

@@ -213,7 +213,7 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
     private void Index(IScannedRows rows, StoredIndex index, StateRow row, ushort slot, IndexKeyList indexKeys)
     {
         var record = RecordRow.Decode(row.Value);
-        var state = new EntryOwner(index.GrainKeyOf(row.Key), slot);
+        var state = new IndexEntryOwner(index.GrainKeyOf(row.Key), slot);
         var before = StateIndexKeys.Find(record.IndexKeys, index.Id);
         if (index.IsOfWriteTime && before is { IsPending: false } written)
         {

@@ -63,7 +63,7 @@ internal readonly record struct IndexRead(
     ulong Index = 0,
     KeyRange Range = default,
     int MaxRows = 1,
-    int MaxBytes = RangeReading.PageBytes,
+    int MaxBytes = RowRangeReader.PageBytes,
     IndexReadFlags Flags = IndexReadFlags.None
 )
 {

@@ -35,7 +35,7 @@ internal sealed class IndexReads
     public static byte[] Answer(ISlotMachine machine, GenerationRows rows, IndexRead read)
     {
         // Usually from the cache. If the facts change before the answer is complete, SplitMachine repeats the query.
-        var owned = new OwnedRows(machine, rows);
+        var owned = new OwnedSlotRows(machine, rows);
 
         // Builders ask for a definition all the time, and one row needs no view.
         return read.Kind is IndexReadKind.Definition ? Labeled(rows) : rows.AtOneMoment(Labeled);

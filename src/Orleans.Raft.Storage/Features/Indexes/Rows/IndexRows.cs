@@ -46,7 +46,7 @@ internal sealed class IndexRows
     public static IEnumerable<StateRow> Scan(IScannedRows rows, KeyRange range, int partRows)
     {
         var from = range.From;
-        while (rows.Scan(from, range.To, partRows, RangeReading.PageBytes) is [.., var last] part)
+        while (rows.Scan(from, range.To, partRows, RowRangeReader.PageBytes) is [.., var last] part)
         {
             foreach (var row in part)
             {
@@ -103,7 +103,7 @@ internal sealed class IndexRows
                 indexKeys = StateIndexKeys.With(indexKeys, index.Id, IndexKeyList.Waiting);
             }
 
-            var state = new EntryOwner(command.Key[index.States.Length..], command.Slot);
+            var state = new IndexEntryOwner(command.Key[index.States.Length..], command.Slot);
             var old = StateIndexKeys.Find(before, index.Id) ?? default;
             var now = list ?? default;
             if (!old.Is(now))
@@ -122,7 +122,7 @@ internal sealed class IndexRows
     public static void Delete(
         IScannedRows rows,
         StoredIndex index,
-        EntryOwner state,
+        IndexEntryOwner state,
         IndexKeyList indexKeys,
         IndexKeyList except
     )
@@ -143,7 +143,7 @@ internal sealed class IndexRows
     public void Add(
         IScannedRows rows,
         StoredIndex index,
-        EntryOwner state,
+        IndexEntryOwner state,
         IndexKeyList indexKeys,
         IndexKeyList except = default
     )
@@ -200,4 +200,4 @@ internal sealed class IndexRows
 }
 
 /// <summary>The state to which entries belong.</summary>
-internal readonly record struct EntryOwner(ReadOnlyMemory<byte> GrainKey, ushort Slot);
+internal readonly record struct IndexEntryOwner(ReadOnlyMemory<byte> GrainKey, ushort Slot);

@@ -68,7 +68,7 @@ internal sealed class EventOperation(ProviderOutbox outbox, EventsOfWrite? taken
             var provider = options.ChangeFeedProvider!;
             outbox
                 .QueuesOf(provider)
-                .RequireFit(changes, command.Key.Length + command.Payload.Length + ChangeContent.Overhead);
+                .RequireFit(changes, command.Key.Length + command.Payload.Length + ChangeFeedPayload.Overhead);
             await AddAsync(provider, changes, new PendingEvent(IsChange: true, changes, default).Encode());
         }
 

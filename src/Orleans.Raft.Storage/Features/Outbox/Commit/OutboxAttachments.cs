@@ -72,7 +72,7 @@ internal sealed class OutboxAttachments(ProviderOutbox outbox, GroupRouter route
         CancellationToken cancellationToken
     )
     {
-        var isOwn = WaitingCommits.IsOwn(cancellationToken);
+        var isOwn = PendingOutboxCommits.IsOwn(cancellationToken);
         if (staged.Take(isClear, isOwn) is not { } taken)
         {
             return;

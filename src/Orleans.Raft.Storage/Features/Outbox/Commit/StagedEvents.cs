@@ -21,14 +21,14 @@ namespace Orleans.Raft.Storage.Outbox;
 /// <para>
 /// This class decides when the state is stale: <see cref="Memory"/> has the states, and <see cref="Next"/> their
 /// transitions. The events are in an <see cref="EventList"/>, and the calls that wait or have failed in
-/// <see cref="WaitingCommits"/> and <see cref="FailedCalls"/>.
+/// <see cref="PendingOutboxCommits"/> and <see cref="FailedCalls"/>.
 /// </para>
 /// <para>All members run on the activation's scheduler, and Orleans runs one operation of a state at a time.</para>
 /// </remarks>
 internal sealed class StagedEvents : IStagedAttachments
 {
     private readonly EventList _events;
-    private readonly WaitingCommits _waiting;
+    private readonly PendingOutboxCommits _waiting;
     private readonly FailedCalls _failed;
     private Memory _memory;
     private Operation _operation;
@@ -38,7 +38,7 @@ internal sealed class StagedEvents : IStagedAttachments
     {
         StateName = stateName;
         _events = new EventList((call, fate) => call.Record(this, fate));
-        _waiting = new WaitingCommits(exception => Invalidate(exception));
+        _waiting = new PendingOutboxCommits(exception => Invalidate(exception));
         _failed = new FailedCalls(time);
     }
 

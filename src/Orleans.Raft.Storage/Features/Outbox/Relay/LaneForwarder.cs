@@ -94,7 +94,7 @@ internal sealed class LaneForwarder(Serializer serializer, TimeProvider time)
             return pending.Content;
         }
 
-        var (kind, version, serializerId, key, state) = ChangeContent.Decode(pending.Content);
+        var (kind, version, serializerId, key, state) = ChangeFeedPayload.Decode(pending.Content);
         RecordKey.TryParse(key.Span, out var grain, out var stateName);
         var change = new RaftStateChange(
             storage,

@@ -74,7 +74,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, Action<OutboxLane> 
         }
 
         var version = new RecordVersion(own.Incarnation, position.Index, position.Offset);
-        var change = new ChangeContent(
+        var change = new ChangeFeedPayload(
             command.Kind,
             version,
             command.Operation.Serializer,
@@ -254,7 +254,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, Action<OutboxLane> 
 
         var head = OutboxHead.Decode(rows.Get(OutboxKeys.HeadOf(lane)), owned);
         var range = OutboxKeys.EventsOf(lane, head.Slots == owned ? head.First : 0);
-        return OutboxPage.Read(OwnedRows.ScanOf(rows), range, owned) with { IsUncounted = head.Slots != owned };
+        return OutboxPage.Read(OwnedSlotRows.ScanOf(rows), range, owned) with { IsUncounted = head.Slots != owned };
     }
 
     private OutboxPage Export(GenerationRows rows, in OutboxMessage query)

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Outbox;
 /// </summary>
 /// <param name="IsChange">Whether it belongs to the change feed.</param>
 /// <param name="Stream">Its stream.</param>
-/// <param name="Content">A <see cref="ChangeContent"/> for a change, else the payload of a queue's entry.</param>
+/// <param name="Content">A <see cref="ChangeFeedPayload"/> for a change, else the payload of a queue's entry.</param>
 internal readonly record struct PendingEvent(bool IsChange, StreamId Stream, ReadOnlyMemory<byte> Content)
 {
     public static PendingEvent Decode(ReadOnlyMemory<byte> bytes)
@@ -39,7 +39,7 @@ internal readonly record struct PendingEvent(bool IsChange, StreamId Stream, Rea
 /// A write or clear for the change feed. Little-endian: kind (1), version (20), the serializer id (4), the record's
 /// key (4 + n), the serialized state.
 /// </summary>
-internal readonly record struct ChangeContent(
+internal readonly record struct ChangeFeedPayload(
     GrainCommandKind Kind,
     RecordVersion Version,
     SerializerId Serializer,
@@ -50,7 +50,7 @@ internal readonly record struct ChangeContent(
     /// <summary>What a change needs in its stream beside the key and the state, at most.</summary>
     public const int Overhead = 768;
 
-    public static ChangeContent Decode(ReadOnlyMemory<byte> bytes)
+    public static ChangeFeedPayload Decode(ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);
         var kind = (GrainCommandKind)reader.Byte();

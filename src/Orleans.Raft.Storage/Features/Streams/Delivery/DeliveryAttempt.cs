@@ -226,7 +226,7 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
         var type = EventReader.UnreadableTypeOf(error);
         var limit = agent.Provider.Options.DeadLetterAfterRejections;
         var unit =
-            First.Count == 1 || (type is null && EventCopy.CanRead(agent.Cache.Serializer, First.Events))
+            First.Count == 1 || (type is null && FailedEventExtractor.CanRead(agent.Cache.Serializer, First.Events))
                 ? 1
                 : First.Count;
         var isRejected =
@@ -284,7 +284,7 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
         string why;
         try
         {
-            var letter = EventCopy.Of(agent.Cache.Serializer, entry, failure);
+            var letter = FailedEventExtractor.Of(agent.Cache.Serializer, entry, failure);
             if (
                 await agent.Queue.SkipAsync(
                     failure with

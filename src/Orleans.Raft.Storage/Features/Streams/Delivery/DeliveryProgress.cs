@@ -51,7 +51,7 @@ internal sealed class DeliveryProgress(LocalQueue rows)
 
     /// <summary>The checkpoint as a single row.</summary>
     public QueueCheckpoint ToWhole() =>
-        QueueCheckpoint.Of(Position, _open.Select(static one => new OpenStream(one.Key, one.Value)));
+        QueueCheckpoint.Of(Position, _open.Select(static one => new UndeliveredStreamPosition(one.Key, one.Value)));
 
     /// <summary>
     /// The commands to propose, each after the one before it was applied. Only the first reads the rows, because a command
@@ -118,12 +118,12 @@ internal sealed class DeliveryProgress(LocalQueue rows)
         _revision = stored.Revision;
     }
 
-    private List<OpenStream> TakeUnsent()
+    private List<UndeliveredStreamPosition> TakeUnsent()
     {
         var bytes = 0;
         var streams = _unsent
             .Take(MaxStreamsPerChange)
-            .Select(stream => new OpenStream(stream, OldestOf(stream)))
+            .Select(stream => new UndeliveredStreamPosition(stream, OldestOf(stream)))
             .TakeWhile(open => (bytes += QueueCheckpoint.SizeOf(open)) <= QueueCheckpoint.MaxBytes)
             .ToList();
         _unsent.ExceptWith(streams.Select(static open => open.Stream));

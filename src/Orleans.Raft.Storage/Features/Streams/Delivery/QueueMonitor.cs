@@ -32,7 +32,7 @@ internal sealed partial class QueueMonitor(
     // a delay, and the next attempt after a skip can be 6 s away.
     private static readonly TimeSpan Margin = TimeSpan.FromSeconds(10);
 
-    private readonly Dictionary<int, (Standstill Unread, Standstill Undelivered)> _seen = [];
+    private readonly Dictionary<int, (StallPosition Unread, StallPosition Undelivered)> _seen = [];
 
     public Task RunAsync(CancellationToken stopping) =>
         RoundLoop.RunAsync(
@@ -60,7 +60,9 @@ internal sealed partial class QueueMonitor(
         var head = queue.Local.ReadHead();
         var checkpoint = queue.Local.ReadCheckpoint();
         var first = checkpoint.Position < head.Next ? queue.Local.ReadEntryFrom(checkpoint.Position) : null;
-        unread = unread.Next(first is var (_, entry) ? new OpenStream(entry.StreamId, checkpoint.Position) : null);
+        unread = unread.Next(
+            first is var (_, entry) ? new UndeliveredStreamPosition(entry.StreamId, checkpoint.Position) : null
+        );
         undelivered = undelivered.Next(head.Undelivered < head.Next ? FindUnexplained(queue.Local, checkpoint) : null);
         _seen[queue.Id.Index] = (unread, undelivered);
         var (at, duration) = unread.Duration >= undelivered.Duration ? unread : undelivered;
@@ -77,7 +79,7 @@ internal sealed partial class QueueMonitor(
     }
 
     // The oldest stream with an undelivered event and no failing delivery. A list that is cut short can't tell.
-    private static OpenStream? FindUnexplained(LocalQueue rows, StoredCheckpoint checkpoint)
+    private static UndeliveredStreamPosition? FindUnexplained(LocalQueue rows, StoredCheckpoint checkpoint)
     {
         var failures = FailureList.Decode(rows.ReadFailures());
         StreamId[] failing = [.. failures.Oldest.Select(static one => one.Stream)];
@@ -126,9 +128,9 @@ internal sealed partial class QueueMonitor(
     private partial void LogFailed(Exception exception, string name);
 
     /// <summary>Where a queue waits, and for how long it has been at that number. The default value if it does not wait.</summary>
-    private readonly record struct Standstill(OpenStream At, TimeSpan Duration)
+    private readonly record struct StallPosition(UndeliveredStreamPosition At, TimeSpan Duration)
     {
-        public Standstill Next(OpenStream? waiting) =>
+        public StallPosition Next(UndeliveredStreamPosition? waiting) =>
             waiting is { } now ? new(now, now.Oldest == At.Oldest ? Duration + Interval : TimeSpan.Zero) : default;
     }
 }

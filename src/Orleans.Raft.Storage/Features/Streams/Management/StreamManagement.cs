@@ -38,7 +38,7 @@ internal sealed class StreamManagement(StreamQueues provider, Serializer seriali
         }
 
         var (failure, entry) = await FindFailingAsync(queue, parsed, cancellationToken);
-        return new(Show(queue, failure), EventCopy.Of(serializer, entry, failure), serializer);
+        return new(Show(queue, failure), FailedEventExtractor.Of(serializer, entry, failure), serializer);
     }
 
     /// <inheritdoc/>
@@ -163,7 +163,7 @@ internal sealed class StreamManagement(StreamQueues provider, Serializer seriali
         )
         {
             var (failure, entry) = await FindFailingAsync(queue, parsed, token);
-            var letter = isParked ? EventCopy.Of(serializer, entry, failure) : (QueueEntry?)null;
+            var letter = isParked ? FailedEventExtractor.Of(serializer, entry, failure) : (QueueEntry?)null;
             if (!await queue.SkipAsync(failure with { Parked = provider.Time.GetUtcNow().UtcTicks }, letter, token))
             {
                 throw new RaftException(

@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Streams;
 /// <param name="Revision">That of the only checkpoint to which it applies.</param>
 /// <param name="Position">The position afterwards.</param>
 /// <param name="Streams">The streams that change, once each, with the oldest undelivered entry or <see cref="Closed"/>.</param>
-internal sealed record CheckpointChange(long Revision, long Position, IReadOnlyList<OpenStream> Streams)
+internal sealed record CheckpointChange(long Revision, long Position, IReadOnlyList<UndeliveredStreamPosition> Streams)
 {
     /// <summary>Stands for the oldest undelivered entry of a stream that is not open.</summary>
     public const long Closed = long.MaxValue;

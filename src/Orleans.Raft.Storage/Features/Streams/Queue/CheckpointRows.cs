@@ -27,11 +27,11 @@ internal sealed class CheckpointRows(SlotRows rows, QueueKeys keys)
     public static long OldestOf(byte[]? row) => row is null ? CheckpointChange.Closed : QueueKeys.NumberOf(row);
 
     /// <summary>Decodes a row <see cref="QueueKeys.OpenOrder"/>.</summary>
-    public static OpenStream DecodeOpen(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    public static UndeliveredStreamPosition DecodeOpen(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         var name = RowKey.NameOf(key);
         var split = sizeof(long) + (int)QueueKeys.NumberOf(value);
-        return new OpenStream(
+        return new UndeliveredStreamPosition(
             StreamId.Create(name[sizeof(long)..split], name[split..]),
             QueueKeys.NumberOf(name[..sizeof(long)])
         );
@@ -116,7 +116,7 @@ internal sealed class CheckpointRows(SlotRows rows, QueueKeys keys)
         return whole.ReadOpen().Aggregate(head, SetOpen);
     }
 
-    private CheckpointHead SetOpen(CheckpointHead head, OpenStream open)
+    private CheckpointHead SetOpen(CheckpointHead head, UndeliveredStreamPosition open)
     {
         var name = open.Stream.FullKey.Span;
         var key = keys.Open(name);

@@ -18,10 +18,10 @@ internal sealed class LocalQueue(QueueKeys keys, Func<IStateReader?> rowsOf)
     /// <summary>An entry; null if it was deleted, or has not been applied here.</summary>
     public QueueEntry? ReadEntry(long number) => Get(keys.Entry(number)) is { } row ? QueueEntry.Decode(row) : null;
 
-    /// <summary>The number itself, or the end of the gap in which it is (<see cref="QueueGaps"/>).</summary>
+    /// <summary>The number itself, or the end of the gap in which it is (<see cref="QueueSequenceGaps"/>).</summary>
     public long ReadFollowing(long number) =>
         Read((number, range: keys.GapsAfter(number)), static (rows, asked) =>
-            QueueGaps.Following(asked.number, rows.Scan(asked.range.From, asked.range.To))
+            QueueSequenceGaps.Following(asked.number, rows.Scan(asked.range.From, asked.range.To))
         );
 
     /// <summary>The gaps after a number, in order, each with its exclusive end.</summary>

@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Rows;
 namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>A stream with a subscriber that has yet to get the entry with this number, or a later one.</summary>
-internal readonly record struct OpenStream(StreamId Stream, long Oldest);
+internal readonly record struct UndeliveredStreamPosition(StreamId Stream, long Oldest);
 
 /// <summary>
 /// How far a queue is delivered: all entries before a position, except those of the open streams. So after a crash a slow
@@ -13,7 +13,7 @@ internal readonly record struct OpenStream(StreamId Stream, long Oldest);
 /// <remarks>A queue stores this until all its replicas know <see cref="CheckpointRows"/>.</remarks>
 /// <param name="Position">Where the next reader begins.</param>
 /// <param name="Open">Oldest first.</param>
-internal sealed record QueueCheckpoint(long Position, IReadOnlyList<OpenStream> Open)
+internal sealed record QueueCheckpoint(long Position, IReadOnlyList<UndeliveredStreamPosition> Open)
 {
     /// <summary>The most bytes of streams in one command.</summary>
     public const int MaxBytes = 128 << 10;
@@ -36,9 +36,9 @@ internal sealed record QueueCheckpoint(long Position, IReadOnlyList<OpenStream> 
     /// <summary>
     /// A checkpoint of bounded size. If the open streams don't all fit, the position goes back far enough to cover the rest.
     /// </summary>
-    public static QueueCheckpoint Of(long position, IEnumerable<OpenStream> streams)
+    public static QueueCheckpoint Of(long position, IEnumerable<UndeliveredStreamPosition> streams)
     {
-        var open = new List<OpenStream>();
+        var open = new List<UndeliveredStreamPosition>();
         var bytes = 0;
         foreach (var stream in streams.OrderBy(static one => one.Oldest))
         {
@@ -59,11 +59,11 @@ internal sealed record QueueCheckpoint(long Position, IReadOnlyList<OpenStream> 
     {
         var reader = new ByteReader(row);
         var position = Math.Max(1, (long)reader.UInt64());
-        var open = new List<OpenStream>();
+        var open = new List<UndeliveredStreamPosition>();
         while (!reader.IsBroken && !reader.IsAtEnd)
         {
             var oldest = (long)reader.UInt64();
-            open.Add(new OpenStream(StreamId.Create(reader.Bytes().Span, reader.Bytes().Span), oldest));
+            open.Add(new UndeliveredStreamPosition(StreamId.Create(reader.Bytes().Span, reader.Bytes().Span), oldest));
         }
 
         return new QueueCheckpoint(position, open);
@@ -83,5 +83,6 @@ internal sealed record QueueCheckpoint(long Position, IReadOnlyList<OpenStream> 
         return writer.ToArray();
     }
 
-    public static int SizeOf(OpenStream open) => sizeof(long) + (2 * sizeof(int)) + open.Stream.FullKey.Length;
+    public static int SizeOf(UndeliveredStreamPosition open) =>
+        sizeof(long) + (2 * sizeof(int)) + open.Stream.FullKey.Length;
 }

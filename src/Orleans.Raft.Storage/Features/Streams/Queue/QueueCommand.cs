@@ -53,7 +53,7 @@ internal readonly record struct QueueCommand(
 )
 {
     /// <summary>
-    /// The argument with which a command that adds entries says that all replicas know <see cref="QueueGaps"/>.
+    /// The argument with which a command that adds entries says that all replicas know <see cref="QueueSequenceGaps"/>.
     /// </summary>
     public const ulong WithGaps = 1;
 

@@ -26,7 +26,7 @@ internal record struct QueueHead(
 )
 {
     /// <summary>
-    /// Identifies the era of the latest entry (<see cref="QueueGaps"/>). While it is 0, the row ends before it.
+    /// Identifies the era of the latest entry (<see cref="QueueSequenceGaps"/>). While it is 0, the row ends before it.
     /// </summary>
     public long Era { get; init; }
 

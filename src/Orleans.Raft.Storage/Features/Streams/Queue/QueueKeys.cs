@@ -70,7 +70,7 @@ internal readonly struct QueueKeys(uint hash)
     /// <summary>A <see cref="QueueEntry"/>.</summary>
     public byte[] Entry(long number) => RowKey.Create(EntryTable, hash, BytesOf(number));
 
-    /// <summary>The gap that ends before a number (<see cref="QueueGaps"/>).</summary>
+    /// <summary>The gap that ends before a number (<see cref="QueueSequenceGaps"/>).</summary>
     public byte[] Gap(long end) => RowKey.Create(GapTable, hash, BytesOf(end));
 
     /// <summary>The gap in which a number is, if any, and all later ones.</summary>

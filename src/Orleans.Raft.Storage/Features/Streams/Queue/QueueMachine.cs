@@ -6,9 +6,9 @@ namespace Orleans.Raft.Storage.Streams;
 /// <remarks>
 /// <para>
 /// A provider spreads its streams over a fixed number of <b>queues</b>, and each queue is one Raft group. A queue is a
-/// sequence of <b>entries</b>, with rising numbers (<see cref="QueueGaps"/>). An entry holds the events of one call to
-/// publish. An event's token is the entry's number and the event's place in it, so it never changes. An index finds a
-/// stream's entries.
+/// sequence of <b>entries</b>, with rising numbers (<see cref="QueueSequenceGaps"/>). An entry holds the events of one
+/// call to publish. An event's token is the entry's number and the event's place in it, so it never changes. An index
+/// finds a stream's entries.
 /// </para>
 /// <para>
 /// Entries are deleted from the front, once the queue's checkpoint says that they are delivered. The front passes
@@ -70,7 +70,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
 
         public bool AllowsGaps { get; init; }
 
-        private QueueGaps Gaps => new(rows, keys);
+        private QueueSequenceGaps Gaps => new(rows, keys);
 
         private CheckpointRows Checkpoint => new(rows, keys);
 

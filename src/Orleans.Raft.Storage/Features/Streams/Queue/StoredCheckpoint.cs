@@ -52,7 +52,7 @@ internal sealed class StoredCheckpoint
 
     /// <summary>All open streams, the oldest first.</summary>
     /// <exception cref="StateElsewhereException">They no longer belong to this position.</exception>
-    public IReadOnlyList<OpenStream> ReadOpen()
+    public IReadOnlyList<UndeliveredStreamPosition> ReadOpen()
     {
         if (Head is not { } head)
         {
@@ -66,7 +66,7 @@ internal sealed class StoredCheckpoint
     }
 
     /// <summary>Up to a number of open streams, the oldest first. They may be those of a later checkpoint.</summary>
-    public IEnumerable<OpenStream> ReadOldestOpen(int most) =>
+    public IEnumerable<UndeliveredStreamPosition> ReadOldestOpen(int most) =>
         Head is { } head
             ? _scan(_keys.OpenFrom(head.OpenFrom), most)
                 .Select(static row => CheckpointRows.DecodeOpen(row.Key, row.Value))

@@ -27,14 +27,14 @@ internal static class CommandParts
     public const byte Base = 131;
 
     /// <summary>Finds that part, without any check of the others.</summary>
-    public static BasePart? FindBase(ReadOnlyMemory<byte> parts)
+    public static PatchBasePart? FindBase(ReadOnlyMemory<byte> parts)
     {
-        BasePart? found = null;
+        PatchBasePart? found = null;
         for (var reader = new ByteReader(parts); !reader.IsAtEnd && !reader.IsBroken; )
         {
             var number = reader.Byte();
             var content = reader.Bytes(reader.UInt16());
-            found = number == Base ? BasePart.TryDecode(content) : found;
+            found = number == Base ? PatchBasePart.TryDecode(content) : found;
         }
 
         return found;
@@ -63,9 +63,9 @@ internal static class CommandParts
             {
                 command = command with { Fence = new ByteReader(content).UInt64() };
             }
-            else if (number == Base && content.Length == BasePart.Size)
+            else if (number == Base && content.Length == PatchBasePart.Size)
             {
-                command = command with { Base = BasePart.TryDecode(content) };
+                command = command with { Base = PatchBasePart.TryDecode(content) };
                 if (command.Base is null || command.Base.SentBytes >= command.Payload.Length)
                 {
                     return false;

@@ -89,7 +89,7 @@ internal readonly record struct GrainCommand(
     public ulong Fence { get; init; }
 
     /// <summary>The base that a write sets or keeps, from <see cref="Wire.FeatureLevels.Packing"/> on.</summary>
-    public BasePart? Base { get; init; }
+    public PatchBasePart? Base { get; init; }
 
     /// <summary>XXH64 of a payload.</summary>
     public static ulong ChecksumOf(ReadOnlySpan<byte> payload) => XxHash64.HashToUInt64(payload);
@@ -108,7 +108,7 @@ internal readonly record struct GrainCommand(
         var operations = Precondition.Operations;
         var indexKeys = KeepsIndexKeys || !IndexKeys.IsEmpty ? CommandParts.HeaderSize + IndexKeys.Length : 0;
         var parts = indexKeys + (Fence == 0 ? 0 : CommandParts.HeaderSize + sizeof(ulong));
-        parts += Base is null ? 0 : CommandParts.HeaderSize + BasePart.Size;
+        parts += Base is null ? 0 : CommandParts.HeaderSize + PatchBasePart.Size;
         var hasParts = Groups == 0 || parts > 0;
         var size =
             FixedSize
@@ -204,7 +204,7 @@ internal readonly record struct GrainCommand(
     public static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> bytes) => ConditionOf(bytes).Key;
 
     /// <summary>The key, the expectation and the base of a command, without any check of the rest.</summary>
-    public static (ReadOnlyMemory<byte> Key, WritePrecondition Precondition, BasePart? Base) ConditionOf(
+    public static (ReadOnlyMemory<byte> Key, WritePrecondition Precondition, PatchBasePart? Base) ConditionOf(
         ReadOnlyMemory<byte> bytes
     )
     {

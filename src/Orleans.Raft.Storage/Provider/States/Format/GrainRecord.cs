@@ -51,13 +51,13 @@ internal readonly record struct GrainRecord(
         Operation.Serializer.IsPacked ? Envelope.TrailerOf(Payload) : null;
 
     /// <summary>Checks the payload and unpacks it. Returns what is wrong with it, or else null.</summary>
-    public string? Open(out PlainState state)
+    public string? Open(out UnpackedState state)
     {
         var damage = Damage;
         var opened =
             damage is not null ? null
             : Operation.Serializer.IsPacked ? Envelope.TryOpen(Payload)
-            : new PlainState(Operation.Serializer, Payload);
+            : new UnpackedState(Operation.Serializer, Payload);
         state = opened ?? default;
         return opened is null ? damage ?? "it can't be unpacked. Restore the state from a backup" : null;
     }

@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Records;
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>A state as its serializer wrote it.</summary>
-internal readonly record struct PlainState(SerializerId Serializer, ReadOnlyMemory<byte> Bytes)
+internal readonly record struct UnpackedState(SerializerId Serializer, ReadOnlyMemory<byte> Bytes)
 {
     /// <summary>The first block of its envelope, unpacked. Without a patch, it is the array of <see cref="Bytes"/>.</summary>
     public byte[]? Base { get; init; }
@@ -18,7 +18,7 @@ internal readonly record struct PlainState(SerializerId Serializer, ReadOnlyMemo
 /// </summary>
 /// <remarks>
 /// Little-endian: a <see cref="PackedBlock"/>, an optional patch, and a trailer. A patch is
-/// <see cref="PlainState.Spent"/> (4) and a block with the <see cref="Delta"/> from the first block to the state. The
+/// <see cref="UnpackedState.Spent"/> (4) and a block with the <see cref="Delta"/> from the first block to the state. The
 /// trailer has the plain state's serializer (4), length (4) and checksum (8), and a format byte. It comes last, so a
 /// record's row has it even if the first block is in a <see cref="BaseRow"/>.
 /// </remarks>
@@ -79,7 +79,7 @@ internal static class Envelope
     }
 
     /// <summary>Unpacks a payload; null unless the result has the length and checksum that its writer recorded.</summary>
-    public static PlainState? TryOpen(ReadOnlyMemory<byte> payload)
+    public static UnpackedState? TryOpen(ReadOnlyMemory<byte> payload)
     {
         if (TrailerOf(payload) is not var (serializerId, length, checksum))
         {
@@ -96,7 +96,7 @@ internal static class Envelope
         var state = patch.IsEmpty ? first : GC.AllocateUninitializedArray<byte>(length);
         var isBuilt = patch.IsEmpty ? first.Length == length : TryApply(first, patch, state);
         return isBuilt && GrainCommand.ChecksumOf(state) == checksum
-            ? new PlainState(serializerId, state) { Base = first, Spent = new ByteReader(patch).Int32() }
+            ? new UnpackedState(serializerId, state) { Base = first, Spent = new ByteReader(patch).Int32() }
             : null;
     }
 

@@ -25,7 +25,7 @@ internal sealed class KnownPatchBase
     public byte[] Plain { get; }
 
     /// <summary>The part of a command whose payload follows this base.</summary>
-    public BasePart PartFor(ReadOnlySpan<byte> rest)
+    public PatchBasePart PartFor(ReadOnlySpan<byte> rest)
     {
         var hash = _hash.Clone();
         hash.Append(rest);

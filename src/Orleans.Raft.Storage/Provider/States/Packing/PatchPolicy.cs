@@ -72,7 +72,7 @@ internal static class PatchPolicy
         // Later patches start from what readers will get, and not from an array that the serializer may use again.
         var copy = Envelope.TryOpen(command.Payload)?.Base ?? throw Envelope.Unverified();
         var known = new KnownPatchBase(Platform.Current.NewNumber() | 1, command.Payload, copy);
-        var part = new BasePart(IsNew: true, known.Id, block.Length, command.Checksum);
+        var part = new PatchBasePart(IsNew: true, known.Id, block.Length, command.Checksum);
         return new(command with { Base = part }, new(known, Failures: failures));
     }
 }

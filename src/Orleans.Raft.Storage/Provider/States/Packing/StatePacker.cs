@@ -39,7 +39,7 @@ internal sealed class StatePacker(string provider, GroupRouter router, BaseCache
     }
 
     /// <inheritdoc/>
-    public void OnRead(RaftStateId id, in GrainRecord record, in PlainState plain)
+    public void OnRead(RaftStateId id, in GrainRecord record, in UnpackedState plain)
     {
         if (record.BaseId == 0 || plain.Base is not { } bytes || !UsesBase(bytes.Length))
         {

@@ -19,5 +19,5 @@ internal interface IPayloadEncoder
     );
 
     /// <summary>A grain reads a record. Call it before the serializer gets the bytes, which it may keep and change.</summary>
-    void OnRead(RaftStateId id, in GrainRecord record, in PlainState plain);
+    void OnRead(RaftStateId id, in GrainRecord record, in UnpackedState plain);
 }

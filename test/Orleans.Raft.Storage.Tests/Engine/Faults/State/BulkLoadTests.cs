@@ -30,7 +30,7 @@ public sealed class BulkLoadTests : IDisposable
         {
             // Still pending when the load begins.
             await store.DeleteAsync(2);
-            using var rows = new ReceivedRows(store, 2);
+            using var rows = new SnapshotRowWriter(store, 2);
             for (var part = 0; part < parts; part++)
             {
                 Assert.True(await rows.TryAddAsync(Part(part), part == parts - 1 ? Applied : null));
@@ -50,7 +50,7 @@ public sealed class BulkLoadTests : IDisposable
             view.Scan(default, default).Select(row => Convert.ToHexString(row.Value))
         );
 
-        using var other = new ReceivedRows(reopened, 3);
+        using var other = new SnapshotRowWriter(reopened, 3);
         for (var part = 0; part < parts; part++)
         {
             Assert.True(await other.TryAddAsync(Part(part), part == parts - 1 ? Applied : null));
@@ -69,7 +69,7 @@ public sealed class BulkLoadTests : IDisposable
     {
         await using (var store = Open())
         {
-            using (var rows = new ReceivedRows(store, 2))
+            using (var rows = new SnapshotRowWriter(store, 2))
             {
                 for (var part = 0; part < 6; part++)
                 {

@@ -1,0 +1,259 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Expiry;
+
+/// <summary>What the sweeps of a silo share.</summary>
+/// <param name="Services">The clocks and the metrics.</param>
+/// <param name="Pause">Stops the deletions.</param>
+/// <param name="Peers">Tells the active grains.</param>
+/// <param name="Turns">Limits the pages that are being deleted.</param>
+/// <param name="PageRows">The entries of a page, which are deleted concurrently.</param>
+/// <param name="Logger">Summarizes what repeats.</param>
+internal sealed record SweepContext(
+    ExpiryServices Services,
+    ExpiryPause Pause,
+    ExpiryPeers Peers,
+    SemaphoreSlim Turns,
+    int PageRows,
+    ILogger Logger
+);
+
+/// <summary>Deletes the overdue states of one expiry, in a group that this silo leads (docs/internals/safety.md#expiry).</summary>
+/// <remarks>
+/// <para>
+/// The entries of an expiry sort by time, so the overdue ones come first. A cursor moves through them page by page. For
+/// each page the sweep confirms the time with the cluster's clock, asks all silos which of the grains are active, and
+/// deletes the states of the others.
+/// </para>
+/// <para>
+/// The cursor passes the entries that stay, so neither active grains nor failing deletions block those behind them.
+/// When it has caught up with the clock, it follows it. From time to time it starts a new <b>pass</b> at the first
+/// entry, which finds what it has left behind, and entries that were added with a time in the past.
+/// </para>
+/// </remarks>
+internal sealed partial class GroupExpirySweep(
+    SweepContext context,
+    StateExpiry provider,
+    LocalIndex expiry,
+    Replica replica,
+    IRaftGroup group,
+    Pacer pacer
+)
+{
+    private const int PageBytes = 1 << 20;
+
+    // Even with the most restraint, the deletions must keep up with the callers that create states.
+    private const double PageWeight = 0.25;
+
+    // A sweep that is further behind no longer yields.
+    private static readonly TimeSpan UrgentLag = TimeSpan.FromSeconds(30);
+
+    // The time from the end of a pass to the next one.
+    private static readonly TimeSpan PassInterval = TimeSpan.FromSeconds(10);
+
+    // A grain that activates after the silos were asked must find the state overdue too, by its own silo's poll.
+    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(2);
+
+    // The time of a write that is further in the future than this comes from a clock that was wrong or unknown.
+    private static readonly TimeSpan Future = TimeSpan.FromMinutes(1);
+
+    private readonly TimeProvider _time = context.Services.Time;
+    private ReadOnlyMemory<byte> _cursor;
+    private Deadline? _nextPass;
+    private long _caughtUp = context.Services.Time.GetTimestamp();
+
+    /// <summary>Completes when the sweep has stopped for now. It never fails.</summary>
+    public Task Running { get; private set; } = Task.CompletedTask;
+
+    /// <summary>The time since the cursor last reached the clock.</summary>
+    public TimeSpan Lag => _time.GetElapsedTime(Volatile.Read(ref _caughtUp));
+
+    /// <summary>Sweeps up to a time, unless the sweep is still running.</summary>
+    public void Continue(ClockBounds now, CancellationToken stopping) =>
+        Running = Running.IsCompleted ? RunAsync(now, stopping) : Running;
+
+    // The first position of the entries with a time.
+    private static byte[] PositionOf(DateTimeOffset time) => [(byte)IndexKeyKind.Value, .. IndexKey.OfInstant(time)];
+
+    private async Task RunAsync(ClockBounds now, CancellationToken stopping)
+    {
+        try
+        {
+            if (_nextPass is { HasPassed: true })
+            {
+                _cursor = default;
+                _nextPass = null;
+            }
+
+            if (_cursor.IsEmpty && expiry.Declared.CountsFromLastWrite)
+            {
+                await CorrectFutureAsync(now, stopping);
+            }
+
+            await SweepAsync(ClockBounds.Add(now.Earliest, -Grace), stopping);
+        }
+        catch (Exception) when (stopping.IsCancellationRequested)
+        {
+            // The next leader continues.
+        }
+        catch (Exception exception)
+            when (exception
+                    is RaftException
+                        or OutcomeUnknownException
+                        or StateElsewhereException
+                        or CorruptionException
+            )
+        {
+            LogPostponed(context.Logger, provider.Provider, replica.Group, exception.Message);
+        }
+        catch (Exception exception)
+        {
+            LogFailed(context.Logger, exception, provider.Provider, replica.Group);
+        }
+    }
+
+    private async Task SweepAsync(DateTimeOffset due, CancellationToken stopping)
+    {
+        var end = PositionOf(ClockBounds.Add(due, -expiry.Declared.Lifetime!.Value));
+        var flags = expiry.Declared.CountsFromLastWrite ? IndexReadFlags.None : IndexReadFlags.Payloads;
+        while (replica.IsLeader)
+        {
+            var page = await ReadAsync(new(_cursor.IsEmpty ? PositionOf(default) : _cursor, end), flags, stopping);
+            if (await TryDeleteAsync(page.Records, due, stopping) is not { } deletions)
+            {
+                return;
+            }
+
+            _cursor = page.Next.IsEmpty ? end : page.Next.ToArray();
+            _nextPass ??= page.Next.IsEmpty ? Deadline.After(PassInterval, _time) : null;
+
+            // A failure ends this round, and the next one continues behind the page.
+            await deletions;
+            if (page.Next.IsEmpty)
+            {
+                Volatile.Write(ref _caughtUp, _time.GetTimestamp());
+                return;
+            }
+        }
+    }
+
+    // Returns the deletions when all have ended; null if the page has to wait.
+    private async Task<Task?> TryDeleteAsync(
+        IReadOnlyList<IndexedRecord> entries,
+        DateTimeOffset due,
+        CancellationToken stopping
+    )
+    {
+        if (entries.Count == 0)
+        {
+            return Task.CompletedTask;
+        }
+
+        await context.Turns.WaitAsync(stopping);
+        try
+        {
+            // The time that chose the entries was only a guess.
+            if (await context.Services.Clock.HasPassedAsync(due, stopping) is not true)
+            {
+                return null;
+            }
+
+            GrainId[] grains = [.. entries.Select(GrainOf)];
+            var isActive = await context.Peers.FindActiveAsync(grains).WaitAsync(stopping);
+            if (!await context.Pause.AllowsDeletionAsync(stopping))
+            {
+                return null;
+            }
+
+            var began = _time.GetTimestamp();
+            Task deletions = Task.WhenAll(
+                Enumerable
+                    .Range(0, entries.Count)
+                    .Where(one => !isActive[one])
+                    .Select(one => DeleteAsync(grains[one], entries[one].Record, due, stopping))
+            );
+            await deletions.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var weight = PageWeight * entries.Count / context.PageRows;
+            await pacer.RestAsync(_time.GetElapsedTime(began), weight, () => Lag > UrgentLag, stopping);
+            return deletions;
+        }
+        finally
+        {
+            context.Turns.Release();
+        }
+    }
+
+    private GrainId GrainOf(IndexedRecord entry) =>
+        new(expiry.Declared.GrainType, new IdSpan(IndexRowKeys.GrainKeyOf(entry.Position).ToArray()));
+
+    private async Task DeleteAsync(GrainId grain, GrainRecord record, DateTimeOffset due, CancellationToken stopping)
+    {
+        // The entry may be from a selector that was changed without a new version.
+        if (!expiry.Declared.CountsFromLastWrite)
+        {
+            var state = new KeyedRecord(RecordKey.Create(grain, expiry.Declared.StateName), record);
+            if (!(await provider.SelectDeadlineAsync(expiry, replica.Group, state, stopping) <= due))
+            {
+                return;
+            }
+        }
+
+        if (await provider.TryDeleteAsync(expiry, grain, record.Version, stopping))
+        {
+            context.Services.Metrics.OnDeleted(provider.Provider, expiry, ExpiryMetrics.BySweeper);
+        }
+    }
+
+    // Without this, such a state would outlive its span by as much as the clock was wrong.
+    private async Task CorrectFutureAsync(ClockBounds now, CancellationToken stopping)
+    {
+        var range = new KeyRange(PositionOf(ClockBounds.Add(now.Latest, Future)), IndexRowKeys.All.To);
+        while (!range.From.IsEmpty && await ReadAsync(range, IndexReadFlags.None, stopping) is { Records: not [] } page)
+        {
+            // This is after the writes that the page shows, and the group keeps the earlier of the two times.
+            var indexKeys = IndexKeyList.Of([IndexKey.OfInstant(await context.Services.Clock.StampAsync(stopping))]);
+            var command = new IndexCommand(IndexCommandKind.Resolve, expiry.Id)
+            {
+                States =
+                [
+                    .. page.Records.Select(one => new ComputedIndexKeys(
+                        IndexRowKeys.GrainKeyOf(one.Position),
+                        one.Record.Version,
+                        indexKeys
+                    )),
+                ],
+            };
+            await group.ProposeAsync(command.Encode(), stopping);
+            range = range with { From = page.Next };
+        }
+    }
+
+    // A group that lacks the index, or owns no slots yet, has no entries.
+    private async Task<IndexPage> ReadAsync(KeyRange range, IndexReadFlags flags, CancellationToken stopping)
+    {
+        var read = new IndexRead(IndexReadKind.Entries, expiry.Id, range, context.PageRows, PageBytes, flags);
+        var page = IndexPage.Decode(replica.Group, await replica.QueryAsync(read.Encode()).WaitAsync(stopping));
+        return page.Result is not IndexReadResult.Damaged
+            ? page
+            : throw new RaftException($"An entry of the index {expiry} does not match its state. Rebuild the index.");
+    }
+
+    [LoggerMessage(
+        4,
+        LogLevel.Warning,
+        "Raft grain storage '{Name}': the deletion of expired states in group {Group} is postponed. {Reason}"
+    )]
+    private static partial void LogPostponed(ILogger logger, string name, RaftGroupId group, string reason);
+
+    [LoggerMessage(
+        5,
+        LogLevel.Error,
+        "Raft grain storage '{Name}': the deletion of expired states in group {Group} has failed and will be retried"
+    )]
+    private static partial void LogFailed(ILogger logger, Exception exception, string name, RaftGroupId group);
+}

@@ -1,0 +1,195 @@
+using System.Collections.Concurrent;
+using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Metadata;
+using Orleans.Providers;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Moves;
+
+/// <summary>
+/// Finds the class in which a state is stored, from its grain's class. Transactions, event sourcing and streams wrap or
+/// hide their states. Their types are looked up by name, because this package does not depend on all of them.
+/// </summary>
+internal sealed class StateTypeResolver(string provider, RaftMove move, IServiceProvider services)
+{
+    /// <summary>Joins the grain types in the id of a listed row that may belong to any of them.</summary>
+    public const string Alternative = " or ";
+
+    private const string Default = ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
+    private const string Subscriptions = "PubSubRendezvousGrain";
+
+    private readonly ConcurrentDictionary<(GrainType, string), (StateClass Class, string Provider)?> _found = new();
+    private readonly ConcurrentDictionary<GrainType, KeyKind> _keys = new();
+
+    /// <summary>The declared states, and those that grain classes show for any provider, except generic classes.</summary>
+    public IReadOnlyList<RaftMovedState> All =>
+        field ??= [
+            .. from state in move.States
+            let grain = new GrainKeys(services).ClassOf($"{state.GrainType}")
+            select new RaftMovedState(state.GrainType, state.StateName, state.StateClass, grain),
+            .. Shown(areGeneric: false),
+        ];
+
+    /// <summary>The states of generic grain classes, without type arguments.</summary>
+    public IReadOnlyList<RaftMovedState> Generic => field ??= [.. Shown(areGeneric: true)];
+
+    /// <summary>A state's class, and whether its grain keeps it in this provider.</summary>
+    /// <exception cref="RaftException">The class is not known.</exception>
+    public (StateClass Class, bool IsOfProvider) Find(RaftStateId id)
+    {
+        var (found, owner) = Lookup(id) ?? throw Unknown(id);
+
+        // A stream provider keeps its subscriptions in the storage of its own name, if there is one. A key that has
+        // lost its slashes does not tell which, and must not be skipped.
+        if (id.StateName == Subscriptions && $"{id.GrainId.Key}".Split('/') is [var streams, .. var rest])
+        {
+            owner =
+                rest is [] ? provider
+                : services.GetKeyedService<Orleans.Storage.IGrainStorage>(streams) is null ? owner
+                : streams;
+        }
+
+        return (found, owner == provider);
+    }
+
+    public KeyKind KeysOf(GrainType grain) => _keys.GetOrAdd(grain, type => new GrainKeys(services).KindOf($"{type}"));
+
+    /// <summary>Whether a storage may have changed a listed key.</summary>
+    public bool IsBlurred(RaftStateId id, KeyCollisionKinds folding) =>
+        folding.Blurs($"{id.GrainId.Key}", isNumber: KeysOf(id.GrainId.Type) is KeyKind.Integer or KeyKind.Guid);
+
+    /// <summary>Whether a listed row may have been written under another grain type or key.</summary>
+    public bool MayBeInexact(RaftStateId id) =>
+        Lookup(id) is null || move.OwnerRuleOf(id) is not null || IsBlurred(id, KeyCollisionKinds.All);
+
+    /// <summary>Whether a state is known to belong to another provider.</summary>
+    public bool IsForeign(RaftStateId id) => Lookup(id) is not null && !Find(id).IsOfProvider;
+
+    private static RaftException Unknown(RaftStateId id)
+    {
+        var type = $"{id.GrainId.Type}";
+        var name = id.StateName;
+        var rule = nameof(RaftMove.WithOwners);
+        var declare = nameof(RaftMove.WithState);
+        return new(
+            type.Contains(Alternative, StringComparison.Ordinal)
+                ? $"The row does not tell whether its grain type is {type}. For each type of this provider, say which "
+                    + $"grains have the state, as in {rule}(\"{type.Split(Alternative)[0]}\", \"{name}\", grain => …). "
+                    + $"One must accept the row, unless {rule}(\"{type}\", \"{name}\", _ => false) leaves it behind."
+            : type.Contains('`', StringComparison.Ordinal) && !type.EndsWith(']')
+                ? "The row does not tell the type arguments of its generic grain. Declare each grain type as "
+                    + $"GetGrainId().Type prints it, for example with {declare}<TState>(\"{type}[[int]]\", \"{name}\")."
+            : $"No grain class of this silo shows a state '{name}' for the grain type '{type}'. Declare its class with "
+                + $"{nameof(RaftMove)}.{declare}<TState>(\"{type}\", \"{name}\"). If it is no longer needed, leave it "
+                + $"out with {rule}(\"{type}\", \"{name}\", _ => false)."
+        );
+    }
+
+    private static string OrDefault(object? name) => name is string { Length: > 0 } given ? given : Default;
+
+    private static Type? BaseOf(Type? type, string name)
+    {
+        while (type is not null && !(type.Name == name && type.Namespace == "Orleans.EventSourcing"))
+        {
+            type = type.BaseType;
+        }
+
+        return type;
+    }
+
+    private IEnumerable<RaftMovedState> Shown(bool areGeneric) =>
+        from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
+        where !grain.IsAbstract && grain.ContainsGenericParameters == areGeneric
+        from state in StatesOf(grain)
+        let type = services.GetRequiredService<GrainTypeResolver>().GetGrainType(grain)
+        select new RaftMovedState(type, state.Name, state.Type, grain);
+
+    private (StateClass Class, string Provider)? Lookup(RaftStateId id) =>
+        _found.GetOrAdd((id.GrainId.Type, id.StateName), Search);
+
+    private (StateClass, string)? Search((GrainType Type, string Name) state)
+    {
+        if (move.States.Find(one => (one.GrainType, one.StateName) == state) is { } declared)
+        {
+            return (StateClass.Of(declared.StateClass), provider);
+        }
+
+        var shown = new GrainKeys(services).ClassOf($"{state.Type}") is { ContainsGenericParameters: false } grain
+            ? StatesOf(grain)
+            : [];
+        return
+            shown.Where(one => one.Name == state.Name).OrderBy(one => one.Provider != provider).ToList()
+                is [var first, ..]
+            ? (StateClass.Of(first.Type), first.Provider)
+            : null;
+    }
+
+    private IEnumerable<(string Name, Type Type, string Provider)> StatesOf(Type grain)
+    {
+        foreach (var state in DeclaredStates.StatesOf(grain).Where(static one => !one.IsTransactional))
+        {
+            yield return (state.Name, state.Type, state.Provider!);
+        }
+
+        foreach (var parameter in grain.GetConstructors().SelectMany(static one => one.GetParameters()))
+        {
+            if (
+                parameter
+                    .GetCustomAttributes()
+                    .FirstOrDefault(static one => one.GetType().Name == "TransactionalStateAttribute")
+                    is { } attribute
+                && attribute.GetType() is var type
+                && type.Assembly.GetType("Orleans.Transactions.TransactionalStateRecord`1") is { } record
+                && parameter.ParameterType.GenericTypeArguments is [var content]
+            )
+            {
+                yield return (
+                    type.GetProperty("StateName")?.GetValue(attribute) as string ?? parameter.Name!,
+                    record.MakeGenericType(content),
+                    OrDefault(type.GetProperty("StorageName")?.GetValue(attribute))
+                );
+            }
+        }
+
+        if (EventSourcedStateOf(grain, services) is { } log)
+        {
+            yield return (
+                grain.FullName!,
+                log,
+                OrDefault(grain.GetCustomAttribute<StorageProviderAttribute>()?.ProviderName)
+            );
+        }
+
+        if (grain.Name == Subscriptions && grain.Assembly.GetType("Orleans.Streams.PubSubGrainState") is { } stored)
+        {
+            yield return (Subscriptions, stored, ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME);
+        }
+    }
+
+    /// <summary>The log-consistency provider decides whether the events are stored, or the state, or neither.</summary>
+    public static Type? EventSourcedStateOf(Type grain, IServiceProvider services)
+    {
+        if (BaseOf(grain, "JournaledGrain`2") is not { GenericTypeArguments: [var view, var entry] } journaled)
+        {
+            return null;
+        }
+
+        var factory = journaled.Assembly.GetType("Orleans.EventSourcing.ILogViewAdaptorFactory", throwOnError: true)!;
+        var chosen = grain.GetCustomAttribute<LogConsistencyProviderAttribute>() is { } named
+            ? services.GetKeyedServices(factory, named.ProviderName).LastOrDefault()
+            : services.GetService(factory);
+        return chosen?.GetType().Namespace switch
+        {
+            "Orleans.EventSourcing.LogStorage" => Wrapped("LogStorage.LogStateWithMetaData`1", entry),
+            "Orleans.EventSourcing.StateStorage" or null => Wrapped("StateStorage.GrainStateWithMetaData`1", view),
+            _ => null,
+        };
+
+        Type? Wrapped(string name, Type content) =>
+            journaled.Assembly.GetType($"Orleans.EventSourcing.{name}")?.MakeGenericType(content);
+    }
+}

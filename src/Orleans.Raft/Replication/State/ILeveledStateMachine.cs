@@ -1,8 +1,0 @@
-namespace Orleans.Raft.Replication;
-
-/// <summary>A state machine whose state holds the cluster's feature level (docs/internals/safety.md#feature-levels).</summary>
-internal interface ILeveledStateMachine : IStateMachine
-{
-    /// <summary>The level as applied so far. The replica applies no further entry at a level that it does not know.</summary>
-    int FeatureLevel { get; }
-}
