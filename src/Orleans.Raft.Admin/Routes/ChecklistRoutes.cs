@@ -20,7 +20,7 @@ internal sealed class ChecklistRoutes : IAdminRoutes
         var (setups, silent) = await call.Silo.PollAsync<SiloSetup>(AdminRequestKind.Setup);
         var metadata = call.Silo.Services.GetService<BackupService>()?.Silo.MetadataStore.Known ?? BackupMetadata.None;
         var hasVerifiedBackup = metadata.CheckOrNone.Kept.Any(kept =>
-            kept is { Verified: not null, Refusal: null, Retired: not Retirement.All }
+            kept is { Verified: not null, Refusal: null, Retired: not ChainDeletion.All }
             && !metadata.IsUnusable(kept.Name)
         );
         return new

@@ -94,7 +94,10 @@ public sealed class ChainTransferTests(ITestOutputHelper output) : IDisposable
         await File.WriteAllTextAsync(FileOf(laptop, 9), "");
         Directory.CreateDirectory(Path.Combine(laptop, links[10].Name));
         await File.WriteAllTextAsync(FileOf(laptop, 10, BackupManifest.Incomplete), "{\"format\"");
-        await TimeAsync("download", scene.ExpectAsync(download, 0, $"New folders: {Tool.Figure.Of(links.Count - 9)}."));
+        await TimeAsync(
+            "download",
+            scene.ExpectAsync(download, 0, $"New folders: {Tool.NumericText.Of(links.Count - 9)}.")
+        );
         await TimeAsync("repetition", scene.ExpectAsync(download, 0, "is copied and intact"));
 
         // A file that no download has written is never replaced.
