@@ -15,7 +15,8 @@ internal readonly record struct StateCall<T>(
 
 /// <summary>
 /// Proposes a grain's write or clear, and waits for the group's result. A group that refuses a command has changed
-/// nothing, so the command is sent again where that helps: to the new owner after a split, or with the current fence.
+/// nothing, so the command is sent again where that helps: to the new owner after a split, with the current fence, or
+/// on top of a rewritten record.
 /// </summary>
 internal sealed partial class CommandProposer(
     GroupRouter router,
@@ -106,6 +107,17 @@ internal sealed partial class CommandProposer(
         if (answer.Result is GrainResult.Fenced && !followsInDoubt)
         {
             router.Fences.Learn(location, answer.Fence);
+            return await SendAsync(call, command, wait, cancellationToken);
+        }
+
+        // The record has the content that the grain knows, in another form (docs/internals/safety.md#rewritten-states).
+        if (
+            answer is { Result: GrainResult.Conflict, Record: { } found }
+            && command.Precondition.Version is { } expected
+            && found.Operation == OperationId.RewriteOf(expected, found.Operation.Serializer)
+        )
+        {
+            command = command with { Precondition = command.Precondition with { Version = found.Version } };
             return await SendAsync(call, command, wait, cancellationToken);
         }
 

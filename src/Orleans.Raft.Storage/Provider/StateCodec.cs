@@ -82,6 +82,7 @@ internal sealed partial class StateCodec(
         CancellationToken cancellationToken
     )
     {
+        await (found is { Exists: true } ? serializers.Gate.PassAsync(cancellationToken) : default);
         try
         {
             return found is { Exists: true } record

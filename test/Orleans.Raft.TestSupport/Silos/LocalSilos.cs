@@ -41,6 +41,9 @@ internal sealed class LocalSilos(int count) : IAsyncDisposable
     /// <summary>Gives all silos other ports from their next start on.</summary>
     public void MoveAll() => _ports = LoopbackPorts.Take(2 * count);
 
+    /// <summary>Gives one silo another port. Orleans keeps listening on that of a start which has failed late.</summary>
+    public void Move(int silo) => _ports[silo] = LoopbackPorts.Take(1)[0];
+
     /// <summary>A silo that the caller starts, stops and disposes of.</summary>
     public IHost Build(int silo, Action<ISiloBuilder> configure)
     {

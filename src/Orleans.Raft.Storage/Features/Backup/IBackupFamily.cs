@@ -51,6 +51,18 @@ internal interface IBackupFamily
     Task CheckAsync(IAsyncEnumerable<RaftStateRecord> records, CancellationToken cancellationToken) =>
         records.LongCountAsync(cancellationToken).AsTask();
 
+    /// <summary>Judges the newest metadata of a part, without writing anything.</summary>
+    /// <param name="metadata">The content of its block.</param>
+    /// <param name="records">Reads the records that the restore would write.</param>
+    /// <param name="cancellationToken">Ends the restore.</param>
+    /// <returns>What stores the metadata, before the first record is written; null if nothing is to be stored.</returns>
+    /// <exception cref="RaftException">The records do not fit this release.</exception>
+    Task<Func<Task>?> CheckMetadataAsync(
+        ReadOnlyMemory<byte> metadata,
+        Func<IAsyncEnumerable<RaftStateRecord>> records,
+        CancellationToken cancellationToken
+    ) => Task.FromResult<Func<Task>?>(null);
+
     /// <summary>
     /// Writes the records that the family lacks, so it can be repeated. It overwrites only a record that differs from the
     /// backup's, and only the version that it found before the approval, so a late write of an earlier run does no harm.

@@ -67,8 +67,9 @@ internal sealed class RestoreRun(
         silo.Runs[_run] = chain.Base.Id;
         try
         {
-            await VerifyAsync(chain, backup, cancellationToken);
+            var metadata = await VerifyAsync(chain, backup, cancellationToken);
             await CloseAsync(former, backup, cancellationToken);
+            await Task.WhenAll(metadata.Select(static store => store()));
             await DeactivateGrainsAsync(cancellationToken);
             var restored = await WriteAsync(chain, backup, cancellationToken);
             await DeactivateGrainsAsync(cancellationToken);
@@ -150,16 +151,57 @@ internal sealed class RestoreRun(
     private IBackupFamily? FamilyOf(RaftBackupPart part) =>
         silo.Families.FirstOrDefault(family => family.Name == part.Name && family.Kind == part.Kind);
 
-    // The checksums alone don't show that this release can read the parts.
-    private async Task VerifyAsync(BackupChain chain, RaftBackup backup, CancellationToken cancellationToken)
+    // The checksums alone don't show that this release can read the parts. Returns what stores their metadata.
+    private async Task<List<Func<Task>>> VerifyAsync(
+        BackupChain chain,
+        RaftBackup backup,
+        CancellationToken cancellationToken
+    )
     {
         var reader = new PartReader(sink, "Verifying", backup.Bytes, progress);
-        foreach (var (link, part) in backup.Parts.SelectMany(chain.PartsOf))
+        var stores = new List<Func<Task>>();
+        foreach (var whole in backup.Parts)
         {
-            await FamilyOf(part)!
-                .CheckAsync(reader.ReadRecordsAsync(link, part, silo.Keys, cancellationToken), cancellationToken);
+            var family = FamilyOf(whole)!;
+            var newest = ReadOnlyMemory<byte>.Empty;
+            foreach (var (link, part) in chain.PartsOf(whole))
+            {
+                await family.CheckAsync(
+                    reader.ReadRecordsAsync(link, part, silo.Keys, cancellationToken),
+                    cancellationToken
+                );
+                newest = newest.IsEmpty ? reader.Metadata : newest;
+            }
+
+            if (
+                !newest.IsEmpty
+                && await family.CheckMetadataAsync(
+                    newest,
+                    () => Read(chain, whole, cancellationToken),
+                    cancellationToken
+                )
+                    is { } store
+            )
+            {
+                stores.Add(store);
+            }
         }
+
+        return stores;
     }
+
+    private IAsyncEnumerable<RaftStateRecord> Read(
+        BackupChain chain,
+        RaftBackupPart part,
+        CancellationToken cancellationToken
+    ) =>
+        chain.ReadAsync(
+            part,
+            new PartReader(sink, "Restoring", part.Bytes, progress: null),
+            silo.Keys,
+            silo.DataDirectory,
+            cancellationToken
+        );
 
     // Refuses before grains are rejected, so that a mistaken restore does not disturb a cluster that is in use.
     private async Task RequireVacantAsync(RestoreStatus? former, RaftBackup backup, CancellationToken cancellationToken)
@@ -286,9 +328,8 @@ internal sealed class RestoreRun(
             await new RestoreSplits(silo, progress).RunAsync(chain, backup, cancellationToken);
         }
 
-        var reader = new PartReader(sink, "Restoring", backup.Bytes, progress: null);
         return await new RestoreWriter(silo, _run, backup, progress).WriteAsync(
-            part => chain.ReadAsync(part, reader, silo.Keys, silo.DataDirectory, cancellationToken),
+            part => Read(chain, part, cancellationToken),
             cancellationToken
         );
     }

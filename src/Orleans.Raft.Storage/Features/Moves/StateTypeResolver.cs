@@ -104,7 +104,7 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
     private IEnumerable<RaftMovedState> Shown(bool areGeneric) =>
         from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
         where !grain.IsAbstract && grain.ContainsGenericParameters == areGeneric
-        from state in StatesOf(grain)
+        from state in StatesOf(grain, services)
         let type = services.GetRequiredService<GrainTypeResolver>().GetGrainType(grain)
         select new RaftMovedState(type, state.Name, state.Type, grain);
 
@@ -119,7 +119,7 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
         }
 
         var shown = new GrainKeys(services).ClassOf($"{state.Type}") is { ContainsGenericParameters: false } grain
-            ? StatesOf(grain)
+            ? StatesOf(grain, services)
             : [];
         return
             shown.Where(one => one.Name == state.Name).OrderBy(one => one.Provider != provider).ToList()
@@ -128,7 +128,8 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
             : null;
     }
 
-    private IEnumerable<(string Name, Type Type, string Provider)> StatesOf(Type grain)
+    /// <summary>The states that a grain class shows, each with the class that its provider gets.</summary>
+    public static IEnumerable<(string Name, Type Type, string Provider)> StatesOf(Type grain, IServiceProvider services)
     {
         foreach (var state in DeclaredStates.StatesOf(grain).Where(static one => !one.IsTransactional))
         {

@@ -111,7 +111,7 @@ internal sealed partial class BackedStateMachine(
         RecordRow.IsRecord(key)
         && !_keepsPayloads
         && RecordRow.Decode(value) is { BaseId: 0 } record
-        && record.Payload.Length <= _largest
+        && record.Payload.Length <= LargestOf(key)
         && !_decided.NotStored.ContainsKey(record.Version)
             ? RecordRow.Encode(record, withPayload: false)
             : value;
@@ -231,7 +231,7 @@ internal sealed partial class BackedStateMachine(
     {
         Task Keep(BackedPayload overwritten) => KeepAsync(place, overwritten);
         var key = KeyOf(place, rowKey);
-        if (record is not { Exists: true, BaseId: 0 } written || written.Payload.Length > _largest)
+        if (record is not { Exists: true, BaseId: 0 } written || written.Payload.Length > LargestOf(rowKey))
         {
             await backing.ClearAsync(key, record?.Version, Keep, _stopping.Token).ConfigureAwait(false);
         }
@@ -244,6 +244,10 @@ internal sealed partial class BackedStateMachine(
             _decided.NotStored[written.Version] = true;
         }
     }
+
+    // A silo reads the samples of the state classes as it starts, when the storage may be away or no longer configured.
+    private int LargestOf(byte[] rowKey) =>
+        !_keepsPayloads && RecordRow.RecordKeyOf(rowKey).Span.SequenceEqual(FamilyMetadata.SamplesKey) ? 0 : _largest;
 
     // A complete payload in the engine's row is used whatever the limit is now. Only if the engine keeps all payloads
     // does the limit decide whether the storage should have a copy.

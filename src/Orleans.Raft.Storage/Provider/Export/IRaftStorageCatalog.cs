@@ -106,8 +106,8 @@ public interface IRaftStorageCatalog
     /// <param name="cancellationToken">Ends the copy in the middle.</param>
     /// <returns>How many states were written to the target, and how many were cleared there.</returns>
     /// <exception cref="RaftException">The target has lost a member that is not among
-    /// <see cref="Configuration.RaftGrainStorageOptions.TransientMembers"/>, a state has no trace here, or a group could not
-    /// answer.</exception>
+    /// <see cref="Configuration.RaftGrainStorageOptions.TransientMembers"/>, a state has no trace here, or a group
+    /// could not answer.</exception>
     /// <exception cref="ArgumentException">This provider has no such state at all, in which case the target is unchanged,
     /// or one of <paramref name="imported"/> has another grain type.</exception>
     Task<RaftImportProgress> ExportToAsync<T>(
@@ -178,11 +178,30 @@ public interface IRaftStorageCatalog
     /// <param name="cancellationToken">Ends it in the middle.</param>
     /// <exception cref="InvalidDataException">The stream is not a backup, is damaged or ends too early; the message has
     /// the position. If the stream can't seek, the states before that position have been written.</exception>
-    /// <exception cref="RaftException">A state is too large, or a group could not take it.</exception>
+    /// <exception cref="RaftException">A state is too large, a group could not take it, or this release would misread
+    /// the states of a seekable stream.</exception>
     Task<RaftImportProgress> RestoreAsync(
         Stream source,
         RaftImportMode mode,
         IProgress<RaftImportProgress>? progress,
         CancellationToken cancellationToken
     ) => throw new NotSupportedException($"{GetType()} has no backups.");
+
+    /// <summary>
+    /// Writes the stored states of one kind again with the provider's present serializer, while their grains run. Those
+    /// that it has written already count as <see cref="RaftImportProgress.Kept"/>. Repeat the call if it was interrupted.
+    /// </summary>
+    /// <param name="grainType">The type of a grain class of this silo.</param>
+    /// <param name="stateName">A state that this class keeps in the provider.</param>
+    /// <param name="progress">Reported to after each state; may be null.</param>
+    /// <param name="cancellationToken">Ends it in the middle.</param>
+    /// <exception cref="ArgumentException">No grain class of this silo shows such a state.</exception>
+    /// <exception cref="RaftException">The serializer would lose a member of a state, or a group did not answer. That state
+    /// is unchanged.</exception>
+    Task<RaftImportProgress> RewriteAsync(
+        GrainType grainType,
+        string stateName,
+        IProgress<RaftImportProgress>? progress,
+        CancellationToken cancellationToken
+    ) => throw new NotSupportedException($"{GetType()} can't rewrite states.");
 }

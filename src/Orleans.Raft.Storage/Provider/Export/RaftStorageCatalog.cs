@@ -5,6 +5,7 @@ using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Samples;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
@@ -32,6 +33,12 @@ internal sealed class RaftStorageCatalog(
 
     /// <summary>Copies states from and to other kinds of grain storage.</summary>
     public required StateCopier Foreign { get; init; }
+
+    /// <summary>Judges the samples of the state classes in a backup.</summary>
+    public required SampleGuard Guard { get; init; }
+
+    /// <summary>Converts states to the present serializer.</summary>
+    public required StateRewriter Rewriter { get; init; }
 
     /// <summary>Throws while a move leaves states in another grain storage.</summary>
     public required Action RequireWhole { get; init; }
@@ -106,9 +113,54 @@ internal sealed class RaftStorageCatalog(
         ArgumentNullException.ThrowIfNull(source);
         var backup = new BackupReader(source);
         await backup.CheckAsync(cancellationToken);
+        await (source.CanSeek ? RestoreSamplesAsync() : Task.CompletedTask);
         await (Expiry?.PauseForRestoreAsync(cancellationToken) ?? Task.CompletedTask);
-        var records = backup.ReadAsync(provider, cancellationToken);
-        return await ImportAsync(records, mode, progress, cancellationToken);
+        var counts = await ImportAsync(
+            backup.ReadAsync(provider, cancellationToken),
+            mode,
+            progress,
+            cancellationToken
+        );
+
+        // Such a stream shows its samples too late to refuse anything now. The next start judges them.
+        await (
+            source.CanSeek || backup.Metadata.IsEmpty
+                ? Task.CompletedTask
+                : Guard.RestoreAsync(SampleHistory.Decode(backup.Metadata), cancellationToken)
+        );
+        return counts;
+
+        async Task RestoreSamplesAsync()
+        {
+            if (backup.Metadata.IsEmpty)
+            {
+                return;
+            }
+
+            var start = source.Position;
+            var samples = await Guard.CheckBackupAsync(backup.Metadata, ReadAgain, cancellationToken);
+            source.Position = start;
+            await Guard.RestoreAsync(samples, cancellationToken);
+
+            IAsyncEnumerable<RaftStateRecord> ReadAgain()
+            {
+                source.Position = start;
+                return backup.ReadAsync(provider, cancellationToken);
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public Task<RaftImportProgress> RewriteAsync(
+        GrainType grainType,
+        string stateName,
+        IProgress<RaftImportProgress>? progress,
+        CancellationToken cancellationToken
+    )
+    {
+        ArgumentException.ThrowIfNullOrEmpty(stateName);
+        RequireWhole();
+        return Rewriter.RewriteAsync(grainType, stateName, progress, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -233,7 +285,10 @@ internal sealed class RaftStorageCatalog(
             )
             {
                 var records = await ToRecordsAsync(group.Id, page.Page.Records, cancellationToken);
-                yield return new BarrierViewPage(records, page.Index, page.Page.IsLast);
+                yield return new BarrierViewPage(records, page.Index, page.Page.IsLast)
+                {
+                    Metadata = SampleStore.FindIn(page.Page.Records),
+                };
             }
         }
     }

@@ -4,6 +4,7 @@ using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Samples;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
@@ -37,6 +38,22 @@ internal sealed class StateBackupFamily(
                 + $"{options.MaxStateSize}. Raise {nameof(RaftGrainStorageOptions)}.{nameof(options.MaxStateSize)}.";
 
     /// <inheritdoc/>
+    public override async Task<Func<Task>?> CheckMetadataAsync(
+        ReadOnlyMemory<byte> metadata,
+        Func<IAsyncEnumerable<RaftStateRecord>> records,
+        CancellationToken cancellationToken
+    )
+    {
+        var samples = await catalog.Guard.CheckBackupAsync(metadata, records, cancellationToken);
+        return () =>
+            RetryAsync(
+                () => catalog.Guard.RestoreAsync(samples, cancellationToken),
+                static _ => Task.CompletedTask,
+                cancellationToken
+            );
+    }
+
+    /// <inheritdoc/>
     protected override async IAsyncEnumerable<BarrierViewPage> ReadAsync(
         BarrierView group,
         [EnumeratorCancellation] CancellationToken cancellationToken
@@ -59,7 +76,10 @@ internal sealed class StateBackupFamily(
                 }
             }
 
-            yield return new BarrierViewPage(records, page.Index, page.Page.IsLast);
+            yield return new BarrierViewPage(records, page.Index, page.Page.IsLast)
+            {
+                Metadata = SampleStore.FindIn(page.Page.Records),
+            };
         }
     }
 
@@ -92,7 +112,10 @@ internal sealed class StateBackupFamily(
             }
 
             records.AddRange(await catalog.ToRecordsAsync(group.Id, existing, cancellationToken));
-            yield return new BarrierViewPage(records, page.Index, page.IsLast);
+            yield return new BarrierViewPage(records, page.Index, page.IsLast)
+            {
+                Metadata = SampleStore.FindIn(existing),
+            };
         }
     }
 

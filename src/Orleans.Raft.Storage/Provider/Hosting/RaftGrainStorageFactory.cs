@@ -11,6 +11,7 @@ using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.Samples;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization.Serializers;
 using Orleans.Storage;
@@ -93,6 +94,13 @@ internal static class RaftGrainStorageFactory
         );
     }
 
+    /// <summary>Creates the samples of the provider's state classes.</summary>
+    public static ReleaseSamples CreateSamples(IServiceProvider services, string name)
+    {
+        var (options, _, serializers) = PartsOf(services, name);
+        return new ReleaseSamples(name, options, serializers, services);
+    }
+
     /// <summary>Creates what enumerates the provider's states.</summary>
     public static IRaftStorageCatalog CreateCatalog(IServiceProvider services, string name)
     {
@@ -104,6 +112,15 @@ internal static class RaftGrainStorageFactory
         return new RaftStorageCatalog(name, router, serializers, texts, options.MaxStateSize, time, declared, reader)
         {
             Foreign = ForeignOf(services, name, options),
+            Guard = services.GetRequiredKeyedService<SampleGuard>(name),
+            Rewriter = new(
+                name,
+                services.GetRequiredKeyedService<ReleaseSamples>(name),
+                router,
+                serializers,
+                options.TransientMembers,
+                options.MaxStateSize
+            ),
             RequireWhole = () => MoveHost.RequireWhole(services, name),
             Expiry = ExpiryOf(services, name, options),
         };

@@ -2,12 +2,17 @@ using System.ComponentModel;
 using Orleans.Raft;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.Samples;
 using Orleans.Storage;
 
 namespace Orleans.Configuration;
 
 /// <summary>Options of a Raft grain storage provider.</summary>
-public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions, IOutboxOptions, IMoveOptions
+public sealed class RaftGrainStorageOptions
+    : IStorageProviderSerializerOptions,
+        IOutboxOptions,
+        IMoveOptions,
+        ISampleOptions
 {
     /// <summary>Default of <see cref="Groups"/>.</summary>
     public const int DefaultGroups = 16;
@@ -138,6 +143,14 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions,
     /// </summary>
     /// <value>Empty by default.</value>
     public ISet<string> TransientMembers { get; } = new HashSet<string>(StringComparer.Ordinal);
+
+    /// <summary>
+    /// State classes that may change although their stored states are then misread. Without an entry, such a release does
+    /// not start. Each is the class's full name, as that error shows it: <c>Shop.Cart</c>. The stored values are lost with
+    /// each state's next write. Remove the entry after the deployment, because it also accepts every later change.
+    /// </summary>
+    /// <value>Empty by default.</value>
+    public ISet<string> AcceptStateLoss { get; } = new HashSet<string>(StringComparer.Ordinal);
 
     /// <summary>
     /// Serializes states. It may be changed at any time: each state records its serializer and is read with that

@@ -12,6 +12,7 @@ using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Samples;
 using Orleans.Raft.Storage.States;
 using Orleans.Runtime.Hosting;
 using Orleans.Runtime.Placement;
@@ -89,6 +90,11 @@ public static class RaftGrainStorageServiceCollectionExtensions
             provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name)
         );
         ProviderCheck.Add(services, name);
+        services.AddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateSamples(provider, name));
+        services.AddKeyedSingleton(name, (provider, _) => new SampleGuard(name, provider));
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
+            provider.GetRequiredKeyedService<SampleGuard>(name)
+        );
         services.AddOutboxes();
         services.AddExpiry(name);
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>

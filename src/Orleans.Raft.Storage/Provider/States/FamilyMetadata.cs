@@ -17,6 +17,12 @@ internal sealed class FamilyMetadata(GroupRouter router)
     /// <summary>Names the serializer that wrote a group's unmarked states; one metadata row in each group.</summary>
     private const string Unmarked = "unmarked";
 
+    /// <summary>The record with the samples of the provider's state classes.</summary>
+    public static RaftStateId Samples { get; } = new(GrainId.Create(Type, IdSpan.Create("samples")), "samples");
+
+    /// <summary>Its key.</summary>
+    public static byte[] SamplesKey { get; } = RecordKey.Create(Samples.GrainId, Samples.StateName);
+
     /// <summary>Whether a state is such a metadata row.</summary>
     public static bool IsMetadata(GrainId grain) => grain.Type == Type;
 
@@ -31,11 +37,28 @@ internal sealed class FamilyMetadata(GroupRouter router)
         CancellationToken cancellationToken
     )
     {
-        var grain = GrainId.Create(Type, IdSpan.Create(Chosen));
-        var location = await router.LocateAsync(grain, Chosen, cancellationToken);
-        if (await ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken) is { } chosen)
+        var (choice, isDecided) = await PredictAsync(
+            preferred,
+            serializerIdOf,
+            RaftReadOptions.Linearizable,
+            cancellationToken
+        );
+        return isDecided
+            ? choice
+            : await DecideAsync(await LocateChosenAsync(cancellationToken), choice, cancellationToken);
+    }
+
+    /// <summary>What <see cref="ChooseAsync"/> would return now, and whether that is decided already.</summary>
+    public async Task<(SerializerId Choice, bool IsDecided)> PredictAsync(
+        SerializerId preferred,
+        Func<ReadOnlyMemory<byte>, SerializerId> serializerIdOf,
+        RaftReadOptions options,
+        CancellationToken cancellationToken
+    )
+    {
+        if (await ReadAsync(await LocateChosenAsync(cancellationToken), options, cancellationToken) is { } chosen)
         {
-            return chosen;
+            return (chosen, true);
         }
 
         var serializerIds = (await FindStatesAsync(router, cancellationToken))
@@ -43,8 +66,7 @@ internal sealed class FamilyMetadata(GroupRouter router)
                 state.Serializer is { IsNone: false } serializerId ? serializerId : serializerIdOf(state.Payload)
             )
             .ToArray();
-        var choice = serializerIds.Length == 0 || serializerIds.Contains(preferred) ? preferred : serializerIds[0];
-        return await DecideAsync(location, choice, cancellationToken);
+        return (serializerIds.Length == 0 || serializerIds.Contains(preferred) ? preferred : serializerIds[0], false);
     }
 
     /// <summary>Which serializer wrote the unmarked states of a state's group; null if that was never recorded.</summary>
@@ -61,6 +83,9 @@ internal sealed class FamilyMetadata(GroupRouter router)
     /// <summary>The key of that metadata row, which is the same in every group, whatever its slots.</summary>
     public static byte[] UnmarkedKey { get; } =
         RecordKey.Create(GrainId.Create(Type, IdSpan.Create(Unmarked)), Unmarked);
+
+    private ValueTask<StateLocation> LocateChosenAsync(CancellationToken cancellationToken) =>
+        router.LocateAsync(GrainId.Create(Type, IdSpan.Create(Chosen)), Chosen, cancellationToken);
 
     private async Task<SerializerId?> ReadAsync(
         StateLocation place,

@@ -59,7 +59,7 @@ internal sealed class SampleStateBuilder
         return created;
     }
 
-    private static bool IsIgnored(FieldInfo field) =>
+    public static bool IsIgnored(FieldInfo field) =>
         field
             .GetCustomAttributes()
             .Concat(
@@ -109,7 +109,7 @@ internal sealed class SampleStateBuilder
     }
 
     // The finalizer of an object with made-up members could throw, which would end the process.
-    private static bool OwnsResources(Type type) =>
+    public static bool OwnsResources(Type type) =>
         type.IsAssignableTo(typeof(IDisposable))
         || type.IsAssignableTo(typeof(IAsyncDisposable))
         || (

@@ -68,12 +68,12 @@ internal sealed class StateComparison
         (type.IsGenericType ? type.GetGenericTypeDefinition() : type).FullName!.Replace('+', '.');
 
     // The compiler names the field of a property <Name>k__BackingField.
-    private static string NameOf(FieldInfo field) => field.Name.TrimStart('<').Split('>')[0];
+    public static string NameOf(FieldInfo field) => field.Name.TrimStart('<').Split('>')[0];
 
     private static bool IsOfDotNet(Type type) => $"{type.Namespace}.".StartsWith("System.", StringComparison.Ordinal);
 
     // The default of a struct such as ImmutableArray cannot be enumerated, and stands for null.
-    private static object? Present(object? value) =>
+    public static object? Present(object? value) =>
         value is ValueType and IEnumerable
         && IsOfDotNet(value.GetType())
         && value.Equals(RuntimeHelpers.GetUninitializedObject(value.GetType()))

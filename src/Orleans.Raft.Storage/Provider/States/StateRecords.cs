@@ -28,6 +28,7 @@ internal sealed class StateRecords(GroupRouter router, StateSerializers serializ
             return null;
         }
 
+        await serializers.Gate.PassAsync(cancellationToken);
         if (record.Open(out var plain) is { } damage)
         {
             throw new RaftException(

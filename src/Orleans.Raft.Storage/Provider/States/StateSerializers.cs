@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Records;
 using Orleans.Serialization;
 using Orleans.Serialization.Buffers;
@@ -69,7 +70,11 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
         _silo = configured.Silo is { } silo ? new StateSerializer(silo) : null;
         _writer = _silo is null ? _own : null;
         _registered = new Lazy<StateSerializer[]>(FindRegistered);
+        Gate = new ReadGate(provider, SiloTime.Of(services));
     }
+
+    /// <summary>Must be passed before a stored state is deserialized.</summary>
+    public ReadGate Gate { get; }
 
     /// <summary>
     /// The serializer that writes; null until <see cref="ChooseAsync"/> has read the provider's groups.
@@ -86,6 +91,24 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
         _writer is { } writer
             ? ValueTask.FromResult(writer)
             : new ValueTask<StateSerializer>(AskAsync(cancellationToken));
+
+    /// <summary>The serializer that would write now. Unlike <see cref="ChooseAsync"/>, it decides nothing.</summary>
+    public async ValueTask<StateSerializer> PredictAsync(
+        RaftReadOptions options,
+        CancellationToken cancellationToken
+    ) =>
+        _writer
+        ?? Find(
+            (
+                await _metadata.PredictAsync(
+                    _silo!.SerializerId,
+                    payload => SerializerIdOf(_silo, payload),
+                    options,
+                    cancellationToken
+                )
+            ).Choice
+        )
+        ?? _silo;
 
     /// <summary>
     /// Chooses the writer and serializes a state with it; used for a provider's first write in a silo that has a
@@ -148,15 +171,19 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
     /// <summary>The serializer that wrote a state.</summary>
     /// <exception cref="RaftException">It is not registered in this silo.</exception>
     public StateSerializer Of(SerializerId serializerId) =>
+        Find(serializerId)
+        ?? throw new RaftException(
+            $"Raft grain storage '{_provider}': states were written by {serializerId}, which this silo does not have. Register "
+                + $"it with the silo's services as {nameof(IGrainStorageSerializer)}, under any key; a class that was "
+                + $"renamed gets its former full name as [Alias]. Registered are "
+                + $"{string.Join(", ", _registered.Value.Select(Describe))}."
+        );
+
+    /// <summary>The same; null if it is not registered.</summary>
+    public StateSerializer? Find(SerializerId serializerId) =>
         serializerId == _own.SerializerId ? _own
         : serializerId == _silo?.SerializerId ? _silo
-        : Array.Find(_registered.Value, serializer => serializer.SerializerId == serializerId)
-            ?? throw new RaftException(
-                $"Raft grain storage '{_provider}': states were written by {serializerId}, which this silo does not have. Register "
-                    + $"it with the silo's services as {nameof(IGrainStorageSerializer)}, under any key; a class that was "
-                    + $"renamed gets its former full name as [Alias]. Registered are "
-                    + $"{string.Join(", ", _registered.Value.Select(Describe))}."
-            );
+        : Array.Find(_registered.Value, serializer => serializer.SerializerId == serializerId);
 
     /// <summary>The serializer that wrote a state that has no serializer id, as earlier releases left them.</summary>
     public async ValueTask<StateSerializer> OfUnmarkedAsync(

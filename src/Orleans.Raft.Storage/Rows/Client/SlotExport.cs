@@ -51,7 +51,11 @@ internal static class SlotExport
                     done.States + page.Records.Count,
                     done.Bytes + page.Records.Sum(static record => (long)record.Payload.Length)
                 );
-                yield return new RecordsPage(page.Records, page.IsLast, done) { NextSlot = next };
+                yield return new RecordsPage(page.Records, page.IsLast, done)
+                {
+                    NextSlot = next,
+                    Metadata = page.Metadata,
+                };
             }
         }
     }

@@ -122,6 +122,12 @@ internal sealed class Bootstrapper
             );
     }
 
+    /// <summary>Whether an active silo answers that it belongs to a cluster.</summary>
+    public async Task<bool> FindsGenesisAsync() =>
+        Array.Exists(await AskAllAsync([], [.. _members.ActiveOthers]), static found =>
+            found.Answer is { Genesis.IsEmpty: false }
+        );
+
     /// <summary>
     /// One round of requests. Its outcome is a genesis that exists, a new one that the caller must sync before it sends
     /// it to another silo, or a reason to wait.

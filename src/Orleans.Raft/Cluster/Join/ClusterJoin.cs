@@ -151,6 +151,10 @@ internal sealed partial class ClusterJoin(
     /// <summary>Whether this silo is about to take part in creating a cluster.</summary>
     public async Task<bool> WouldFoundAsync() => record.Genesis is null && await _bootstrapper.WouldFoundAsync();
 
+    /// <summary>Whether this silo or an active one belongs to a cluster.</summary>
+    public async Task<bool> FindsClusterAsync() =>
+        record.Genesis is not null || await _bootstrapper.FindsGenesisAsync();
+
     /// <summary>Warns where the cluster began with other silos than this one is configured with.</summary>
     public void CompareInitialSilos()
     {

@@ -42,6 +42,8 @@ internal sealed class FeatureHost(LocalRaft raft, SiloDirectory silos) : IFeatur
 
     public bool TryFind(RaftGroupId id, out GroupRuntime runtime) => raft.TryFind(id, out runtime);
 
+    public Task<bool> FindsClusterAsync() => raft.Opened.Join.FindsClusterAsync();
+
     public async Task<Catalog> ReadCatalogAsync(CancellationToken cancellationToken) =>
         Learn(await raft.Opened.Control.ReadAsync(cancellationToken));
 

@@ -54,6 +54,9 @@ internal interface IFeatureHost
     /// <summary>What this silo has of a group, if it knows the group already.</summary>
     bool TryFind(RaftGroupId id, out GroupRuntime runtime);
 
+    /// <summary>Whether this silo or an active one belongs to a cluster, so that a catalog is about to be known.</summary>
+    Task<bool> FindsClusterAsync();
+
     /// <summary>The catalog as decided by now. Afterwards, <see cref="Catalog"/> is at least as new.</summary>
     Task<Catalog> ReadCatalogAsync(CancellationToken cancellationToken);
 

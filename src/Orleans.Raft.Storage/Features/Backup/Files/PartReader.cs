@@ -17,6 +17,9 @@ internal sealed class PartReader(
     private readonly RemainingTimeEstimator _left = new(Platform.Current.Time);
     private long _done;
 
+    /// <summary>The metadata of the part whose records were last read to their end; empty if it has none.</summary>
+    public ReadOnlyMemory<byte> Metadata { get; private set; }
+
     /// <summary>Hands the stored bytes of a part to a function, and compares them with the manifest afterwards.</summary>
     /// <exception cref="InvalidDataException">The part is missing or damaged.</exception>
     public async Task ReadBytesAsync(
@@ -53,6 +56,7 @@ internal sealed class PartReader(
         }
 
         await stored.RequireAsync(backup.Name, part, cancellationToken);
+        Metadata = reader.Metadata;
         if (count != part.Records)
         {
             throw BackupManifest.Damaged(backup.Name, $"{part.File} has {count} records instead of {part.Records}");

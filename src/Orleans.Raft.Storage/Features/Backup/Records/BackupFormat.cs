@@ -26,6 +26,12 @@ internal enum BackupBlockKind : byte
 
     /// <summary>Only in an increment: states that no longer exist, each as <see cref="RecordKey"/> (4 + n).</summary>
     Deletions = 5,
+
+    /// <summary>
+    /// What the family needs to judge its records: for grain states, the samples of their classes. An increment has it only
+    /// if it has changed. Releases before 0.6.0 skip it, as they do every kind that they don't know.
+    /// </summary>
+    Metadata = 6,
 }
 
 /// <summary>A part of an export.</summary>
@@ -36,6 +42,9 @@ internal sealed record RecordsPage(IReadOnlyList<RaftStateRecord> Records, bool 
 {
     /// <summary>The slot after those of its group; null if the export can't be resumed by slots.</summary>
     public int? NextSlot { get; init; }
+
+    /// <inheritdoc cref="BarrierViewPage.Metadata"/>
+    public ReadOnlyMemory<byte> Metadata { get; init; }
 }
 
 /// <summary>Where an export continues.</summary>

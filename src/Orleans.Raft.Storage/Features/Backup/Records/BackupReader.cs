@@ -22,6 +22,9 @@ internal sealed class BackupReader(Stream source, bool isIncrement = false)
     /// <summary>True if the backup was valid as far as it goes, but its end is missing.</summary>
     public bool IsCutOff { get; private set; }
 
+    /// <summary>The content of the last <see cref="BackupBlockKind.Metadata"/> block so far; empty if there was none.</summary>
+    public ReadOnlyMemory<byte> Metadata { get; private set; }
+
     /// <summary>Verifies the whole backup and rewinds the stream; does nothing if the stream can't seek.</summary>
     public async Task CheckAsync(CancellationToken cancellationToken)
     {
@@ -83,6 +86,7 @@ internal sealed class BackupReader(Stream source, bool isIncrement = false)
         do
         {
             block = await ReadBlockAsync(cancellationToken);
+            Metadata = block.Kind is BackupBlockKind.Metadata ? block.Content : Metadata;
             yield return block;
         } while (block.Kind is not BackupBlockKind.End);
     }

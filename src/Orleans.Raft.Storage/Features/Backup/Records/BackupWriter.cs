@@ -180,6 +180,11 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     /// <summary>Adds a part of an export.</summary>
     private async Task AddAsync(RecordsPage page, CancellationToken cancellationToken)
     {
+        if (!page.Metadata.IsEmpty)
+        {
+            await WriteAsync(BackupBlockKind.Metadata, page.Metadata, cancellationToken);
+        }
+
         foreach (var same in page.Records.GroupBy(static record => record.IsDeleted))
         {
             var kind = same.Key ? BackupBlockKind.Deletions : BackupBlockKind.States;

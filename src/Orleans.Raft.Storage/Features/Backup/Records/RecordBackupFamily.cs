@@ -3,7 +3,11 @@ using System.Runtime.CompilerServices;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>A page of a group's view: its records, the view's log index, and whether more follow.</summary>
-internal sealed record BarrierViewPage(IReadOnlyList<RaftStateRecord> Records, long Index, bool IsLast);
+internal sealed record BarrierViewPage(IReadOnlyList<RaftStateRecord> Records, long Index, bool IsLast)
+{
+    /// <summary>The content of a <see cref="BackupBlockKind.Metadata"/> block; empty if the page has none.</summary>
+    public ReadOnlyMemory<byte> Metadata { get; init; }
+}
 
 /// <summary>
 /// A family whose part of a cluster's backup is a file of <see cref="BackupFormat"/>, which the family's catalog can also
@@ -70,7 +74,10 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
                 );
 
                 // The groups are mixed, so the file has no place before its end from which it could be continued.
-                yield return new RecordsPage(page.Records, IsGroupEnd: pages.Finished == groups.Count, done);
+                yield return new RecordsPage(page.Records, IsGroupEnd: pages.Finished == groups.Count, done)
+                {
+                    Metadata = page.Metadata,
+                };
                 onProgress(pages.Finished, pages.Share);
             }
         }
@@ -129,6 +136,13 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
 
     /// <inheritdoc/>
     public virtual string? WhyUnfit(RaftBackupPart part) => null;
+
+    /// <inheritdoc/>
+    public virtual Task<Func<Task>?> CheckMetadataAsync(
+        ReadOnlyMemory<byte> metadata,
+        Func<IAsyncEnumerable<RaftStateRecord>> records,
+        CancellationToken cancellationToken
+    ) => Task.FromResult<Func<Task>?>(null);
 
     /// <inheritdoc/>
     public virtual void OnRestored()
@@ -194,7 +208,12 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         }
     }
 
-    private async Task RetryAsync(Func<Task> attempt, Func<string?, Task> approve, CancellationToken cancellationToken)
+    /// <summary>Repeats a step of a restore while a group is unavailable, with an approval before each attempt.</summary>
+    protected async Task RetryAsync(
+        Func<Task> attempt,
+        Func<string?, Task> approve,
+        CancellationToken cancellationToken
+    )
     {
         for (Deadline? deadline = null; ; )
         {

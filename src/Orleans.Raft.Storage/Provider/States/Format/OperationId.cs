@@ -1,5 +1,7 @@
 using System.Globalization;
+using System.IO.Hashing;
 using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.States;
 
@@ -25,6 +27,17 @@ internal readonly record struct OperationId(ulong Process, ulong Number)
 
     /// <summary>Which serializer wrote the operation's payload.</summary>
     public SerializerId Serializer => new((uint)(Number >> CounterBits));
+
+    /// <summary>
+    /// Names an operation that stores the content of a version in another form. It has a hash of that version, and a number
+    /// that no process reaches.
+    /// </summary>
+    public static OperationId RewriteOf(RecordVersion version, SerializerId serializer)
+    {
+        var writer = new ByteWriter();
+        writer.Version(version);
+        return new(XxHash64.HashToUInt64(writer.Written), (1UL << CounterBits) - 1, serializer);
+    }
 
     /// <summary>The same operation with another serializer id.</summary>
     public OperationId With(SerializerId serializerId) =>

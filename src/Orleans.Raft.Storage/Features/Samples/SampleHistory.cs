@@ -1,0 +1,71 @@
+using System.IO.Compression;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace Orleans.Raft.Storage.Samples;
+
+/// <summary>The samples of one kind of state that stored states may still need, oldest first.</summary>
+internal sealed record KindSamples(string GrainType, string StateName, ClassSample[] Samples);
+
+/// <summary>The samples of all kinds of state of one provider. The cluster and backups have it as JSON in Brotli.</summary>
+internal sealed record SampleHistory(KindSamples[] Kinds)
+{
+    public static SampleHistory Empty { get; } = new([]);
+
+    public static JsonSerializerOptions Json { get; } =
+        new(JsonSerializerDefaults.Web)
+        {
+            WriteIndented = true,
+            NewLine = "\n",
+            Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+            DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+            RespectNullableAnnotations = true,
+            RespectRequiredConstructorParameters = true,
+        };
+
+    public static SampleHistory Decode(ReadOnlyMemory<byte> bytes)
+    {
+        using var json = new BrotliStream(new MemoryStream(bytes.ToArray()), CompressionMode.Decompress);
+        return JsonSerializer.Deserialize<SampleHistory>(json, Json)!;
+    }
+
+    public byte[] Encode()
+    {
+        var bytes = new MemoryStream();
+        using (var json = new BrotliStream(bytes, CompressionLevel.Optimal))
+        {
+            JsonSerializer.Serialize(json, this, Json);
+        }
+
+        return bytes.ToArray();
+    }
+
+    public ClassSample[] Of(string grainType, string stateName) =>
+        Array.Find(Kinds, kind => kind.GrainType == grainType && kind.StateName == stateName)?.Samples ?? [];
+
+    /// <summary>The history with other samples for one kind; this very object if they are the same.</summary>
+    public SampleHistory With(string grainType, string stateName, ClassSample[] samples) =>
+        samples.SequenceEqual(Of(grainType, stateName), ReferenceEqualityComparer.Instance)
+            ? this
+            : new([
+                .. Kinds
+                    .Where(kind => kind.GrainType != grainType || kind.StateName != stateName)
+                    .Append(new(grainType, stateName, samples))
+                    .OrderBy(static kind => kind.GrainType, StringComparer.Ordinal)
+                    .ThenBy(static kind => kind.StateName, StringComparer.Ordinal),
+            ]);
+
+    /// <summary>The history after the states of a backup have come into the cluster. Their samples count as older.</summary>
+    public SampleHistory After(SampleHistory restored) => restored.Kinds.Aggregate(this, static (history, kind) =>
+        {
+            var own = history.Of(kind.GrainType, kind.StateName);
+            return kind.Samples.All(sample => own.Any(sample.IsSameAs))
+                ? history
+                : history.With(
+                    kind.GrainType,
+                    kind.StateName,
+                    [.. kind.Samples, .. own.Where(one => !kind.Samples.Any(one.IsSameAs))]
+                );
+        });
+}

@@ -1,0 +1,76 @@
+using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Samples;
+
+/// <summary>A provider's history, and the version of the record that has it; null if there is none.</summary>
+internal sealed record StoredHistory(SampleHistory History, RecordVersion? Version);
+
+/// <summary>
+/// Keeps a provider's <see cref="SampleHistory"/> in one record of its own groups, under the reserved grain type that every
+/// release leaves out of its listings. So it needs no feature level, and outlasts a rollback.
+/// </summary>
+internal sealed class SampleStore(GroupRouter router)
+{
+    private const int PageBytes = 64 << 10;
+
+    public ValueTask<StateLocation> LocateAsync(CancellationToken cancellationToken) =>
+        router.LocateAsync(FamilyMetadata.Samples.GrainId, FamilyMetadata.Samples.StateName, cancellationToken);
+
+    /// <summary>The encoded history among the records of a page; empty if the page does not have it.</summary>
+    public static ReadOnlyMemory<byte> FindIn(IEnumerable<KeyedRecord> page) =>
+        page.FirstOrDefault(static one => one.Key.Span.SequenceEqual(FamilyMetadata.SamplesKey))
+            is { Key.IsEmpty: false } found
+            ? PayloadOf(found.Record)
+            : default;
+
+    public async Task<StoredHistory> ReadAsync(RaftReadOptions options, CancellationToken cancellationToken) =>
+        await router.ReadAsync(await LocateAsync(cancellationToken), options, cancellationToken) is { } record
+            ? new(record.Exists ? SampleHistory.Decode(PayloadOf(record)) : SampleHistory.Empty, record.Version)
+            : new(SampleHistory.Empty, Version: null);
+
+    /// <summary>Replaces a history; false if another silo has done so since it was read.</summary>
+    public async Task<bool> TryReplaceAsync(
+        StoredHistory found,
+        SampleHistory next,
+        CancellationToken cancellationToken
+    )
+    {
+        var location = await LocateAsync(cancellationToken);
+        var expectation = found.Version is { } version ? WritePrecondition.Exactly(version) : WritePrecondition.Absent;
+        var command = GrainCommand.Write(location, OperationIds.Next(), expectation, next.Encode());
+        var answer = await router.ProposeAsync(location, command, cancellationToken);
+        answer.Require(answer.Result is GrainResult.Written or GrainResult.Conflict, FamilyMetadata.Samples, location);
+        return answer.Result is GrainResult.Written;
+    }
+
+    /// <summary>The records of the existing states of one kind.</summary>
+    public async IAsyncEnumerable<KeyedRecord> ListAsync(
+        SampledState state,
+        RaftReadOptions options,
+        [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        // A listing begins after a key, and a grain's key may be empty.
+        var prefix = RecordKey.Create(GrainId.Create(state.GrainType, default(IdSpan)), state.StateName);
+        byte[] before = [.. prefix[..^1], (byte)(prefix[^1] - 1), byte.MaxValue];
+        var owners = await router.OwnersAsync(cancellationToken);
+        var listing = GrainPage.ListingOf(owners, Platform.Current.Limit(PageBytes), options, IsBeyond);
+        await foreach (var (_, item) in listing.ReadAsync(SlotMap.All, before, cancellationToken))
+        {
+            if (item.Key.Span.StartsWith(prefix))
+            {
+                yield return item;
+            }
+        }
+
+        bool IsBeyond(ReadOnlyMemory<byte> key) =>
+            key.Span.SequenceCompareTo(prefix) > 0 && !key.Span.StartsWith(prefix);
+    }
+
+    private static ReadOnlyMemory<byte> PayloadOf(GrainRecord record) =>
+        record.Open(out var plain) is { } damage
+            ? throw new RaftException($"The samples of the state classes, version {record.Version}: {damage}.")
+            : plain.Bytes;
+}
