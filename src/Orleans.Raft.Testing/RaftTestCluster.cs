@@ -93,6 +93,23 @@ public sealed class RaftTestCluster : IAsyncDisposable
     }
 
     /// <summary>
+    /// Compares the state classes of all Raft providers with the samples in a file that you commit, as a silo does with
+    /// those of its cluster when it starts. With the environment variable <c>ORLEANS_RAFT_UPDATE_SAMPLES=1</c>, it adds
+    /// the samples of harmless changes to the file.
+    /// </summary>
+    /// <param name="file">A path, relative to the folder of the test project.</param>
+    /// <exception cref="InvalidOperationException">A class would misread stored states, or the file lacks its sample.</exception>
+    public Task VerifyStateClassesAsync(string file = "state-samples.json")
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(file);
+        return SampleFile.VerifyAsync(
+            Services,
+            file,
+            update: Environment.GetEnvironmentVariable(SampleFile.Variable)?.Trim() is "1" or "true"
+        );
+    }
+
+    /// <summary>
     /// Makes a call as a client does that does not give up: up to ten times, while it fails with an
     /// <see cref="OrleansException"/>, as all errors of the storage are, or with a <see cref="TimeoutException"/>.
     /// </summary>
