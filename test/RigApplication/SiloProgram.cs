@@ -1,10 +1,12 @@
 using System.Globalization;
+using System.Reflection;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
 using Orleans.Raft;
+using Orleans.Serialization;
 using Orleans.Storage;
 
 namespace RigApplication;
@@ -39,6 +41,11 @@ internal static class SiloProgram
             builder.Services.Configure<RaftGrainStorageOptions>(WorkStore.Raft, static options =>
                 options.Indexes.Add(TicketGrain.Open)
             );
+        }
+
+        if (builder.Configuration["Grains"] is { } grains)
+        {
+            builder.Services.AddSerializer(types => types.AddAssembly(Assembly.LoadFrom(grains)));
         }
 
         builder.Services.AddSingleton<WorkStore>();

@@ -17,6 +17,10 @@ internal static class Programs
 
     public static string Silo(string name) => In("test", name);
 
+    /// <summary>A build of the grains in test/RigReleases, for the setting <c>Grains</c> of the rig's application.</summary>
+    public static string Release(string name) =>
+        Path.Combine(Repository, "test", "RigReleases", name, Metadata("Output"), "Shop.dll");
+
     /// <summary>How to start a .NET program, with variables added to its environment.</summary>
     public static ProcessStartInfo Command(
         string program,

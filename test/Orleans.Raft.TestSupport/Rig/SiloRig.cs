@@ -85,6 +85,36 @@ internal sealed class SiloRig(Action<string> say, string? parent = null) : IAsyn
         return Until.AllStartedAsync(silos.Select(silo => this[silo].Process.WaitForLineAsync("Application started.")));
     }
 
+    /// <summary>
+    /// Restarts silos one after another with the present <see cref="Program"/> and <see cref="Settings"/>, as a rolling
+    /// deployment does. It stops at the first silo that does not start, and returns that one's log; otherwise null.
+    /// </summary>
+    /// <param name="silos">The silos, in order. One that is down is only started.</param>
+    /// <param name="waitUntilReady">Waits after each start until the next silo may stop.</param>
+    public async Task<string?> DeployAsync(int[] silos, Func<RigSilo, Task> waitUntilReady)
+    {
+        const string Started = "Application started.";
+        foreach (var silo in silos.Select(number => this[number]))
+        {
+            await (silo.IsRunning ? silo.StopAsync() : silo.KillAsync());
+            silo.Launch();
+            var process = silo.Process;
+            process.ExpectEnd();
+            await Until.TrueAsync(() =>
+                process.HasExited || process.Output.Contains(Started, StringComparison.Ordinal)
+            );
+            if (process.HasExited)
+            {
+                await silo.KillAsync();
+                return process.Output;
+            }
+
+            await waitUntilReady(silo);
+        }
+
+        return null;
+    }
+
     public Task KillAsync(params int[] silos) => Task.WhenAll(silos.Select(silo => this[silo].KillAsync()));
 
     /// <summary>Deletes the silos' data directories, or one folder in them.</summary>
