@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Admin;
@@ -178,6 +179,9 @@ internal sealed partial class AdminSilo
             AdminRequestKind.TakeJobState => Jobs.Find(argument)?.TakeState(),
             AdminRequestKind.Diagnostics => SiloDiagnostics.Read(this),
             AdminRequestKind.Setup => SiloSetup.Read(this),
+            AdminRequestKind.OrphansDeleted => argument.Split(' ', 2) is [var kind, var type]
+                ? Services.GetService<OrphanMonitor>()?.OnDeleted(kind, GrainType.Create(type))
+                : null,
             AdminRequestKind.Transfer => null,
         };
         return answer is null ? null : JsonSerializer.Serialize(answer, AdminJson.Options);
@@ -222,4 +226,5 @@ internal enum AdminRequestKind
     Diagnostics,
     Usage,
     Setup,
+    OrphansDeleted,
 }

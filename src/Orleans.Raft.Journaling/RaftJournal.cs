@@ -63,9 +63,23 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
             }
         }
 
-        throw new RaftBusyException(
-            $"The journal '{id}' was replaced during each of {MaxReads} reads, or lacks a part. Try again."
-        );
+        throw KeepsChanging();
+    }
+
+    /// <summary>The content, for an observer. Unlike a read, this settles no write of the journal's owner.</summary>
+    public async Task<byte[]> PeekAsync(CancellationToken cancellationToken)
+    {
+        for (var reads = 0; reads < MaxReads; reads++)
+        {
+            if (await TryGatherAsync(cancellationToken) is var (_, parts))
+            {
+                using var content = new MemoryStream();
+                parts.ForEach(part => content.Write(part.Span));
+                return content.ToArray();
+            }
+        }
+
+        throw KeepsChanging();
     }
 
     /// <inheritdoc/>
@@ -146,6 +160,9 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
     }
 
     private static PartRun NewRun() => new() { Id = (ulong)Platform.Current.Random.NextInt64(1, long.MaxValue) };
+
+    private RaftBusyException KeepsChanging() =>
+        new($"The journal '{id}' was replaced during each of {MaxReads} reads, or lacks a part. Try again.");
 
     private ValueTask BeginAsync(CancellationToken cancellationToken)
     {

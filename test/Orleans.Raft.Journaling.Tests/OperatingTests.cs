@@ -127,6 +127,52 @@ public sealed class OperatingTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Remedy", "jobs-orphaned: journal drop-jobs")]
+    public async Task The_jobs_of_a_removed_class_are_reported_and_cancelled_by_the_remedy()
+    {
+        var url = $"http://127.0.0.1:{LoopbackPorts.Take(1)[0]}/admin";
+        var silo = await StartAsync(1, orleans => orleans.UseRaftDurableJobs().AddRaftAdmin(admin => admin.Url = url));
+        var jobs = silo.Services.GetRequiredService<ILocalDurableJobManager>();
+        var due = TimeProvider.System.GetUtcNow().AddDays(3);
+        var kept = await ScheduleAsync("meter");
+
+        // So many that the journal is replaced by a snapshot, and has appends after that.
+        for (var number = 0; number < 1100; number++)
+        {
+            await ScheduleAsync("trial");
+        }
+
+        Assert.True(await jobs.CancelAsync(await ScheduleAsync("trial"), None));
+        var shard = await silo
+            .Services.GetRequiredService<IJournalList>()
+            .SummarizeAsync(null, null, None)
+            .SingleAsync();
+        Assert.InRange(shard.Appends, 1, 999);
+
+        var watch = silo.Services.GetRequiredService<OrphanMonitor>();
+        silo.Services.GetRequiredService<GrainClasses>().Grace = TimeSpan.FromTicks(1);
+        await Until.TrueAsync(() => watch.Find().Any(), "the jobs are reported");
+        var finding = Assert.Single(watch.Find());
+        Assert.EndsWith("trial, which still has 1100 durable jobs.", finding.Message, StringComparison.Ordinal);
+        var output = await Child.RunAsync(Programs.Tool, [.. finding.Command!.Split(' ')[1..], "--yes", "--url", url]);
+        Assert.Contains("Deleted 1100 durable jobs", output, StringComparison.Ordinal);
+        Assert.Empty(watch.Find());
+        Assert.Single(await silo.Services.GetRequiredService<IOrphanSource>().ReadAsync(None).ToListAsync());
+        Assert.True(await jobs.CancelAsync(kept, None));
+
+        Task<DurableJob> ScheduleAsync(string type) =>
+            jobs.ScheduleJobAsync(
+                new()
+                {
+                    Target = GrainId.Create(type, "1"),
+                    JobName = "end",
+                    DueTime = due,
+                },
+                None
+            );
+    }
+
+    [Fact]
     public async Task The_health_check_reports_jobs_that_Orleans_has_given_up()
     {
         var silo = await StartAsync(1, orleans =>

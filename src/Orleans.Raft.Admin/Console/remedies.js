@@ -3,6 +3,7 @@
 import { h } from './dom.js';
 import { action, href } from './parts.js';
 import { add, drain, remove } from './pages/silos.js';
+import { dropButton } from './pages/usage.js';
 
 const link = (label, page, parameters) => h('a.button', { href: href(page, parameters) }, label);
 
@@ -13,6 +14,9 @@ const onSilo = (verb, ask, kind) => (view, problem) => {
 
 const backups = view => view.access.canReadStates && link('Backups', 'backups');
 const group = (_, problem) => problem.group && link(`Show ${problem.group}`, 'groups', { id: problem.group });
+
+// The command ends with the grain type as a shell takes it, or with a placeholder.
+const orphans = kind => (view, { command }) => !command.endsWith(' TYPE') && dropButton(view, kind, { type: command.split(' ').at(-1).replaceAll('\\', '') });
 
 // By the first words of the command. Commands for stopped silos have no button.
 const buttons = {
@@ -26,6 +30,9 @@ const buttons = {
   'autopilot': () => link('Autopilot', 'autopilot'),
   'backup': backups,
   'restore': backups,
+  'reminder drop': orphans('reminders'),
+  'journal drop-jobs': orphans('jobs'),
+  'stream drop-subscriptions': orphans('subscriptions'),
   'stream': view => view.access.canReadStates && link('Streams', 'streams'),
 };
 

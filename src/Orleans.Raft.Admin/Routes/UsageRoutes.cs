@@ -1,4 +1,6 @@
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Admin;
 
@@ -14,6 +16,7 @@ internal sealed class UsageRoutes : IAdminRoutes
         var (answers, silent) = await call.Silo.PollAsync<SiloUsage>(AdminRequestKind.Usage);
         var silos = answers.Values;
         var keys = new GrainKeys(call.Silo.Services);
+        var classes = call.Silo.Services.GetService<GrainClasses>()?.Look();
         var countable = call
             .Silo.Status.Known.Where(id => call.Silo.Local.HasSlots(id.Name))
             .Select(id => id.ToString());
@@ -30,7 +33,17 @@ internal sealed class UsageRoutes : IAdminRoutes
             Largest = SiloUsage
                 .SumLargest(silos.SelectMany(one => one.Largest))
                 .Select(one => new { State = Describe(one), one.Bytes }),
-            Types = SiloUsage.Sum(silos.SelectMany(one => one.Kinds)),
+            Types = SiloUsage
+                .Sum(silos.SelectMany(one => one.Kinds))
+                .Select(one => new
+                {
+                    one.Provider,
+                    one.Type,
+                    one.Name,
+                    one.States,
+                    one.Bytes,
+                    IsOrphaned = classes is not null && classes.WhyNeeded(GrainType.Create(one.Type), one.Name) is null,
+                }),
             Parts = SiloUsage.Sum(silos.SelectMany(one => one.Parts)),
             Disks = answers
                 .OrderBy(one => one.Key, StringComparer.Ordinal)

@@ -6,6 +6,7 @@ using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
@@ -144,10 +145,35 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         (await _router.LocateAsync(record.GrainId, record.StateName, cancellationToken)).Group.Id;
 
     /// <summary>Clears a state if it still has the record's ETag.</summary>
-    public Task ClearAsync(RaftStateRecord record) =>
+    public Task ClearAsync(RaftStateRecord record) => ClearAsync(record.GrainId, record.StateName, record.ETag);
+
+    /// <summary>The states of a kind, each of which can be cleared unless it has changed.</summary>
+    public IAsyncEnumerable<GrainItem> ReadItemsAsync(StateKind kind, CancellationToken cancellationToken) =>
+        ScanAsync(kind.KeyOf(""), [], cancellationToken)
+            .Select(found =>
+            {
+                RecordKey.TryParse(found.Item.Key.Span, out var grain, out var name);
+                var etag = found.Item.Record.Version.ToString();
+                return new GrainItem(grain.Type, _ => TryClearAsync(grain, name, etag));
+            });
+
+    private Task ClearAsync(GrainId grain, string name, string? etag) =>
         services
             .GetRequiredKeyedService<IGrainStorage>(provider)
-            .ClearStateAsync(record.StateName, record.GrainId, new GrainState<int> { ETag = record.ETag });
+            .ClearStateAsync(name, grain, new GrainState<int> { ETag = etag });
+
+    private async Task<bool> TryClearAsync(GrainId grain, string name, string etag)
+    {
+        try
+        {
+            await ClearAsync(grain, name, etag);
+            return true;
+        }
+        catch (InconsistentStateException)
+        {
+            return false;
+        }
+    }
 
     // A key that sorts shortly before a prefix. No text has the byte 255, and ListAsync drops what lies between.
     private static byte[] Before(byte[] prefix) =>

@@ -76,6 +76,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         services.Remove(inner);
         services.AddKeyedSingleton(InnerKey, (provider, _) => (ILocalDurableJobManager)create(provider));
         services.AddSingleton<AdoptingJobManager>();
+        OrphanMonitor.AddTo(services).AddSingleton<IOrphanSource, JobOrphans>();
         services.AddSingleton<ILocalDurableJobManager>(static provider =>
             provider.GetRequiredService<AdoptingJobManager>()
         );

@@ -27,10 +27,11 @@ namespace Orleans.Raft.Journaling;
 /// </remarks>
 internal sealed class JobShards(IServiceProvider services, TimeProvider time)
 {
-    private const string Prefix = "jobs/shards/";
+    public const string Prefix = "jobs/shards/";
+    public const string PoisonedProperty = "DurableJobsPoisoned";
+
     private const string OwnerProperty = "DurableJobsOwner";
     private const string ClosedProperty = "DurableJobsClosed";
-    private const string PoisonedProperty = "DurableJobsPoisoned";
     private const string VersionProperty = "DurableJobsMembershipVersion";
 
     // A creation that has failed leaves a shard that only a listing can find and clean up.

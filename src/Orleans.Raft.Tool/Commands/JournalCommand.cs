@@ -17,9 +17,15 @@ internal sealed class JournalCommand : IRemoteCommand
     public int Order => 52;
 
     public Command Create(RemoteCommands commands) =>
-        new("journal", "Lists journals of durable grains and jobs.")
+        new("journal", "Lists journals, and cancels the durable jobs of a removed grain class.")
         {
             commands.Make("list", "Lists journals.", [_storage, _prefix, _programKey, _limit], ListAsync),
+            OrphanDrop.Make(
+                commands,
+                "drop-jobs",
+                "jobs",
+                "Cancels the durable jobs of a grain type that no silo has."
+            ),
         };
 
     private Task<int> ListAsync(Session session) =>

@@ -14,9 +14,10 @@ internal sealed class ReminderCommand : IRemoteCommand
     public int Order => 50;
 
     public Command Create(RemoteCommands commands) =>
-        new("reminder", "Lists reminders.")
+        new("reminder", "Lists reminders, and deletes those of a removed grain class.")
         {
             commands.Make("list", "Lists reminders.", [_type, _prefix, _programKey, _limit], ListAsync),
+            OrphanDrop.Make(commands, "drop", "reminders", "Deletes the reminders of a grain type that no silo has."),
         };
 
     private Task<int> ListAsync(Session session) =>

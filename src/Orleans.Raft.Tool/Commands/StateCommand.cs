@@ -83,6 +83,14 @@ internal sealed class StateCommand : IRemoteCommand
                 RestoreAsync
             ),
             commands.Make("clear", "Deletes a state.", [.. one, commands.Yes], ClearAsync),
+            OrphanDrop.Make(
+                commands,
+                "drop",
+                "states",
+                "Deletes the states of a grain type that no silo has, or with --name those that its class no longer declares.",
+                _name,
+                _provider
+            ),
         };
     }
 

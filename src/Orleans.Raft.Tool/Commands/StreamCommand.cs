@@ -21,6 +21,14 @@ internal sealed class StreamCommand : IRemoteCommand
             commands.Make("list", "Lists the queues with their sizes and lags.", [_provider], ListAsync),
         };
         Array.ForEach(new StreamFailureCommands().Create(commands), command.Subcommands.Add);
+        command.Subcommands.Add(
+            OrphanDrop.Make(
+                commands,
+                "drop-subscriptions",
+                "subscriptions",
+                "Removes the subscriptions of a grain type that no silo has."
+            )
+        );
         return command;
     }
 

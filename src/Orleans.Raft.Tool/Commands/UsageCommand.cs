@@ -41,6 +41,7 @@ internal sealed class UsageCommand : IRemoteCommand
                 Text("name"),
                 ("states", row => NumericText.Of(row.Number("states"))),
                 Bytes("size", "bytes"),
+                ("orphaned", row => row.Is("isOrphaned") ? "yes" : "-"),
             ]
         );
         Section(
@@ -53,6 +54,14 @@ internal sealed class UsageCommand : IRemoteCommand
             "disks",
             [Text("silo"), Bytes("log"), Bytes("state"), Bytes("evidence"), Bytes("other")]
         );
+        if (usage.Items("types").Any(row => row.Is("isOrphaned")))
+        {
+            session.Note(
+                "No silo has a grain class that declares the orphaned states. If the class or the state was renamed, give it "
+                    + "its former name. To delete them, run 'orleans-raft state drop TYPE --name NAME'."
+            );
+        }
+
         if (usage.Number("uncounted") is > 0 and var uncounted)
         {
             session.Note(

@@ -2,6 +2,7 @@ import { h } from '../dom.js';
 import { get } from '../api.js';
 import { date, programKey, visible } from '../format.js';
 import { card, cursorPager, empty, heading, search, table } from '../parts.js';
+import { dropButton } from './usage.js';
 
 export default {
   order: 70,
@@ -12,7 +13,9 @@ export default {
   isManual: true,
   load: ({ parameters: { type, prefix, programKey, after } }) => get('reminders', { type, prefix, programKey, after, limit: 50 }),
   render: ({ isEnabled, reminders, next }, view) => [
-    heading('Reminders', 'The reminders that are stored in Raft groups.', h('button', { type: 'button', onclick: view.refresh }, 'Refresh')),
+    heading('Reminders', 'The reminders that are stored in Raft groups.',
+      isEnabled && view.parameters.type && dropButton(view, 'reminders', { type: view.parameters.type }),
+      h('button', { type: 'button', onclick: view.refresh }, 'Refresh')),
     card(null, !isEnabled ? empty('This cluster keeps no reminders in Raft, because it does not call UseRaftReminderService.') : [
       h('div.filters',
         search('Grain type', view.parameters.type, 'The whole name', type => view.set({ type, after: null })),

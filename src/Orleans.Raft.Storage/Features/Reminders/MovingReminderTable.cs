@@ -39,7 +39,7 @@ internal sealed partial class MovingReminderTable(
             ? nameof(RaftReminderMoveExtensions.MoveRemindersFromRaft)
             : nameof(RaftReminderMoveExtensions.MoveRemindersToRaft);
 
-    private bool IsOutward => source is RaftReminderTable;
+    public bool IsOutward => source is RaftReminderTable;
 
     /// <inheritdoc/>
     public Task StartAsync(CancellationToken cancellationToken = default) =>

@@ -58,6 +58,7 @@ public static class RaftReminderHostingExtensions
             SiloTime.Of(provider)
         ));
         services.AddSingleton<IReminderTable>(provider => provider.GetRequiredService<RaftReminderTable>());
+        OrphanMonitor.AddTo(services).AddSingleton<IOrphanSource, ReminderOrphans>();
         return services.AddSingleton<IRaftReminderCatalog, RaftReminderCatalog>();
     }
 

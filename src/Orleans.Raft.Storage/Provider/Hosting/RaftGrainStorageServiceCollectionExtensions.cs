@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Metadata;
 using Orleans.Providers;
 using Orleans.Raft;
 using Orleans.Raft.Cluster;
@@ -95,6 +96,9 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
             provider.GetRequiredKeyedService<SampleGuard>(name)
         );
+        OrphanMonitor
+            .AddTo(services)
+            .TryAddEnumerable(ServiceDescriptor.Singleton<IGrainPropertiesProvider, StateNamesProperty>());
         services.AddOutboxes();
         services.AddExpiry(name);
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>

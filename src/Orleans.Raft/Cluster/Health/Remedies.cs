@@ -15,6 +15,10 @@ internal static class Remedies
 {
     private const string Spare = "a silo whose Voters setting also lists itself";
 
+    private const string ClassMissing =
+        "If the silos with that class are down, start them. If the class was renamed, give it its former grain type with "
+        + "[GrainType]. If it was removed for good,";
+
     // Silence never proves a loss (docs/internals/safety.md#health).
     private const string CheckGone =
         "First check on their machines that the missing silos are really gone. If they run, stop none of them, and repair the network.";
@@ -578,6 +582,20 @@ internal static class Remedies
             "'orleans-raft index list' shows the progress of a build, and the states on which a selector fails. Write or "
                 + "clear those states, or deploy a corrected selector."
         );
+
+    // Removed grain classes.
+
+    /// <summary>Reminders belong to a grain type whose class no silo has had for ten minutes.</summary>
+    public static Remedy RemindersOrphaned(string type) =>
+        new("reminders-orphaned", $"{ClassMissing} run 'orleans-raft reminder drop {type}'.");
+
+    /// <summary>Durable jobs belong to a grain type whose class no silo has had for ten minutes.</summary>
+    public static Remedy JobsOrphaned(string type) =>
+        new("jobs-orphaned", $"{ClassMissing} run 'orleans-raft journal drop-jobs {type}'.");
+
+    /// <summary>Stream subscriptions belong to a grain type whose class no silo has had for ten minutes.</summary>
+    public static Remedy SubscriptionsOrphaned(string type) =>
+        new("subscriptions-orphaned", $"{ClassMissing} run 'orleans-raft stream drop-subscriptions {type}'.");
 
     // Moves.
 

@@ -107,27 +107,26 @@ internal static class OrleansStreaming
         Request.Value.SetValue(delivery, request);
 
     /// <summary>The agents in the state of a stream without explicit subscriptions; none for any other state.</summary>
-    public static IEnumerable<(QualifiedStreamId Stream, GrainId Agent)> AgentsOf(RaftStateRecord record)
-    {
-        if (record.GrainId.Type.ToString() != Rendezvous)
-        {
-            return [];
-        }
-
-        var read = typeof(RaftStateRecord).GetMethod(nameof(RaftStateRecord.GetState))!.MakeGenericMethod(Find(State)!);
-        var state = read.Invoke(record, BindingFlags.DoNotWrapExceptions, null, null, null)!;
-        return Get<IEnumerable<object>>(state, "Consumers").Any()
+    public static IEnumerable<(QualifiedStreamId Stream, GrainId Agent)> AgentsOf(RaftStateRecord record) =>
+        StateOf(record) is not { } state || Get<IEnumerable<object>>(state, "Consumers").Any()
             ? []
             : Get<IEnumerable<object>>(state, "Producers")
                 .Select(static one => (Get<QualifiedStreamId>(one, "Stream"), Get<GrainId>(one, "Producer")));
 
-        static T Get<T>(object target, string name) =>
-            (T)
-                (
-                    target.GetType().GetField(name)?.GetValue(target)
-                    ?? target.GetType().GetProperty(name)!.GetValue(target)
-                )!;
-    }
+    /// <summary>The explicit subscriptions in the state of a stream; none for any other state.</summary>
+    public static IEnumerable<PubSubSubscriptionState> SubscriptionsOf(RaftStateRecord record) =>
+        StateOf(record) is { } state ? Get<IEnumerable<PubSubSubscriptionState>>(state, "Consumers") : [];
+
+    private static object? StateOf(RaftStateRecord record) =>
+        record.GrainId.Type.ToString() != Rendezvous
+            ? null
+            : typeof(RaftStateRecord)
+                .GetMethod(nameof(RaftStateRecord.GetState))!
+                .MakeGenericMethod(Find(State)!)
+                .Invoke(record, BindingFlags.DoNotWrapExceptions, null, null, null);
+
+    private static T Get<T>(object target, string name) =>
+        (T)(target.GetType().GetField(name)?.GetValue(target) ?? target.GetType().GetProperty(name)!.GetValue(target))!;
 
     private static object Call(string type, string method, object? target, params object[] arguments) =>
         Find(type)!.GetMethod(method, Any)!.Invoke(target, BindingFlags.DoNotWrapExceptions, null, arguments, null)!;

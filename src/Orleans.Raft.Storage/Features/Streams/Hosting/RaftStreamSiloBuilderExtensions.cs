@@ -53,6 +53,9 @@ public static class RaftStreamSiloBuilderExtensions
             AddQueues(services, name, family);
             AddAgents(builder, name);
             services.AddOutboxTarget(name);
+            OrphanMonitor
+                .AddTo(services)
+                .AddSingleton<IOrphanSource>(provider => new SubscriptionOrphans(provider, name));
             if (!HasStorage(builder, name) && !HasStorage(builder, ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME))
             {
                 services.AddRaftGrainStorage(ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME);
