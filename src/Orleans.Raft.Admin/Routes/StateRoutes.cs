@@ -1,9 +1,11 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Admin;
 
-/// <summary>Lists, exports, shows and clears grain states, without activating their grains.</summary>
+/// <summary>Lists, exports, shows, rewrites and clears grain states, without activating their grains.</summary>
 internal sealed class StateRoutes : IAdminRoutes
 {
     public const int DefaultLimit = 100;
@@ -19,6 +21,7 @@ internal sealed class StateRoutes : IAdminRoutes
             new("GET", "states/export", AdminRights.States, ExportAsync),
             new("GET", "state", AdminRights.States, GetAsync),
             new("POST", "state/clear", AdminRights.States | AdminRights.Change, ClearAsync),
+            new("POST", "state/rewrite", AdminRights.States | AdminRights.Change, RewriteAsync),
         ];
 
     /// <summary>The warning that the other reading of a key has a state too; null if it has none.</summary>
@@ -164,6 +167,46 @@ internal sealed class StateRoutes : IAdminRoutes
         };
     }
 
+    private static async Task<object?> RewriteAsync(AdminCall call)
+    {
+        var type = call.Required("type");
+        var name = call.Optional("name");
+        var kinds = new List<StateKind>();
+        foreach (var store in StateStore.Select(call.Silo.Services, call.Optional("provider")))
+        {
+            kinds.AddRange(
+                (await store.FindKindsAsync(type, call.Aborted)).Where(one => (name ?? one.Name) == one.Name)
+            );
+        }
+
+        var kind = kinds switch
+        {
+            [var only] => only,
+            [] => throw new AdminException(
+                404,
+                $"No grain of the type '{type}' has such a state. 'orleans-raft state types' lists the types and the names."
+            ),
+            _ => throw new AdminException(
+                400,
+                $"The grain type '{type}' has several kinds of states: "
+                    + $"{MessageText.List(kinds.Select(one => $"'{one.Name}' in {one.Provider}"))}. Give the name and the provider."
+            ),
+        };
+        var catalog = call.Silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(kind.Provider);
+        return call.StartJob(
+            "state-rewrite",
+            $"Rewrite the states '{kind.Name}' of {type} in {kind.Provider}",
+            async job =>
+            {
+                job.Aftermath = "Run it again for the remaining states.";
+                var progress = new RewriteProgress(job);
+                var done = await catalog.RewriteAsync(GrainType.Create(type), kind.Name, progress, job.Token);
+                progress.Report(done);
+                job.SetResult(new { Rewritten = done.Written, done.Kept });
+            }
+        );
+    }
+
     private static async Task<(StateStore Store, StateId Id, RaftStateRecord Record)> FindAsync(
         AdminCall call,
         StateIdArguments choice
@@ -192,6 +235,16 @@ internal sealed class StateRoutes : IAdminRoutes
             : throw new AdminException(
                 404,
                 $"No grain of the type '{choice.Type}' has a state. 'orleans-raft state types' lists the types."
+            );
+    }
+
+    private sealed class RewriteProgress(Job job) : IProgress<RaftImportProgress>
+    {
+        public void Report(RaftImportProgress value) =>
+            job.Report(
+                value.Read,
+                total: 0,
+                $"Rewrote {MessageText.Count(value.Written, "state")}, and {value.Kept} had the present serializer already."
             );
     }
 }

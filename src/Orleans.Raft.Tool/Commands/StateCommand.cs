@@ -16,6 +16,7 @@ internal sealed class StateCommand : IRemoteCommand
         "The grain type, as 'state types' lists it.",
         isOptional: true
     );
+    private readonly Argument<string> _rewritten = Word("type", "The grain type, as 'state types' lists it.");
     private readonly Argument<string> _key = Word(
         "key",
         "The grain's key, as 'state list' shows it: an integer is hexadecimal. See --program-key.",
@@ -81,6 +82,12 @@ internal sealed class StateCommand : IRemoteCommand
                 "Puts one state back as a backup has it, or as it was at a time.",
                 [.. one, _from, .. _time.All, _backupId, commands.Yes],
                 RestoreAsync
+            ),
+            commands.Make(
+                "rewrite",
+                "Writes the states of a grain type again with the provider's present serializer.",
+                [_rewritten, _name, _provider, commands.NoWait],
+                RewriteAsync
             ),
             commands.Make("clear", "Deletes a state.", [.. one, commands.Yes], ClearAsync),
             OrphanDrop.Make(
@@ -183,6 +190,16 @@ internal sealed class StateCommand : IRemoteCommand
                     ("program key", state => state.ProgramKey())
                 ),
             [.. Filters(session), ("prefix", session.Get(_prefix))]
+        );
+
+    private Task<int> RewriteAsync(Session session) =>
+        session.RunJobAsync(
+            session.Client.PostAsync(
+                "state/rewrite",
+                ("type", session.Get(_rewritten)),
+                ("name", session.Get(_name)),
+                ("provider", session.Get(_provider))
+            )
         );
 
     private (string, string?)[] Filters(Session session, string name = "name") =>
