@@ -54,7 +54,7 @@ internal sealed class StreamFailureCommands
             ),
             commands.Make(
                 "unsubscribe",
-                "Removes an explicit subscription.",
+                "Removes an explicit subscription, or all implicit ones of a grain class that no silo has.",
                 [_removed, _namespace, _key, _provider, commands.Yes],
                 UnsubscribeAsync
             ),
@@ -158,7 +158,8 @@ internal sealed class StreamFailureCommands
     private async Task<int> UnsubscribeAsync(Session session)
     {
         await session.ConfirmAsync(
-            "The subscriber will get no further events of this stream, including those that wait for it."
+            "The subscriber will get no further events of this stream, including those that wait for it. If "
+                + "the subscription is implicit, that applies to all streams and all grains of its class."
         );
         return await PostAsync(
             session,

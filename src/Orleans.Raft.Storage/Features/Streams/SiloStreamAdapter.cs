@@ -53,6 +53,8 @@ internal sealed partial class SiloStreamAdapter
         Task.Run(() => abandoned.RunAsync(stopping), stopping).Ignore();
         var stalls = new QueueMonitor(queues, queue => _agents.GetValueOrDefault(queue), _logger);
         Task.Run(() => stalls.RunAsync(stopping), stopping).Ignore();
+        var subscribers = queues.Subscribers;
+        Task.Run(() => subscribers.RunAsync(stopping), stopping).Ignore();
     }
 
     /// <inheritdoc/>
@@ -104,8 +106,10 @@ internal sealed partial class SiloStreamAdapter
             queue,
             cache,
             new FailingDeliveries(_queues, queue, _logger),
-            _forgotten
+            _forgotten,
+            new AgentSubscriptions(context, OrleansStreaming.PubSubOf(_services, Name), _queues.Subscribers, cache)
         );
+        OrleansStreaming.SetPubSub(context, agent.Subscriptions);
         _services.GetRequiredService<AgentCallFilter>().Add(context, agent);
         _agents[queue.Id.Index] = agent;
         return cache;
@@ -117,7 +121,8 @@ internal sealed partial class SiloStreamAdapter
         var queue = _queues.Found[queueId.GetNumericId()];
         var agent = _services.GetRequiredService<IOptionsMonitor<StreamPullingAgentOptions>>().Get(Name);
         var retries = Math.Clamp(agent.MaxEventDeliveryTime.TotalMinutes, 0, TimeSpan.MinutesPerDay);
-        return new QueueReader(queue, _agents[queue.Id.Index].Cache, _agents[queue.Id.Index].Failures, _queues, _logger)
+        var context = _agents[queue.Id.Index];
+        return new QueueReader(queue, context.Cache, context.Failures, context.Subscriptions, _queues, _logger)
         {
             CheckpointInterval = _services.GetRequiredKeyedService<AgentSettings>(Name).CheckpointInterval,
             CleanupInterval = agent.StreamInactivityPeriod / 10,

@@ -10,7 +10,8 @@ internal sealed class StreamQueues(
     RaftStreamOptions options,
     RowFamily family,
     IFeatureHost raft,
-    TimeProvider time
+    TimeProvider time,
+    Lazy<ImplicitSubscribers> subscribers
 )
 {
     // A full queue may only lack the checkpoint of what has been delivered. These pauses add up to 1.55 s.
@@ -26,6 +27,9 @@ internal sealed class StreamQueues(
     public RaftStreamOptions Options => options;
 
     public TimeProvider Time => time;
+
+    /// <summary>The grain classes that subscribe implicitly.</summary>
+    public ImplicitSubscribers Subscribers => subscribers.Value;
 
     /// <summary>Names a subscriber for operators.</summary>
     public Func<GrainId, string> NameOf { get; init; } = static grain => grain.ToString();

@@ -45,6 +45,9 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch) : IO
             {
                 OrleansStreaming.Deliver => DeliverAsync(context, agent),
                 OrleansStreaming.AskForToken when CallMonitor.IsProbing => context.Invoke(),
+                OrleansStreaming.AskForToken
+                    when agent.Subscriptions.SkipsHandshake(context.TargetId, SubscriptionOf(context)) =>
+                    AnswerWithoutToken(context),
                 OrleansStreaming.AskForToken when agent.Cache.IsFiltered => AskPatientlyAsync(context, agent.Cache),
                 OrleansStreaming.AskForToken => AskAsync(context, agent.Cache),
                 OrleansStreaming.Register => RegisterAsync(context, agent),
@@ -59,6 +62,12 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch) : IO
             await agent.Forgotten.KeepAsync(agent.Id, stream).WaitAsync(agent.Cache.Stopping.Token);
             await call.Invoke();
         });
+    }
+
+    private static Task AnswerWithoutToken(IOutgoingGrainCallContext call)
+    {
+        call.Result = null;
+        return Task.CompletedTask;
     }
 
     private static Guid SubscriptionOf(IOutgoingGrainCallContext call) => ((GuidId)call.Request.GetArgument(0)!).Guid;

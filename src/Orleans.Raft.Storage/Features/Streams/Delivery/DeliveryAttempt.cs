@@ -28,6 +28,10 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
     private const string Unanswered =
         "The subscriber has not answered: its handler is still running, or its silo can't be reached.";
 
+    private const string Absent = "No running silo has the subscriber's grain class. Its events wait until one has.";
+    private const string GoneForGood =
+        "No silo has had the subscriber's grain class for longer than RaftStreamOptions.Retention.";
+
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
 
     // A subscriber on this silo clears the request when it is done.
@@ -59,6 +63,12 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
             return Pass(count);
         }
 
+        var absent = agent.Provider.Subscribers.FindAbsent(call.TargetId, Id.Subscription);
+        if (absent?.Ended is { } ended && await TryGiveUpAsync(Math.Min(count, First.Count), ended))
+        {
+            return Pass(Math.Min(count, First.Count));
+        }
+
         // The wait for a client continues across agents. The time between them does not count.
         if (History is { EarlierAbsence.Ticks: > 0 } history)
         {
@@ -70,7 +80,7 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
         var sent = _batch.Take(Math.Min(count, History?.Search?.Events ?? count));
         try
         {
-            if (await TrySendAsync(sent, send))
+            if (await TrySendAsync(sent, absent is null ? send : FailAsAbsent))
             {
                 return OnAnswered(sent, call.Result);
             }
@@ -99,6 +109,8 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
                 : $"{text} ({cause.GetType().Name}: {cause.Message})"
         );
     }
+
+    private static Task FailAsAbsent() => Task.FromException(new SiloUnavailableException(Absent));
 
     private static string Shorten(string text) =>
         (text.Length > MaxErrorLength ? $"{text[..MaxErrorLength]}…" : text).ReplaceLineEndings(" ");
@@ -273,6 +285,12 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
             history.Failure = failure with { Rejections = 0 };
         }
     }
+
+    // The events that have waited for a class which has not returned become dead letters. Later ones are not for it.
+    private async Task<bool> TryGiveUpAsync(int count, DateTimeOffset ended) =>
+        !_batch.HasEvents
+        || agent.Queue.Local.ReadEntry(Id.Number)?.Time > ended.UtcTicks
+        || await TryParkAsync(FailureSoFar() with { LastPlace = First.First + count - 1, Error = GoneForGood });
 
     private async Task<bool> TryParkAsync(DeliveryFailure failure)
     {

@@ -201,7 +201,7 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
     [LoggerMessage(
         6,
         LogLevel.Warning,
-        "The queue {Group} has parked the event {Token} of the stream {Stream}, which {Subscriber} keeps rejecting, as the "
+        "The queue {Group} has parked the event {Token} of the stream {Stream}, which {Subscriber} does not take, as the "
             + "dead letter {Id}. The last error: {Error}"
     )]
     private partial void LogParked(

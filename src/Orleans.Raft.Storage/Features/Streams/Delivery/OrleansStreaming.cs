@@ -1,3 +1,4 @@
+using System.Collections;
 using System.Collections.Frozen;
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
@@ -37,6 +38,12 @@ internal static class OrleansStreaming
     private const string RequestField = "request";
     private const string State = "Orleans.Streams.PubSubGrainState";
     private const string Publisher = "Orleans.Streams.PubSubPublisherState";
+    private const string Agent = "Orleans.Streams.PersistentStreamPullingAgent";
+    private const string AgentPubSub = "pubSub";
+    private const string AgentStreams = "pubSubCache";
+    private const string AddSubscriberName = "AddSubscriber";
+    private const string ImplicitTable = "Orleans.Streams.ImplicitStreamSubscriberTable";
+    private const string MakeSubscription = "MakeSubscriptionGuid";
     private const string Rendezvous = "pubsubrendezvous";
     private const BindingFlags Any =
         BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.Static;
@@ -53,6 +60,8 @@ internal static class OrleansStreaming
         (Handshake, CreateHandshake, "StreamSequenceToken"),
         (Marker, IsImplicitName, "Guid"),
         (Runtime, PubSub, "StreamPubSubType"),
+        (Agent, AddSubscriberName, "GuidId, QualifiedStreamId, GrainId, String, CancellationToken"),
+        (ImplicitTable, MakeSubscription, "GrainType, QualifiedStreamId"),
     ];
 
     private static readonly (string Type, string Member)[] Members =
@@ -61,6 +70,13 @@ internal static class OrleansStreaming
         (State, "Consumers"),
         (Publisher, "Stream"),
         (Publisher, "Producer"),
+    ];
+
+    private static readonly (string Type, string Field, Type Holds)[] Fields =
+    [
+        (Invoker, RequestField, typeof(IInvokable)),
+        (Agent, AgentPubSub, typeof(IStreamPubSub)),
+        (Agent, AgentStreams, typeof(IDictionary)),
     ];
 
     private static readonly Lazy<FieldInfo> Request = new(static () =>
@@ -102,6 +118,33 @@ internal static class OrleansStreaming
         return (IStreamPubSub)Call(Runtime, PubSub, services.GetRequiredService(Find(Runtime)!), kind);
     }
 
+    /// <summary>The id of a grain type's implicit subscription to a stream. No silo needs to have that type.</summary>
+    public static GuidId ImplicitSubscriptionOf(IServiceProvider services, GrainType type, QualifiedStreamId stream) =>
+        GuidId.GetGuidId(
+            (Guid)Call(ImplicitTable, MakeSubscription, services.GetRequiredService(Find(ImplicitTable)!), type, stream)
+        );
+
+    /// <summary>Lets an agent look up subscriptions elsewhere.</summary>
+    public static void SetPubSub(IGrainContext agent, IStreamPubSub pubSub) =>
+        Find(Agent)!.GetField(AgentPubSub, Any)!.SetValue(agent, pubSub);
+
+    /// <summary>The streams whose subscribers an agent has looked up.</summary>
+    public static QualifiedStreamId[] StreamsOf(IGrainContext agent) =>
+        [.. ((IDictionary)Find(Agent)!.GetField(AgentStreams, Any)!.GetValue(agent)!).Keys.Cast<QualifiedStreamId>()];
+
+    /// <summary>Tells an agent of a new subscription, which begins with the next entry that the agent reads.</summary>
+    public static void AddSubscriber(IGrainContext agent, PubSubSubscriptionState one) =>
+        Call(
+            Agent,
+            AddSubscriberName,
+            agent,
+            one.SubscriptionId,
+            one.Stream,
+            one.Consumer,
+            null,
+            CancellationToken.None
+        );
+
     /// <summary>Lets a delivery that has not been sent yet send another request.</summary>
     public static void Replace(IOutgoingGrainCallContext delivery, IInvokable request) =>
         Request.Value.SetValue(delivery, request);
@@ -128,7 +171,7 @@ internal static class OrleansStreaming
     private static T Get<T>(object target, string name) =>
         (T)(target.GetType().GetField(name)?.GetValue(target) ?? target.GetType().GetProperty(name)!.GetValue(target))!;
 
-    private static object Call(string type, string method, object? target, params object[] arguments) =>
+    private static object Call(string type, string method, object? target, params object?[] arguments) =>
         Find(type)!.GetMethod(method, Any)!.Invoke(target, BindingFlags.DoNotWrapExceptions, null, arguments, null)!;
 
     /// <summary>Compares the names and signatures with the types that a function finds by their full names.</summary>
@@ -155,9 +198,13 @@ internal static class OrleansStreaming
             yield return $"{type} lacks {name}";
         }
 
-        if (find(Invoker)?.GetField(RequestField, Any)?.FieldType != typeof(IInvokable))
+        foreach (
+            var (type, name, _) in Fields.Where(one =>
+                !one.Holds.IsAssignableFrom(find(one.Type)?.GetField(one.Field, Any)?.FieldType)
+            )
+        )
         {
-            yield return $"{Invoker} lacks the field {RequestField}";
+            yield return $"{type} lacks the field {name}";
         }
 
         // Orleans raises each event in a method that is named after it.

@@ -7,13 +7,15 @@ namespace Orleans.Raft.Storage.Streams;
 /// <param name="Cache">Follows its cursors.</param>
 /// <param name="Failures">Follows its failing deliveries.</param>
 /// <param name="Forgotten">Removes its registrations.</param>
+/// <param name="Subscriptions">Adds the implicit subscribers that Orleans does not find.</param>
 internal sealed record PullingAgentContext(
     GrainId Id,
     StreamQueues Provider,
     StreamQueue Queue,
     QueueCache Cache,
     FailingDeliveries Failures,
-    StaleProducerRemover Forgotten
+    StaleProducerRemover Forgotten,
+    AgentSubscriptions Subscriptions
 )
 {
     public PendingRegistrations Registrations { get; } = new();

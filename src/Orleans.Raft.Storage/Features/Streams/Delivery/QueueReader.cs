@@ -12,6 +12,7 @@ internal sealed partial class QueueReader(
     StreamQueue queue,
     QueueCache cache,
     FailingDeliveries failures,
+    AgentSubscriptions subscriptions,
     StreamQueues provider,
     ILogger logger
 ) : IQueueAdapterReceiver
@@ -113,6 +114,7 @@ internal sealed partial class QueueReader(
             try
             {
                 await queue.ReadRowAsync(queue.Keys.Head, cancellationToken);
+                await provider.Subscribers.CatchUpAsync(cancellationToken);
                 _hasCaughtUp = true;
             }
             catch (Exception exception) when (exception is RaftException or OperationCanceledException)
@@ -126,6 +128,7 @@ internal sealed partial class QueueReader(
 
     private List<IBatchContainer> Read()
     {
+        subscriptions.AddNewClasses();
         var head = queue.Local.ReadHead();
         var isFilling = QueueBacklogEstimator.AtMost(head) > provider.Options.MaxQueueBytes / 4.0;
         _interval = isFilling && _sentStreams <= MaxSentIfUrgent ? UrgentInterval : CheckpointInterval;

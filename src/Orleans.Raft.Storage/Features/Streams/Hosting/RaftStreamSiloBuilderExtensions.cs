@@ -89,7 +89,8 @@ public static class RaftStreamSiloBuilderExtensions
                 provider.GetRequiredService<IOptionsMonitor<RaftStreamOptions>>().Get(name),
                 provider.GetRequiredKeyedService<RowFamily>(family),
                 provider.GetRequiredService<IFeatureHost>(),
-                SiloTime.Of(provider)
+                SiloTime.Of(provider),
+                new(() => new(provider.GetRequiredKeyedService<StreamQueues>(name), provider))
             )
             {
                 NameOf = grain => new GrainKeys(provider).Describe(grain),

@@ -45,9 +45,13 @@ public interface IRaftStreamManagement
         CancellationToken cancellationToken = default
     );
 
-    /// <summary>Removes an explicit subscription without calling its subscriber, which gets no further events.</summary>
+    /// <summary>
+    /// Removes a subscription without calling its subscriber, which gets no further events. An implicit subscription
+    /// can be removed only while no silo has its grain class. That removes the class's subscriptions to all streams of the
+    /// provider, until a silo has the class again.
+    /// </summary>
     /// <returns>False if the stream has no such subscription.</returns>
-    /// <exception cref="RaftException">The subscription is implicit.</exception>
+    /// <exception cref="RaftException">The subscription is implicit, and a silo has its grain class.</exception>
     Task<bool> RemoveSubscriptionAsync(
         StreamId stream,
         Guid subscriptionId,

@@ -76,6 +76,7 @@ internal sealed class QueueFindings(IEnumerable<StreamQueues> providers) : IHeal
             failure.Since,
             failure.HasEvent,
             OrleansStreaming.IsImplicit(failure.Id.Subscription)
+                && provider.Subscribers.FindAbsent(failure.Subscriber, failure.Id.Subscription) is null
         );
 
     private void Refresh() => _stored = [.. Of(Read(FindStuck), Read(FindFull))];

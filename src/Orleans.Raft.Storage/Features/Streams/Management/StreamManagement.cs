@@ -53,7 +53,18 @@ internal sealed class StreamManagement(StreamQueues provider, Serializer seriali
     public async Task<IReadOnlyList<StreamSubscription>> ListSubscriptionsAsync(
         StreamId stream,
         CancellationToken cancellationToken = default
-    ) => await PubSub.GetAllSubscriptions(new QualifiedStreamId(provider.Name, stream), default, cancellationToken);
+    )
+    {
+        var id = new QualifiedStreamId(provider.Name, stream);
+        var found = await PubSub.GetAllSubscriptions(id, default, cancellationToken);
+        var remembered = provider
+            .Subscribers.SubscriptionsOf(
+                id,
+                provider.Subscribers.Classes.Values.Where(static one => one.Record.Ended is null)
+            )
+            .Select(one => new StreamSubscription(one.SubscriptionId.Guid, provider.Name, stream, one.Consumer));
+        return [.. found.UnionBy(remembered, static one => one.SubscriptionId)];
+    }
 
     /// <inheritdoc/>
     public async Task<bool> RemoveSubscriptionAsync(
@@ -62,13 +73,30 @@ internal sealed class StreamManagement(StreamQueues provider, Serializer seriali
         CancellationToken cancellationToken = default
     )
     {
+        foreach (
+            var one in provider.Subscribers.SubscriptionsOf(
+                new(provider.Name, stream),
+                provider.Subscribers.Classes.Values
+            )
+        )
+        {
+            if (
+                one.SubscriptionId.Guid == subscriptionId
+                && provider.Subscribers.FindAbsent(one.Consumer, subscriptionId) is { } absent
+            )
+            {
+                await provider.Subscribers.DiscardAsync(one.Consumer.Type, absent, cancellationToken);
+                return true;
+            }
+        }
+
         var found = (await ListSubscriptionsAsync(stream, cancellationToken)).FirstOrDefault(one =>
             one.SubscriptionId == subscriptionId
         );
         if (found is not null && OrleansStreaming.IsImplicit(subscriptionId))
         {
             throw new RaftException(
-                $"The subscription of {found.GrainId} to {stream} is implicit, so only a change of the grain's class ends it. "
+                $"The subscription of {found.GrainId} to {stream} is implicit, so it lasts while a silo has that grain class. "
                     + "Nothing was changed. Skip or park its events instead."
             );
         }
