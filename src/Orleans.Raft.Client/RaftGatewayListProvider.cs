@@ -41,13 +41,7 @@ internal sealed class RaftGatewayListProvider(ClusteringNode node, OrleansConnec
     /// <inheritdoc/>
     public async Task<IList<Uri>> GetGatewaysAsync(CancellationToken cancellationToken)
     {
-        var view = await node.RunAsync(
-                token => node.Client.ReadAsync(isLinearizable: false, token),
-                whenStopping: null,
-                cancellationToken
-            )
-            .ConfigureAwait(false);
-        view = _history.Newest(view);
+        var view = _history.Newest(await ReadAsync(cancellationToken).ConfigureAwait(false));
         node.Learn(view);
         var known = connections is { AreKnown: true } ? connections : null;
 
@@ -62,4 +56,28 @@ internal sealed class RaftGatewayListProvider(ClusteringNode node, OrleansConnec
 
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => node.DisposeAsync();
+
+    // The voters run in the silos, so they are away whenever the cluster is. A starting client must then get the exception
+    // that Orleans throws for a cluster without gateways, which its retry filters know. If all voters reject this client,
+    // waiting does not help.
+    private async Task<TableView> ReadAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await node.RunAsync(
+                    token => node.Client.ReadAsync(isLinearizable: false, token),
+                    whenStopping: null,
+                    cancellationToken
+                )
+                .ConfigureAwait(false);
+        }
+        catch (TableUnavailableException failure)
+            when (node.Links.All.Any(static link => link.Refusal is null && link.Rejection is null))
+        {
+            throw new SiloUnavailableException(
+                $"No gateway is known, because no voter of the cluster has answered. {node.DescribeWaiting()}",
+                failure
+            );
+        }
+    }
 }
