@@ -88,7 +88,7 @@ monitoring:
 
 # What an upgrade, or a sync of Argo CD, asks the cluster before it changes anything.
 guard:
-  # That each silo can be stopped.
+  # That each silo can be stopped, unless the only one that is down is the first that the update replaces.
   canStop: true
   # That the silos which a lower number of silos takes away have no replicas and no vote. A rollback asks this too.
   canRemove: true

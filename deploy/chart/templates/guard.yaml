@@ -110,20 +110,50 @@ spec:
           {{- end }}
           fi
           {{- end }}
-          silos=$(orleans-raft silo list) || refuse "the cluster does not answer" guard.{{ if .canStop }}canStop{{ else }}canRemove{{ end }}
+          if ! silos=$(orleans-raft silo list); then
+            [ "$DEPLOYED_SILOS" != 1 ] || { echo "The only silo does not answer, so replacing it can do no harm."; exit 0; }
+            refuse "the cluster does not answer" guard.{{ if .canStop }}canStop{{ else }}canRemove{{ end }}
+          fi
           numbers=$(echo "$silos" | sed -n 's/^{{ $name }}-\([0-9][0-9]*\) .*/\1/p')
           [ -n "$numbers" ] || refuse "the cluster lists no silo {{ $name }}-N" guard.{{ if .canStop }}canStop{{ else }}canRemove{{ end }}
+          {{- if .canRemove }}
           for number in $numbers; do
             silo={{ $name }}-$number
-            {{- if .canRemove }}
             if [ "$number" -ge {{ int .Values.silos }} ]; then
               orleans-raft silo can-remove "$silo" || refuse "run 'orleans-raft silo remove $silo' first" guard.canRemove
             fi
-            {{- end }}
-            {{- if .canStop }}
-            orleans-raft silo can-stop "$silo" || refuse "$silo can't be stopped now" guard.canStop
-            {{- end }}
           done
+          {{- end }}
+          {{- if .canStop }}
+          # An update begins with the highest pod, and goes on only when that is ready. A bad release stops there too.
+          first=0
+          for number in $numbers; do
+            if [ "$number" -gt "$first" ] && [ "$number" -lt {{ int .Values.silos }} ]; then first=$number; fi
+          done
+          may_update() {
+            down=$(echo "$silos" | sed -n -e '/^[^ ]*  *live /d' -e 's/^{{ $name }}-\([0-9][0-9]*\) .*/\1/p')
+            missing=
+            for number in $down; do
+              if [ "$number" -le "$first" ]; then missing=$missing$number,; fi
+            done
+            if [ "$missing" = "$first," ]; then
+              echo "Only {{ $name }}-$first is down, and the update replaces it first."
+              return 0
+            fi
+            for number in $numbers; do
+              silo={{ $name }}-$number
+              orleans-raft silo can-stop "$silo" || return 1
+            done
+          }
+          # An earlier update may be restarting a pod right now.
+          attempts=1
+          until may_update; do
+            [ "$attempts" -lt "${GUARD_ATTEMPTS:-10}" ] || refuse "$silo can't be stopped now" guard.canStop
+            attempts=$((attempts + 1))
+            sleep 10
+            silos=$(orleans-raft silo list) || refuse "the cluster does not answer" guard.canStop
+          done
+          {{- end }}
       # At the first sync, neither this nor the Secrets exist.
       envFrom:
         - configMapRef: { name: {{ $name }}-deployed, optional: true }

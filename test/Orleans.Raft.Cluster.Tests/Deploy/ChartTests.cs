@@ -192,6 +192,26 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [SkippableFact]
+    public async Task The_guard_passes_a_revert_while_only_the_pod_that_is_replaced_first_is_down()
+    {
+        const string Values = $"{Chart},existingSecret=ours";
+        await _server.StartAsync();
+        await _server.RunAsync($"helm install {Values}");
+        Assert.Equal(0, (await SyncWithAsync("live", "live", "dead")).Code);
+        Assert.Equal(0, (await SyncWithAsync("live", "live", "joining")).Code);
+        Assert.Matches("can't be stopped now", (await SyncWithAsync("live", "dead", "live")).Text);
+        Assert.Matches("can't be stopped now", (await SyncWithAsync("dead", "live", "dead")).Text);
+
+        // The tool lists silos in these states, and says that none can be stopped.
+        async Task<(int Code, string Text)> SyncWithAsync(params string[] states)
+        {
+            var list = string.Concat(states.Select(static (state, number) => $"shop-{number}  {state}  holder\n"));
+            await WriteToolAsync($"[ $2 = list ] && printf '{list}'");
+            return await SyncAsync(Values);
+        }
+    }
+
+    [SkippableFact]
     public async Task As_a_subchart_with_the_usual_values_of_a_team_the_pods_are_admitted_and_keep_their_name()
     {
         var parent = _server.PathOf("parent");
@@ -274,6 +294,7 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
         var (container, variables) = (guard["spec"].Items("containers")[0], Deployment.VariablesOf(guard));
         variables = map?.Invoke(variables)
             ?? new(variables) { ["ORLEANS_RAFT_URL"] = $"http://127.0.0.1:{SiloSet.FreePorts(1)[0]}" };
+        variables["GUARD_ATTEMPTS"] = "1";
         var name = container.Items("envFrom")[0]["configMapRef"]!["name"];
         var found = await _server.GetAsync($"configmaps --field-selector metadata.name={name}");
         foreach (var (key, value) in found.Items("items").SelectMany(one => one["data"]!.AsObject()))
@@ -290,8 +311,7 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
         var tool = _server.PathOf("orleans-raft");
         if (!File.Exists(tool))
         {
-            await File.WriteAllTextAsync(tool, $"#!/bin/sh\nexec dotnet '{Programs.Tool}' \"$@\"\n");
-            File.SetUnixFileMode(tool, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+            await WriteToolAsync($"exec dotnet '{Programs.Tool}' \"$@\"");
         }
 
         var start = new ProcessStartInfo(command[0], command[1..]);
@@ -299,6 +319,13 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
         start.Environment["PATH"] = $"{Path.GetDirectoryName(tool)}:{start.Environment["PATH"]}";
         await using var child = new Child(start);
         return (await child.WaitForExitAsync(), child.Output);
+    }
+
+    private async Task WriteToolAsync(string script)
+    {
+        var tool = _server.PathOf("orleans-raft");
+        await File.WriteAllTextAsync(tool, $"#!/bin/sh\n{script}\n");
+        File.SetUnixFileMode(tool, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
     }
 
     private async Task<string> ReadSpecAsync() => $"{(await _server.GetAsync("statefulset shop"))["spec"]}";
