@@ -26,6 +26,7 @@ internal static class StoredTags
     {
         public const byte Whole = 1;
         public const byte KeptPayload = 2;
+        public const byte BackingName = 3;
     }
 
     /// <summary>The first byte of a command, query or answer of any group that has slots.</summary>

@@ -243,7 +243,10 @@ internal sealed partial class RaftSilo
                     + "recover --from-survivor again.";
             }
 
-            await OpenGroupsAsync(cancellationToken);
+            if (await OpenGroupsAsync(cancellationToken) is { } refusal)
+            {
+                return $"Raft on {_settings.Silo}: {refusal}";
+            }
         }
 
         LogOpened(_settings.Logger, _settings.Silo, _store.Identity, Groups.Count, Groups.Replicas.Count());
@@ -487,14 +490,20 @@ internal sealed partial class RaftSilo
         }
     }
 
-    private async Task OpenGroupsAsync(CancellationToken cancellationToken)
+    // Returns why the settings do not fit the stored groups. A silo that has just joined has none.
+    private async Task<string?> OpenGroupsAsync(CancellationToken cancellationToken)
     {
         Channels.Witness.Load(Record.Value.Copies.HighWaterMarks);
         await _restored.OpenAsync();
         _keeper.OpenControlGroup();
-        await _keeper.OpenOthersAsync(cancellationToken);
+        if (await _keeper.OpenOthersAsync(cancellationToken) is { } refusal)
+        {
+            return refusal;
+        }
+
         _restored.StopVoidReplicas();
         Introduction.HadReplicas = Groups.Replicas.Any();
+        return null;
     }
 
     /// <summary>Opens the channels to the cluster's silos.</summary>

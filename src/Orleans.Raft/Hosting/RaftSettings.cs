@@ -109,6 +109,7 @@ internal static class RaftSettings
         )
         {
             Splitting = family.Splitting,
+            Inspect = family.Inspect,
         };
 
     // An entry takes up to 48 bytes in the log's index, so this is a twentieth of the memory. A silo that keeps its logs

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Text;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.States;
 
@@ -75,6 +76,8 @@ internal sealed partial class BackedStateMachine
             {
                 await RebuildWholeAsync(place).ConfigureAwait(false);
             }
+
+            await RecordNameAsync(place).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
@@ -93,6 +96,18 @@ internal sealed partial class BackedStateMachine
         if (_place is { } next && next != place && !_stopping.IsCancellationRequested && !IsWhole(next))
         {
             StartRebuild(next);
+        }
+    }
+
+    // With this name, the next start takes an empty storage for one that has lost its rows. So the silo must have passed
+    // its BackingCheck first.
+    private async Task RecordNameAsync(ReplicaRowsLocation place)
+    {
+        await backing.IsOpen.WaitAsync(_stopping.Token).ConfigureAwait(false);
+        var name = Encoding.UTF8.GetBytes(backing.Name);
+        if (_place == place && !name.AsSpan().SequenceEqual(place.Rows.GetMetadata(BackingCheck.NameKey)))
+        {
+            await place.Rows.SetMetadataAsync(BackingCheck.NameKey, name).ConfigureAwait(false);
         }
     }
 

@@ -21,7 +21,8 @@ internal sealed partial class BackingRows(
     ILogger logger
 )
 {
-    private const string StateName = "raft";
+    /// <summary>The name of the state in each row.</summary>
+    public const string StateName = "raft";
 
     private static readonly GrainType RowType = GrainType.Create("orleans-raft-row");
     private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(2));
@@ -33,6 +34,12 @@ internal sealed partial class BackingRows(
 
     private volatile RefusedRow? _refused;
 
+    /// <summary>The storage's name.</summary>
+    public string Name => backing;
+
+    /// <inheritdoc cref="BackingStorageStartGate.IsOpen"/>
+    public Task IsOpen => gate.IsOpen;
+
     /// <summary>
     /// Describes the row that the storage last refused and has not accepted since; null if there is none.
     /// </summary>
@@ -42,10 +49,14 @@ internal sealed partial class BackingRows(
     /// The key of a state's row. The record key is hashed, because databases limit key length; if two hashes collide,
     /// version and checksum tell the rows apart.
     /// </summary>
-    public static GrainId KeyOf(ReplicaRowsLocation place, RaftGroupId group, ReadOnlySpan<byte> recordKey)
+    public static GrainId KeyOf(ReplicaRowsLocation place, RaftGroupId group, ReadOnlySpan<byte> recordKey) =>
+        KeyOf(place.Home, place.Generation, group, recordKey);
+
+    /// <summary>The same for a replica that does not run.</summary>
+    public static GrainId KeyOf(ReplicaStoreId home, long generation, RaftGroupId group, ReadOnlySpan<byte> recordKey)
     {
         var hash = Convert.ToHexStringLower(SHA256.HashData(recordKey));
-        var key = $"{place.Home.Store:N}-{place.Home.Replica}-{place.Generation}-{group.Index}-{hash}";
+        var key = $"{home.Store:N}-{home.Replica}-{generation}-{group.Index}-{hash}";
         return GrainId.Create(RowType, IdSpan.Create(key));
     }
 

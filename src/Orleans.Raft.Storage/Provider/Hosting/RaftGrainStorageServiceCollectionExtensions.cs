@@ -158,6 +158,8 @@ public static class RaftGrainStorageServiceCollectionExtensions
         {
             var monitor = provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>();
             var options = monitor.Get(name);
+            var check = new BackingCheck(name, options.BackingStorageName, provider);
+            provider.GetRequiredService<BackingStorageStartGate>().Require(check);
             return new RaftGroupFamily(
                 name,
                 new RaftGroupOptions
@@ -169,6 +171,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
                 (silo, origin) => BackingFactory.CreateMachine(silo, name, options, origin)
             )
             {
+                Inspect = check.Inspect,
                 Splitting = new FamilySplitting(
                     () => monitor.Get(name).Groups,
                     options.BackingStorageName is null

@@ -1,3 +1,5 @@
+using Orleans.Raft.Replication;
+
 namespace Orleans.Raft.Cluster;
 
 /// <summary>A family of groups as this silo is configured with it.</summary>
@@ -16,6 +18,12 @@ internal sealed record FamilySettings(
 {
     /// <summary>Null unless the family's rows are in slots, which can move to other groups.</summary>
     public FamilySplitting? Splitting { get; init; }
+
+    /// <summary>
+    /// Sees each of the family's replicas at the start, before any runs. Returns why the silo's settings do not fit it,
+    /// or null.
+    /// </summary>
+    public Func<StoredReplica, string?>? Inspect { get; init; }
 
     /// <summary>Name of the family that holds reminders.</summary>
     public const string Reminders = "orleans-reminders";

@@ -76,7 +76,8 @@ internal sealed partial class ReplicaKeeper(
     }
 
     /// <summary>Opens the groups that the store has.</summary>
-    public async Task OpenOthersAsync(CancellationToken cancellationToken)
+    /// <returns>Why the silo's settings do not fit them, so that none was opened; null otherwise.</returns>
+    public async Task<string?> OpenOthersAsync(CancellationToken cancellationToken)
     {
         var generations = new HashSet<long> { record.Log.Generation };
         var opened = new List<StoredGroup>();
@@ -94,11 +95,17 @@ internal sealed partial class ReplicaKeeper(
             (IsHeldBack(id.Name) ? _heldBack : opened).Add(new(id, log, MetaCodec.ReadGroupRecord(log.Metadata)));
         }
 
+        if (opened.Select(Inspect).FirstOrDefault(static reason => reason is not null) is { } refusal)
+        {
+            return refusal;
+        }
+
         Open(opened, isLate: false);
 
         // Rows of snapshots that never became current, and of states that a snapshot replaced
         // (docs/internals/safety.md#snapshots).
         await DeleteRowsAsync(generation => !generations.Contains(generation));
+        return null;
     }
 
     /// <summary>Brings this silo's groups and replicas to the catalog's desired state.</summary>
@@ -221,6 +228,23 @@ internal sealed partial class ReplicaKeeper(
         machine.Changed += _ => replica.Post(new ReplicaWork(ReplicaWorkKind.Action, Payload: look));
         catalog.Follow(machine.Catalog);
         DistrustIfDamaged(replica);
+    }
+
+    private string? Inspect(StoredGroup group)
+    {
+        try
+        {
+            var home = new ReplicaStoreId(store.Identity.StoreId, group.Record.Replica.Value);
+            return settings
+                .Families.GetValueOrDefault(group.Id.Name)
+                ?.Inspect?.Invoke(new(group.Id, home, group.Log.Generation, states));
+        }
+        catch (IOException exception) when (exception is not LogStoreException)
+        {
+            // A replica whose rows are damaged notices when it reads them, and is repaired from the others.
+            RoundLoop.LogFailed(_logger, settings.Silo, $"comparing {group.Id} with the settings", exception);
+            return null;
+        }
     }
 
     private void Open(List<StoredGroup> stored, bool isLate)

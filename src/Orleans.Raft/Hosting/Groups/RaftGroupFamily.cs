@@ -1,5 +1,6 @@
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Hosting;
 
@@ -16,4 +17,7 @@ internal sealed record RaftGroupFamily(
 {
     /// <inheritdoc cref="FamilySettings.Splitting"/>
     public FamilySplitting? Splitting { get; init; }
+
+    /// <inheritdoc cref="FamilySettings.Inspect"/>
+    public Func<StoredReplica, string?>? Inspect { get; init; }
 }
