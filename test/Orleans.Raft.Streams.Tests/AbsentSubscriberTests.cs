@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Hosting;
-using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Streams;
 using Orleans.Streams;
 using Xunit;

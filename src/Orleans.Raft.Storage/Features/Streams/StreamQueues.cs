@@ -11,7 +11,7 @@ internal sealed class StreamQueues(
     RowFamily family,
     IFeatureHost raft,
     TimeProvider time,
-    Lazy<ImplicitSubscribers> subscribers
+    IServiceProvider services
 )
 {
     // A full queue may only lack the checkpoint of what has been delivered. These pauses add up to 1.55 s.
@@ -29,7 +29,8 @@ internal sealed class StreamQueues(
     public TimeProvider Time => time;
 
     /// <summary>The grain classes that subscribe implicitly.</summary>
-    public ImplicitSubscribers Subscribers => subscribers.Value;
+    public ImplicitSubscribers Subscribers =>
+        field ?? Interlocked.CompareExchange(ref field, new(this, services), null) ?? field;
 
     /// <summary>Names a subscriber for operators.</summary>
     public Func<GrainId, string> NameOf { get; init; } = static grain => grain.ToString();

@@ -90,7 +90,7 @@ public static class RaftStreamSiloBuilderExtensions
                 provider.GetRequiredKeyedService<RowFamily>(family),
                 provider.GetRequiredService<IFeatureHost>(),
                 SiloTime.Of(provider),
-                new(() => new(provider.GetRequiredKeyedService<StreamQueues>(name), provider))
+                provider
             )
             {
                 NameOf = grain => new GrainKeys(provider).Describe(grain),
