@@ -29,7 +29,7 @@ public sealed partial class RemedyTests
         "backups.js",
         "states.js",
         // Refusals of a request.
-        "BackupSilo.cs",
+        "BackupContext.cs",
         "ClusterPlanner.Requests.cs",
         "GroupRecoveries.cs",
         "GroupRoutes.cs",
@@ -43,10 +43,10 @@ public sealed partial class RemedyTests
         "SurvivorRecovery.cs",
         "VoterRoutes.cs",
         // The details in the status of a move.
-        "MoveWatch.cs",
+        "MoveMonitor.cs",
         "StateTransfer.cs",
         // A remark of a healthy status.
-        "HeldUpgrade.cs",
+        "HeldUpgradeFinisher.cs",
         // Advice that is no part of the verdict.
         "Checklist.cs",
         // Exceptions for grains.
@@ -56,7 +56,7 @@ public sealed partial class RemedyTests
         "IndexReader.cs",
         "MoveGate.cs",
         "MovingGrainStorage.cs",
-        "OtherStorage.cs",
+        "NonRaftStorage.cs",
         "RaftJournal.cs",
         "SlotOwners.cs",
         "StreamQueues.cs",
