@@ -5,7 +5,8 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 commit=$(git rev-parse --short=7 "${1:?name the commit of the release}^{commit}")
-archive=$PWD/test/Orleans.Raft.Cluster.Tests/Provider/Golden/${2:-cluster}-$commit.zip
+version=$(git show "$commit:Directory.Build.props" | sed -n 's|.*<Version>\(.*\)</Version>.*|\1|p')
+archive=$PWD/test/Orleans.Raft.Cluster.Tests/Provider/Golden/${2:-cluster}-$version.zip
 [ ! -e "$archive" ] || { echo "$archive exists, and golden data is never written again" >&2; exit 1; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

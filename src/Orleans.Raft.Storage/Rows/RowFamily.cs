@@ -101,7 +101,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
     /// <param name="cancellationToken">Ends the wait.</param>
     public Task<List<Row>> ReadAsync(uint hash, KeyRange[] ranges, CancellationToken cancellationToken) =>
         FollowAsync(
-            (ring, token) => RowRangeReader.ReadAsync(SingleReplicaReads.Of(ring.GroupOf(hash)), ranges, token),
+            (ring, token) => RowRangeReader.ReadAsync(PinnedViewReads.Of(ring.GroupOf(hash)), ranges, token),
             cancellationToken
         );
 

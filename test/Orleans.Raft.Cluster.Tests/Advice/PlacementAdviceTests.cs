@@ -61,7 +61,7 @@ public sealed class PlacementAdviceTests
     public async Task An_upgrade_that_waits_for_a_silo_that_is_gone_completes_when_that_silo_is_removed()
     {
         using var data = new TemporaryDirectory();
-        await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, "cluster-0c3bbdc.zip"), data.Path);
+        await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, "cluster-0.1.0.zip"), data.Path);
         var (voters, ports) = (GoldenHost.FreeVoters(), LoopbackPorts.Take(3));
         var hosts = GoldenHost
             .Names.Select(

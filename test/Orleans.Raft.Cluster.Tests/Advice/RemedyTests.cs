@@ -56,6 +56,7 @@ public sealed partial class RemedyTests
         "IndexReader.cs",
         "MoveGate.cs",
         "MovingGrainStorage.cs",
+        "ReleaseSamples.cs",
         "NonRaftStorage.cs",
         "RaftJournal.cs",
         "SlotOwners.cs",

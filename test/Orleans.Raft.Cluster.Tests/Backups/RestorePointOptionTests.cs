@@ -137,7 +137,7 @@ public sealed class RestorePointOptionTests : IDisposable
     public async Task The_backup_of_release_0_2_0_is_a_restore_point_whose_records_can_be_read()
     {
         await ZipFile.ExtractToDirectoryAsync(
-            Path.Combine(AppContext.BaseDirectory, "events-2d4a658.zip"),
+            Path.Combine(AppContext.BaseDirectory, "events-0.2.0.zip"),
             _directory.Path
         );
         var sink = new RaftBackupDirectory(Path.Combine(_directory.Path, "backups"));

@@ -25,7 +25,7 @@ public sealed class EarlierReleaseTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Theory]
-    [InlineData("silos-0397ad7.zip")]
+    [InlineData("silos-0.1.0-preview.zip")]
     public async Task Three_silos_read_all_that_an_earlier_release_wrote_change_it_and_find_it_after_a_restart(
         string file
     )

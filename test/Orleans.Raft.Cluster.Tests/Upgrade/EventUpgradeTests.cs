@@ -52,7 +52,7 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
     public async Task The_directories_and_the_backup_of_the_release_have_all_states_tokens_journals_and_pending_events()
     {
         using var data = new TemporaryDirectory();
-        await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, "events-2d4a658.zip"), data.Path);
+        await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, "events-0.2.0.zip"), data.Path);
         var expected = File.ReadLines(Path.Combine(data.Path, "expected.tsv"))
             .Select(static line => line.Split('\t'))
             .ToList();

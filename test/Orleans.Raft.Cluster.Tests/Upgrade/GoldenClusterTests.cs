@@ -23,7 +23,7 @@ public sealed class GoldenClusterTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Theory]
-    [InlineData("cluster-0c3bbdc.zip")]
+    [InlineData("cluster-0.1.0.zip")]
     public async Task Four_silos_read_the_states_and_reminders_of_a_release_change_them_and_restore_its_backups(
         string file
     )

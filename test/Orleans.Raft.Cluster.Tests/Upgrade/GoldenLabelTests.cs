@@ -14,7 +14,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 /// </summary>
 public sealed class GoldenLabelTests(ITestOutputHelper output) : IDisposable
 {
-    private const string Release040 = "labels-d59c540.zip";
+    private const string Release040 = "labels-0.4.0.zip";
 
     private readonly TemporaryDirectory _data = new();
 

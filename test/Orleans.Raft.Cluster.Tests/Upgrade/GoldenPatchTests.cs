@@ -17,7 +17,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 [Trait("Pace", "Light")]
 public sealed class GoldenPatchTests : IAsyncLifetime
 {
-    private const string Release050 = "patches-7d26e41.zip";
+    private const string Release050 = "patches-0.5.0.zip";
 
     // No purge is due, however old the data is.
     private static readonly TimeSpan Never = TimeSpan.FromDays(36_500);

@@ -15,7 +15,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 [Trait("Pace", "Alone")]
 public sealed class GoldenVoucherTests(ITestOutputHelper output) : IDisposable
 {
-    private const string Release030 = "vouchers-cc98086.zip";
+    private const string Release030 = "vouchers-0.3.0.zip";
 
     private readonly TemporaryDirectory _data = new();
 

@@ -75,7 +75,7 @@ internal sealed class MoveHost
 
     private static async Task<PeerAnswer> AnswerAsync(IServiceProvider services, PeerRequest request)
     {
-        var question = JsonSerializer.Deserialize<MovePeerRequest>(request.Move, JsonSerializerOptions.Web)!;
+        var question = JsonSerializer.Deserialize<MoveStatusQuery>(request.Move, JsonSerializerOptions.Web)!;
         return new()
         {
             Move = Find(services, question.Provider) is { } host
@@ -84,7 +84,7 @@ internal sealed class MoveHost
         };
     }
 
-    private async Task<MoveActivity> AnswerAsync(MovePeerRequest question)
+    private async Task<MoveActivity> AnswerAsync(MoveStatusQuery question)
     {
         if (question.Follows)
         {

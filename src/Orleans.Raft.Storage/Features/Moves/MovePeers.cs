@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Moves;
 /// <param name="AwaitsQuiet">Whether it then waits until it has no call of the other storage under way.</param>
 /// <param name="Hurries">Whether its mirror omits a rest.</param>
 /// <param name="Checks">Whether it lastly checks its counter in the other storage, or loads the ETags for that.</param>
-internal sealed record MovePeerRequest(
+internal sealed record MoveStatusQuery(
     string Provider,
     bool Follows = false,
     bool AwaitsQuiet = false,
@@ -73,7 +73,7 @@ internal sealed class MovePeers(string provider, FeaturePeers peers)
     /// <summary>Like <see cref="AskAsync()"/>, and each silo's mirror begins its next round without a rest.</summary>
     public Task<MoveReply[]> HurryAsync() => AskAsync(new(provider, Hurries: true));
 
-    private async Task<MoveReply[]> AskAsync(MovePeerRequest question)
+    private async Task<MoveReply[]> AskAsync(MoveStatusQuery question)
     {
         var request = new PeerRequest { Move = JsonSerializer.Serialize(question, JsonSerializerOptions.Web) };
         var replies = await peers.AskAllAsync(

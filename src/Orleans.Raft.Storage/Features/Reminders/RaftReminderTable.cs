@@ -52,7 +52,7 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, RowFamily r
                     .Select(part =>
                         RetryAsync(
                             deadline,
-                            token => RowRangeReader.ReadAsync(SingleReplicaReads.Of(part.Group), part.Ranges, token),
+                            token => RowRangeReader.ReadAsync(PinnedViewReads.Of(part.Group), part.Ranges, token),
                             stopping
                         )
                     )

@@ -30,7 +30,7 @@ internal static class SlotExport
         {
             var first = next;
             var group = await owners.FindFirstAsync(next, cancellationToken);
-            var reads = new LabelledReads(SingleReplicaReads.Of(group), owners.Family.FirstSlotsOf(group.Id));
+            var reads = new LabelledReads(PinnedViewReads.Of(group), owners.Family.FirstSlotsOf(group.Id));
             await foreach (var page in pagesOf(reads))
             {
                 if (reads.Slots is not { } slots)

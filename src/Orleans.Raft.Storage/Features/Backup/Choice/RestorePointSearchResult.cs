@@ -73,7 +73,7 @@ internal sealed record RestorePointSearchResult(Guid? Cluster, DateTimeOffset La
         return traces;
 
         Task<RestorePointSearchResult?> SearchAsync(string name, bool readsAll) =>
-            ChainSearch.RunAsync(sink, name, listing.Increments[name], time, readsAll, cancellationToken);
+            RestorePointSearch.RunAsync(sink, name, listing.Increments[name], time, readsAll, cancellationToken);
     }
 }
 

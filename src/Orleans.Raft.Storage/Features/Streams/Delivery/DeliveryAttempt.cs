@@ -48,7 +48,7 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
 
     private DeliveryId Id => new(First.Number, First.First, _subscription.Guid);
 
-    private DeliveryHistory? History => agent.Failures.Find(Stream, Id.Subscription);
+    private DeliveryRetryState? History => agent.Failures.Find(Stream, Id.Subscription);
 
     private bool HasLeft => !agent.Cache.Has(Stream, Id.Subscription);
 

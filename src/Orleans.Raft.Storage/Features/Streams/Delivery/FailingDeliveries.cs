@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>What one attempt to deliver leaves for the next one to the same subscription.</summary>
-internal sealed class DeliveryHistory
+internal sealed class DeliveryRetryState
 {
     /// <summary>The event that fails; null if none does.</summary>
     public DeliveryFailure? Failure { get; set; }
@@ -46,7 +46,7 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
     private static readonly TimeSpan DoubtfulValidity = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan StoreInterval = TimeSpan.FromSeconds(1);
 
-    private readonly Dictionary<(StreamId Stream, Guid Subscription), DeliveryHistory> _histories = [];
+    private readonly Dictionary<(StreamId Stream, Guid Subscription), DeliveryRetryState> _histories = [];
     private readonly RetryLimiter _turns = new(provider.Time);
     private bool _hasBegun;
     private long _storedAt;
@@ -54,14 +54,14 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
     private DateTimeOffset Now => provider.Time.GetUtcNow();
 
     /// <summary>A subscription's history; null if all is well with it.</summary>
-    public DeliveryHistory? Find(StreamId stream, Guid subscription)
+    public DeliveryRetryState? Find(StreamId stream, Guid subscription)
     {
         Begin();
         return _histories.GetValueOrDefault((stream, subscription));
     }
 
-    public DeliveryHistory Open(StreamId stream, Guid subscription) =>
-        Find(stream, subscription) ?? (_histories[(stream, subscription)] = new DeliveryHistory());
+    public DeliveryRetryState Open(StreamId stream, Guid subscription) =>
+        Find(stream, subscription) ?? (_histories[(stream, subscription)] = new DeliveryRetryState());
 
     public void Remove(StreamId stream, Guid subscription)
     {
@@ -112,7 +112,7 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
     }
 
     /// <summary>The subscriber has answered with its token, which may or may not be beyond the failing event.</summary>
-    public void Doubt(DeliveryHistory history) => history.ValidUntil = (Now + DoubtfulValidity).UtcTicks;
+    public void Doubt(DeliveryRetryState history) => history.ValidUntil = (Now + DoubtfulValidity).UtcTicks;
 
     /// <summary>Ends the failures that are over. Returns the row for the others, if it is time to store it and it has changed.</summary>
     public byte[]? TakeChange(DeliveryProgress progress)

@@ -4,7 +4,7 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>Reads that take several pages from one view, and therefore from one replica.</summary>
-internal static class SingleReplicaReads
+internal static class PinnedViewReads
 {
     /// <summary>A group's reads by replica. A group that a user's test supplies has only one replica.</summary>
     public static IReplicaReads Of(IRaftGroup group) => group as IReplicaReads ?? new OnlyReplica(group);

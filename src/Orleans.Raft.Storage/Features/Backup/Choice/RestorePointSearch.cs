@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// restore point.
 /// </para>
 /// </summary>
-internal sealed class ChainSearch(
+internal sealed class RestorePointSearch(
     ChainFiles files,
     string name,
     IncrementName[] increments,
@@ -40,7 +40,7 @@ internal sealed class ChainSearch(
                 : null;
         return files is null
             ? null
-            : await new ChainSearch(
+            : await new RestorePointSearch(
                 files,
                 name,
                 [.. increments.Where(one => files.MayHave(one.Text))],

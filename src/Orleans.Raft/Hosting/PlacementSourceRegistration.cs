@@ -9,7 +9,7 @@ using Orleans.Raft.Hosting;
 namespace Orleans.Hosting;
 
 /// <summary>Registers the <see cref="PlacementSource"/>, which a silo's storage and its voter share.</summary>
-internal static class PlacementSourceExtensions
+internal static class PlacementSourceRegistration
 {
     /// <summary>Adds it, once.</summary>
     public static void AddPlacementSource(this IServiceCollection services)
