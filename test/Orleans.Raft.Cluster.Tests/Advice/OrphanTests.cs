@@ -42,7 +42,7 @@ public sealed class OrphanTests
         await person.ExpectAsync("state drop basket --name contents", 1, "declares the state 'contents'");
         await person.ExpectAsync("state rewrite basket", 1, "several kinds of states");
         await person.ExpectAsync("state rewrite basket --name other", 1, "has such a state");
-        await person.ExpectAsync("state rewrite basket --name contents --json", 0, "\"rewritten\": 0");
+        await person.ExpectAsync("state rewrite basket --name contents", 0, "had the present serializer already");
         await ExpectUsageAsync(person, "basket contents", "basket former orphaned", "till state");
         await person.ExpectAsync("state drop basket --name former", 0, "Deleted 1 state named 'former'");
 
