@@ -37,7 +37,7 @@ public sealed class OrphanTests
         );
 
         await person.ExpectAsync("reminder drop till", 1, "has a class on s2");
-        await person.ExpectAsync("reminder drop crate`1", 1, "has a class on s2");
+        await person.ExpectAsync("reminder drop pallet`1", 1, "has a class on s2");
         await person.ExpectAsync("state drop basket", 1, "has a class on");
         await person.ExpectAsync("state drop basket --name contents", 1, "declares the state 'contents'");
         await person.ExpectAsync("state rewrite basket", 1, "several kinds of states");
@@ -57,7 +57,7 @@ public sealed class OrphanTests
 
         classes.Grace = TimeSpan.FromTicks(1);
         var reminders = await person.FindAsync("reminders-orphaned", "till, which still has 300 reminders");
-        var generic = await person.FindAsync("reminders-orphaned", "crate`1, which still has 2 reminders");
+        var generic = await person.FindAsync("reminders-orphaned", "pallet`1, which still has 2 reminders");
         var subscriptions = await person.FindAsync(
             "subscriptions-orphaned",
             "till, which still has 1 stream subscription"
@@ -144,7 +144,7 @@ public sealed class OrphanTests
         if (silo == 0)
         {
             orleans.Services.PostConfigure<GrainTypeOptions>(static types =>
-                types.Classes.ExceptWith([typeof(TillGrain), typeof(CrateGrain<>)])
+                types.Classes.ExceptWith([typeof(TillGrain), typeof(PalletGrain<>)])
             );
         }
     }
@@ -163,8 +163,8 @@ public sealed class OrphanTests
         GrainId[] reminded =
         [
             basket,
-            grains.GetGrain<ICrateGrain<int>>("a").GetGrainId(),
-            grains.GetGrain<ICrateGrain<string>>("a").GetGrainId(),
+            grains.GetGrain<IPalletGrain<int>>("a").GetGrainId(),
+            grains.GetGrain<IPalletGrain<string>>("a").GetGrainId(),
             .. Enumerable.Range(0, 300).Select(key => grains.GetGrain<ITillGrain>(key).GetGrainId()),
         ];
         var due = TimeProvider.System.GetUtcNow().UtcDateTime.AddDays(1);
@@ -203,7 +203,7 @@ public sealed class OrphanTests
         );
 }
 
-public interface ICrateGrain<T> : IGrainWithStringKey;
+public interface IPalletGrain<T> : IGrainWithStringKey;
 
-[GrainType("crate`1")]
-public sealed class CrateGrain<T> : Grain, ICrateGrain<T>;
+[GrainType("pallet`1")]
+public sealed class PalletGrain<T> : Grain, IPalletGrain<T>;
