@@ -40,7 +40,7 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
 
       - &checkout
-        uses: actions/checkout@v4
+        uses: actions/checkout@v7
         with:
           # The upgrade tests build earlier releases from the history.
           fetch-depth: 0
@@ -48,13 +48,13 @@ jobs:
           ref: ${{ github.event.pull_request.head.sha }}
 
       - &dotnet
-        uses: actions/setup-dotnet@v4
+        uses: actions/setup-dotnet@v6
         with:
           global-json-file: global.json
 
       # .ci/run installs the tests' S3 server with it.
       - &micromamba
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -64,7 +64,7 @@ jobs:
       - &results
         name: Keep the logs and test results
         if: failure() || hashFiles('artifacts/*tests/*/flaky') != ''
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: test-results ${{ github.job }} ${{ strategy.job-index }}
           path: |

@@ -1,4 +1,4 @@
-# Publishes the packages and the chart when a tag such as v0.4.0 is pushed. It needs the secret NUGET_API_KEY, and has never been run.
+# Publishes the packages and the chart when a tag such as v0.6.0 is pushed. CONTRIBUTING.md has the setup. It has never been run.
 name: Release
 
 on:
@@ -6,23 +6,25 @@ on:
     tags: ["v*"]
 
 permissions:
-  contents: write
+  contents: read
 
 jobs:
   test:
-    permissions:
-      contents: read
     uses: ./.github/workflows/ci.yml
 
   publish:
     needs: test
     runs-on: ubuntu-latest
     timeout-minutes: 45
+    permissions:
+      contents: write
+      # For the token that NuGet exchanges for a key.
+      id-token: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
-      - uses: actions/setup-dotnet@v4
+      - uses: actions/setup-dotnet@v6
         with:
           global-json-file: global.json
 
@@ -31,11 +33,17 @@ jobs:
           git merge-base --is-ancestor HEAD origin/main
           test "$GITHUB_REF_NAME" = "v$(dotnet msbuild src/Orleans.Raft -getProperty:Version)"
 
-      - uses: azure/setup-helm@v4
+      - uses: azure/setup-helm@v5
       - run: bash eng/pack.sh
+
+      # The key is valid for an hour, so it is fetched after the packing.
+      - id: login
+        uses: NuGet/login@v1
+        with:
+          user: ${{ secrets.NUGET_USER }}
       - run: dotnet nuget push "artifacts/packages/*.nupkg" --source nuget.org --api-key "$NUGET_API_KEY" --skip-duplicate
         env:
-          NUGET_API_KEY: ${{ secrets.NUGET_API_KEY }}
+          NUGET_API_KEY: ${{ steps.login.outputs.NUGET_API_KEY }}
       - run: gh release create "$GITHUB_REF_NAME" artifacts/packages/* --notes "See CHANGELOG.md."
         env:
           GH_TOKEN: ${{ github.token }}
