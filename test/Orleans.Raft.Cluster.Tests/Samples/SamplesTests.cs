@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Orleans.Raft.Cluster.Tests.Provider.Backing;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Samples;
@@ -91,6 +92,21 @@ public sealed class SamplesTests : IDisposable
     {
         var output = await SampleRun.ToEndAsync("PointInTime", Arguments());
         Assert.Contains("After the restore, the price is 120.", output, StringComparison.Ordinal);
+    }
+
+    [SkippableTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_note_is_read_after_two_of_its_three_rows_in_the_other_store_were_deleted(bool isOnRedis)
+    {
+        await using var redis = isOnRedis ? await DatabaseServer.StartAsync("redis") : null;
+        var store = redis is null ? "" : $"--redis {redis.Connection}";
+        var output = await SampleRun.ToEndAsync(
+            "BackingStorage",
+            $"--data \"{_data.Path}\" --port {SampleRun.FreePorts()} {store}"
+        );
+        Assert.Equal(6, Regex.Count(output, @"(?m)^  \S*orleans-raft-row"));
+        Assert.Contains("alice still reads: Buy tea.", output, StringComparison.Ordinal);
     }
 
     private string Arguments() => $"\"{_data.Path}\" {SampleRun.FreePorts()}";
