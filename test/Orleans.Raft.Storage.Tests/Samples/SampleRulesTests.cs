@@ -167,6 +167,25 @@ public sealed class SampleRulesTests
     }
 
     [Fact]
+    public void A_release_that_fails_on_some_values_of_a_sample_keeps_the_others()
+    {
+        var narrowed = Deploy(Binary, [typeof(Wallet), typeof(Wallet.Narrowed)]);
+        ClassSample[] rest = [narrowed.Samples[0]];
+
+        Assert.Equal(typeof(Wallet).FullName, rest[0].Class);
+        Assert.Empty(Assert.Single(narrowed.Conflicts).Uncompared);
+        Assert.Equal("", ProblemsOf(Compare(narrowed.Samples, typeof(Wallet.Narrowed), Binary)));
+        Assert.Contains("it would read 0", ProblemsOf(Compare(rest, typeof(Wallet.AsRecord), Binary)));
+    }
+
+    [Fact]
+    public void A_member_of_which_no_value_can_be_read_counts_as_not_compared() =>
+        Assert.Contains(
+            $"{typeof(Wallet).FullName}.Cents",
+            Assert.Single(Deploy(Binary, [typeof(Wallet), typeof(Wallet.AsText)]).Conflicts).Uncompared
+        );
+
+    [Fact]
     public void Restarts_and_rollbacks_add_no_samples() =>
         Assert.Equal(
             2,

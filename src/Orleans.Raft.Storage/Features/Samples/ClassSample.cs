@@ -15,7 +15,7 @@ namespace Orleans.Raft.Storage.Samples;
 /// <param name="Members">The members that the serializer has stored and read back.</param>
 internal sealed record ClassSample(string Class, uint Serializer, string Wrapper, byte[] First, SampledMember[] Members)
 {
-    /// <summary>Whether the class has more members than were tried.</summary>
+    /// <summary>Whether the class has more members or values than the sample shows.</summary>
     public bool IsPartial { get; init; }
 
     /// <summary>Whether an earlier release has started since this one last did.</summary>
@@ -42,6 +42,29 @@ internal sealed record ClassSample(string Class, uint Serializer, string Wrapper
                 && member.Values.Select(member.PathOf).Append(member.Path).Contains(path, MemberPaths.Comparer)
             )
             : Names.Contains(path);
+
+    /// <summary>The sample without some values, and without the members that have no other.</summary>
+    public ClassSample Without(IReadOnlySet<(SampledMember, SampledValue)> values) =>
+        new(
+            Class,
+            Serializer,
+            Wrapper,
+            First,
+            [
+                .. Members
+                    .Select(member =>
+                        member with
+                        {
+                            Values = [.. member.Values.Where(one => !values.Contains((member, one)))],
+                        }
+                    )
+                    .Where(static member => member.Values is not []),
+            ]
+        )
+        {
+            IsPartial = true,
+            IsRolledBack = IsRolledBack,
+        };
 
     /// <summary>Whether it has all of another sample's members, with the same types and values.</summary>
     public bool Covers(ClassSample other) =>

@@ -142,6 +142,16 @@ internal sealed partial class ReleaseSamples(
                 {
                     refusals.Add($"{state}: {problems}.{Environment.NewLine}{WaysOut(state, new(same.Key))}");
                 }
+                else if (
+                    same.SelectMany(static one => one.Uncompared).Distinct().ToArray() is [_, ..] uncompared
+                    && await isStored(state, new(same.Key), null)
+                )
+                {
+                    remarks.Add(
+                        $"All stored values of {state} can be read, but made-up ones are rejected: {problems}. So it is not "
+                            + $"checked whether these members keep their values: {string.Join(", ", uncompared.Take(MaxShownProblems))}."
+                    );
+                }
             }
         }
 

@@ -15,6 +15,9 @@ internal sealed class SampleReading
     /// <summary>Whether all problems are exceptions, which stored states may or may not cause.</summary>
     public bool FailsLoudly { get; set; }
 
+    /// <summary>The values whose states can't be read.</summary>
+    public HashSet<(SampledMember, SampledValue)> Unreadable { get; } = [];
+
     public List<Renaming> Renamings { get; } = [];
 
     /// <summary>Members whose stored values nothing reads, although their class has a new member.</summary>
@@ -101,6 +104,7 @@ internal sealed class SampleReader(
             catch (Exception exception)
             {
                 _failures.Add(new(member, value, exception.GetBaseException().Message.TrimEnd('.')));
+                _reading.Unreadable.Add((member, value));
             }
         }
 

@@ -3,12 +3,22 @@ namespace Orleans.Raft.Storage.Samples;
 /// <summary>An earlier sample that this release does not read as it was written.</summary>
 /// <param name="Sample">The sample.</param>
 /// <param name="Problems">What happens to its values.</param>
-/// <param name="FailsLoudly">Whether all of that is exceptions, so that reading a stored state shows whether it is affected.</param>
-internal sealed record SampleConflict(ClassSample Sample, IReadOnlyList<string> Problems, bool FailsLoudly);
+/// <param name="Rest">What is still read as it was written, if all problems are exceptions; otherwise null.</param>
+internal sealed record SampleConflict(ClassSample Sample, IReadOnlyList<string> Problems, ClassSample? Rest)
+{
+    /// <summary>Whether reading a stored state shows if it is affected.</summary>
+    public bool FailsLoudly => Rest is not null;
+
+    /// <summary>The members of which no value could be read, and so none compared. A subclass may never have been stored.</summary>
+    public IEnumerable<string> Uncompared =>
+        from member in Sample.Members
+        where member.Within is [] && Rest?.Names.Contains(member.Path) is false
+        select member.Name;
+}
 
 /// <summary>How this release relates to the earlier samples of one kind of state.</summary>
 /// <param name="Conflicts">It may run only if no stored state needs these samples, or their loss is accepted.</param>
-/// <param name="Samples">The samples once it runs: without those, and with its own.</param>
+/// <param name="Samples">The samples once it runs: of those only what it reads, and its own.</param>
 /// <param name="IsKnown">Whether it has run before.</param>
 /// <param name="MaybeRenamed">Members that it has removed or renamed, which can't be told apart.</param>
 internal sealed record SampleComparison(
@@ -49,16 +59,25 @@ internal static class SampleRules
             .ToArray();
         var readings = Array.ConvertAll(samples, one => read(one, one.IsRolledBack));
         var conflicts = new List<SampleConflict>();
+        var kept = new List<ClassSample>();
         foreach (var (at, reading) in readings.Index())
         {
             string[] reuses = isKnown ? [] : [.. FindReuses(samples, readings, at)];
-            if (reading.Problems.Count + reuses.Length > 0)
+            if (reading.Problems.Count + reuses.Length == 0)
             {
-                conflicts.Add(new(samples[at], [.. reading.Problems, .. reuses], reading.FailsLoudly && reuses is []));
+                kept.Add(samples[at]);
+                continue;
+            }
+
+            // The release may start while states of this sample remain, if none of them fails. They need the rest.
+            var rest = reading.FailsLoudly && reuses is [] ? samples[at].Without(reading.Unreadable) : null;
+            conflicts.Add(new(samples[at], [.. reading.Problems, .. reuses], rest));
+            if (rest is { Members: not [] })
+            {
+                kept.Add(rest);
             }
         }
 
-        var kept = samples.Where(one => !conflicts.Exists(conflict => ReferenceEquals(conflict.Sample, one))).ToList();
         if (own.Members is not [] && !same.Exists(own.IsSameAs) && same.Count < MaxOfSameMembers)
         {
             kept.Add(own);
