@@ -118,7 +118,12 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
             Waits = _lookup.Progress.Waiting,
             StoreFailure = _renewalFailure ?? health.StoreFailure,
             Rejection = _rejections.Current,
-            Closure = IsOpen ? _services.GetService<IServiceGate>()?.Closure : null,
+            Closure = IsOpen
+                ? _services
+                    .GetServices<IServiceGate>()
+                    .Select(static one => one.Closure)
+                    .FirstOrDefault(static one => one is not null)
+                : null,
             Voters = _settings.Vote?.Survey,
             RejectingVoters = _settings.Vote?.Rejections ?? [],
         };

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Metadata;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Samples;
 using Orleans.Raft.Storage.States;
 using Orleans.Runtime;
@@ -173,6 +174,7 @@ public sealed class NextApplicationTests : IAsyncLifetime
         await StartAsync(Build.Record, 0);
         var stopping = _silos[0].GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
         var storage = _silos[0].GetRequiredKeyedService<IGrainStorage>(Provider);
+        var raft = _silos[0].GetRequiredService<LocalRaft>();
         await StartAsync(Build.First, 1);
 
         await Until.TrueAsync(() => stopping.IsCancellationRequested);
@@ -180,6 +182,7 @@ public sealed class NextApplicationTests : IAsyncLifetime
             storage.ReadStateAsync("purse", PurseOn(1).GetGrainId(), new GrainState<PurseRecord>())
         );
         Assert.Contains("would misread", error.Message);
+        Assert.Contains("state classes", raft.GetHealth().Closure?.Reason);
     }
 
     private IPurse PurseOn(int silo, long key = 1) =>

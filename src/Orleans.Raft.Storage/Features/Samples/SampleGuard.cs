@@ -28,7 +28,8 @@ namespace Orleans.Raft.Storage.Samples;
 /// </para>
 /// </remarks>
 internal sealed partial class SampleGuard(string provider, IServiceProvider services)
-    : ILifecycleParticipant<ISiloLifecycle>
+    : ILifecycleParticipant<ISiloLifecycle>,
+        IServiceGate
 {
     // After Raft's own checks, and while no grain can be placed here.
     private const int CheckStage = ServiceLifecycleStage.BecomeActive - 5;
@@ -48,6 +49,9 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
     private bool _isNeeded;
     private string? _lastError;
 
+    // The check has failed although the group's silos run, or has found a change that stored states may not survive.
+    private volatile bool _isInDoubt;
+
     // Resolved on first use, since lifecycle participants are created before the options are validated.
     private IFeatureHost Host => field ??= services.GetRequiredService<IFeatureHost>();
 
@@ -58,6 +62,16 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
     private GroupRouter Router => field ??= services.GetRequiredKeyedService<GroupRouter>(provider);
 
     private SampleStore Store => field ??= new(Router);
+
+    /// <inheritdoc/>
+    /// <remarks>A silo that may yet be refused is not ready, or a rolling deployment would go on to stop the next one.</remarks>
+    public (string Reason, Remedy Remedy)? Closure =>
+        _isInDoubt && !Serializers.Gate.IsOpen
+            ? (
+                $"It reads no state of '{provider}' until it has compared its state classes with those of earlier releases.",
+                Remedies.NotReady(Host.Silo)
+            )
+            : null;
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
@@ -178,6 +192,7 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
         }
         catch (Exception exception) when (IsTemporary(exception) && !cancellationToken.IsCancellationRequested)
         {
+            _isInDoubt = true;
             Postpone(exception);
             return false;
         }
@@ -224,6 +239,7 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
         }
         catch (Exception exception) when (IsTemporary(exception) && !cancellationToken.IsCancellationRequested)
         {
+            _isInDoubt |= options is RaftReadOptions.Linearizable;
             Postpone(exception);
             return null;
         }
@@ -251,8 +267,10 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
                 return false;
             }
 
-            // A record of the 0.1.0 preview does not name its serializer.
+            _isInDoubt = true;
             LogSearching(provider, state, serializer);
+
+            // A record of the 0.1.0 preview does not name its serializer.
             var isStored = await Store
                 .ListAsync(state, RaftReadOptions.Linearizable, cancellationToken)
                 .Where(one => one.Record.Serializer == serializer || one.Record.Serializer.IsNone)

@@ -96,6 +96,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
             provider.GetRequiredKeyedService<SampleGuard>(name)
         );
+        services.AddSingleton<IServiceGate>(provider => provider.GetRequiredKeyedService<SampleGuard>(name));
         OrphanMonitor
             .AddTo(services)
             .TryAddEnumerable(ServiceDescriptor.Singleton<IGrainPropertiesProvider, StateNamesProperty>());

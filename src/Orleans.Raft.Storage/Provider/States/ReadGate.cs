@@ -12,6 +12,8 @@ internal sealed class ReadGate(string provider, TimeProvider time)
     /// <summary>Why the last attempt to find out has failed; null if that is not known.</summary>
     public string? Obstacle { get; set; }
 
+    public bool IsOpen => _closed is null && _refusal is null;
+
     public void Close() => _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public void Open() => Interlocked.Exchange(ref _closed, null)?.TrySetResult();
