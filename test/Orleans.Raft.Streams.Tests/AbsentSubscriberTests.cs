@@ -81,6 +81,7 @@ public sealed class AbsentSubscriberTests : IAsyncLifetime
         _retention = TimeSpan.FromSeconds(5);
         _pubSub = StreamPubSubType.ImplicitOnly;
         await StartAsync(Holder);
+        Queues.Subscribers.LeastWait = _retention;
         await StartWorkerAsync();
         await _silos.StopAsync(Worker);
         await StreamOf(_silos[Holder], "implicit-gone").OnNextBatchAsync(["0", "1"]);

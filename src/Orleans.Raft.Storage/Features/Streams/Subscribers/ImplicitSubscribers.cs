@@ -34,6 +34,9 @@ internal sealed partial class ImplicitSubscribers(StreamQueues provider, IServic
     private volatile View _view = new(null, null, [], []);
     private volatile bool _hasCaughtUp;
 
+    /// <summary>How long events wait for an absent class if the retention is shorter, which limits only delivered events.</summary>
+    public TimeSpan LeastWait { get; set; } = TimeSpan.FromDays(1);
+
     /// <summary>The classes as of now. It returns the same object as long as the manifests and the catalog do not change.</summary>
     public IReadOnlyDictionary<GrainType, SubscriberClass> Classes => Refresh().Classes;
 
@@ -136,6 +139,7 @@ internal sealed partial class ImplicitSubscribers(StreamQueues provider, IServic
         var view = Refresh();
         var records = Merge(view, metadata.SubscribersOf(provider.Name));
         var now = provider.Time.GetUtcNow();
+        var wait = provider.Options.Retention > LeastWait ? provider.Options.Retention : LeastWait;
         foreach (var (type, one) in provider.Found is [{ IsLedHere: true }, ..] ? view.Classes : [])
         {
             // The silo must have seen the absence itself: after a full shutdown, the class's silo may start last.
@@ -148,10 +152,7 @@ internal sealed partial class ImplicitSubscribers(StreamQueues provider, IServic
                 records[type.ToString()!] = record with
                 {
                     AbsentSince = record.AbsentSince ?? now - provider.Options.StuckAfter,
-                    Ended =
-                        now - record.AbsentSince >= provider.Options.StuckAfter + provider.Options.Retention
-                            ? now
-                            : null,
+                    Ended = now - record.AbsentSince >= provider.Options.StuckAfter + wait ? now : null,
                 };
             }
         }
