@@ -53,7 +53,7 @@ internal sealed class OrphanRoutes : IAdminRoutes
             Description = isEmpty ? $"There are no {orphans.Noun}s {orphans.Owner}."
             : isComplete ? $"This deletes {orphans.Describe(count)} for good."
             : $"This deletes at least {orphans.Describe(count)} for good. The count was stopped after {CountLimit.TotalSeconds} s.",
-            Warning = isEmpty ? null : orphans.Classes.Look().DescribeAbsent(orphans.Type, orphans.StateName),
+            Warning = isEmpty ? null : orphans.Classes.Look().DescribeDoubts(orphans.Type, orphans.StateName),
             Confirmation = isEmpty ? null : $"{orphans.Type}",
         };
     }

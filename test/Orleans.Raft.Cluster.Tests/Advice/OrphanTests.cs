@@ -97,6 +97,7 @@ public sealed class OrphanTests
         };
         Assert.NotNull(At(60, without, ofOlderRelease).WhyNeeded(Till, "old"));
         Assert.Null(At(60, without, renamed).WhyNeeded(Till, "old"));
+        Assert.Contains("at run time", At(60, without, renamed).DescribeDoubts(Till, "old"), StringComparison.Ordinal);
         Assert.NotNull(At(60, without, renamed with { Manifest = null }).WhyNeeded(Till));
         Assert.NotNull(At(60, without).WhyNeeded(GrainType.Create("sys.client")));
         Assert.False(At(9, without).IsRemoved(Till));
@@ -109,7 +110,7 @@ public sealed class OrphanTests
         Assert.NotNull(At(64, without, left with { Manifest = null }).WhyNeeded(Till));
         Assert.Contains(
             "s2",
-            At(65, without, left with { Manifest = null }).DescribeAbsent(Till, null),
+            At(65, without, left with { Manifest = null }).DescribeDoubts(Till, null),
             StringComparison.Ordinal
         );
         Assert.Null(At(56, left, without with { Name = "s2" }).WhyNeeded(Till));

@@ -137,8 +137,14 @@ internal sealed class GrainClasses(IServiceProvider services)
                 : null;
         }
 
-        /// <summary>Names the silos that are down and may still need the items; null if there are none.</summary>
-        public string? DescribeAbsent(GrainType type, string? stateName) =>
+        /// <summary>Who may still need items that can be deleted; null if nobody is known.</summary>
+        public string? DescribeDoubts(GrainType type, string? stateName) =>
+            stateName is not null && Running.Any(silo => silo.Has(type))
+                ? $"The class still runs, and does not declare '{stateName}'. Do not continue if it opens that state at run time, "
+                    + $"as with IPersistentStateFactory or IGrainStorage. {DescribeAbsent(type, stateName)}".TrimEnd()
+                : DescribeAbsent(type, stateName);
+
+        private string? DescribeAbsent(GrainType type, string? stateName) =>
             MayReturnWith(type, stateName).ToArray() switch
             {
                 [] => null,
