@@ -73,8 +73,8 @@ public sealed class NextApplicationTests : IAsyncLifetime
         await DeployAsync(Build.Json);
         await PurseOn(0, 7).ReadAsync();
         var states = _silos[0].GetRequiredKeyedService<IRaftStorageCatalog>(Provider);
-        Assert.Equal(40, (await states.RewriteAsync(Purse, "purse", progress: null, default)).Written);
-        Assert.Equal(40, (await states.RewriteAsync(Purse, "purse", progress: null, default)).Kept);
+        Assert.Equal(40, (await states.RewriteAsync(Purse, "purse")).Written);
+        Assert.Equal(40, (await states.RewriteAsync(Purse, "purse")).Kept);
 
         // This grain still has the ETag from before.
         Assert.Equal(17, await PurseOn(0, 7).PayInAsync(10));

@@ -75,4 +75,16 @@ public static class RaftStorageCatalogExtensions
         ArgumentNullException.ThrowIfNull(catalog);
         return catalog.RestoreAsync(source, mode, progress: null, cancellationToken);
     }
+
+    /// <inheritdoc cref="IRaftStorageCatalog.RewriteAsync" path="/*[not(self::param[@name='progress'])]"/>
+    public static Task<RaftImportProgress> RewriteAsync(
+        this IRaftStorageCatalog catalog,
+        GrainType grainType,
+        string stateName,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(catalog);
+        return catalog.RewriteAsync(grainType, stateName, progress: null, cancellationToken);
+    }
 }
