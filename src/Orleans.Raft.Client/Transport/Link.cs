@@ -90,7 +90,7 @@ internal sealed partial class Link(
     public async Task<string?> ProbeProtocolAsync()
     {
         Task attempt = _connecting.Task;
-        _running = Task.Run(ConnectAnyAsync);
+        _running = Task.Run(() => ConnectAnyAsync(wasConnected: false));
         await attempt.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return Describe(TransportFailure.OtherProtocol);
     }
@@ -148,10 +148,12 @@ internal sealed partial class Link(
     {
         var backoff = new Backoff(TransportLimits.FirstBackOff, TransportLimits.MaxBackOff);
         var pauses = 0L;
+        var wasConnected = false;
         while (!_stopping.IsCancellationRequested)
         {
             _dialNow = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            if (await ConnectAnyAsync().ConfigureAwait(false))
+            wasConnected = await ConnectAnyAsync(wasConnected).ConfigureAwait(false);
+            if (wasConnected)
             {
                 pauses = 0;
             }
@@ -175,7 +177,9 @@ internal sealed partial class Link(
     /// <summary>
     /// Tries the addresses in turn, and runs the connection until it ends. False if no address connected.
     /// </summary>
-    private async Task<bool> ConnectAnyAsync()
+    /// <param name="wasConnected">Whether the last attempt had a connection. If the voter has ended that because it stops,
+    /// it may still accept this one, and end it during the handshake.</param>
+    private async Task<bool> ConnectAnyAsync(bool wasConnected)
     {
         var reasons = new List<string>();
         var failures = new List<Exception>();
@@ -201,7 +205,7 @@ internal sealed partial class Link(
                 // would silently end the link for good.
                 reasons.Add($"{address}: {failure.Message}");
                 failures.Add(failure);
-                isLasting |= failure is not SocketException && Current is null;
+                isLasting |= failure is not SocketException && Current is null && !wasConnected;
                 isUnanswered |= _acceptedAt is { } at && time.GetElapsedTime(at) >= TransportLimits.HandshakeTime / 2;
             }
 
