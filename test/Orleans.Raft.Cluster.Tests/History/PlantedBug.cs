@@ -15,7 +15,7 @@ internal sealed class PlantedBug(IStorageTarget right, PlantedBug.Kind kind, int
     {
         None,
         StaleRead,
-        InDoubtOutboxWrite,
+        LostWrite,
         AppliedTwice,
         OverwritesOthers,
         FalseConflict,
@@ -76,7 +76,7 @@ internal sealed class PlantedBug(IStorageTarget right, PlantedBug.Kind kind, int
                     ETag = ProviderClient.VersionOf(stale.ETag),
                 }
             ),
-            (Kind.InDoubtOutboxWrite, "write", "done") when former is { Text: { } old } => RestoreAsync(
+            (Kind.LostWrite, "write", "done") when former is { Text: { } old } => RestoreAsync(
                 key,
                 answer.ETag,
                 old,

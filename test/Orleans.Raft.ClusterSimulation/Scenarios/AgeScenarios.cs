@@ -14,7 +14,7 @@ internal static class AgeScenarios
     private const string Queues = $"{FamilySettings.Streams}-{SiloServices.Streams}";
 
     // Has a small limit too, and stays empty unless a restart happens to cut a batch off.
-    private const string LateBatches = "OpenBatches._late";
+    private const string LateBatches = $"{nameof(InFlightBatches)}._late";
 
     // These grow up to a limit of their own, which a run does not reach.
     private static readonly string[] Limited =

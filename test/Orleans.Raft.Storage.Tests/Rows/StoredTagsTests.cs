@@ -29,7 +29,7 @@ public sealed class StoredTagsTests
 
     [Fact]
     public void A_tag_that_a_lower_layer_has_taken_is_found() =>
-        Assert.Equal(["Clashing: 255 is Mine and SplitNote"], UsedTwice(typeof(Clashing)));
+        Assert.Equal(["Clashing: 255 is Mine and SplitChangeRecord"], UsedTwice(typeof(Clashing)));
 
     private static IEnumerable<string> UsedTwice(Type position) =>
         from tag in position.GetFields(BindingFlags.Public | BindingFlags.Static | BindingFlags.FlattenHierarchy)
