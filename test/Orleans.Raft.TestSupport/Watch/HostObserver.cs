@@ -55,11 +55,24 @@ internal sealed class HostObserver : IObserver<DiagnosticListener>, IObserver<Ke
         var errors = services.GetService<FatalErrors>();
         var log = errors is null
             ? new HostLog("a host that is no silo", isSilo: false)
-            : new HostLog(services.GetRequiredService<IOptions<SiloOptions>>().Value.SiloName, isSilo: true);
+            : new HostLog(NameOf(services), isSilo: true);
         errors?.Log = log;
 
         // The factory disposes of the log with the host.
         services.GetRequiredService<ILoggerFactory>().AddProvider(log);
+    }
+
+    private static string NameOf(IServiceProvider services)
+    {
+        try
+        {
+            return services.GetRequiredService<IOptions<SiloOptions>>().Value.SiloName;
+        }
+        catch (Exception exception) when (exception is OrleansConfigurationException or OptionsValidationException)
+        {
+            // The start throws it again, which is where a test expects it.
+            return "a silo with invalid settings";
+        }
     }
 
     private sealed class FatalErrors : IFatalErrorHandler
