@@ -3,7 +3,6 @@ using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Admin;
 
@@ -132,19 +131,21 @@ internal sealed partial class GroupContentCounter(
     {
         var began = raft.Time.GetTimestamp();
         var bytes = 0L;
-        var states = 0L;
         var hasStates = StateStore.IsProvider(services, replica.Group.Name);
         var usage = new GroupUsage(replica.Group.Name, hasStates);
         using var view = opened.OpenView(replica);
         var took = await opened.Pacer.ScanAsync(GenerationRows.Scan(view, default, default), Add, stopping);
-        var content = new GroupContent(bytes, hasStates ? states : null, raft.Time.GetUtcNow());
+        var content = new GroupContent(
+            bytes,
+            hasStates ? usage.Kinds.Sum(static kind => kind.States) : null,
+            raft.Time.GetUtcNow()
+        );
         return new(content, usage, slots, view.Applied.Position.Index, opened.EstimateBytes(replica), began, took);
 
         bool Add(StateRow row)
         {
             usage.Add(row);
             bytes += row.Key.Length + row.Value.Length;
-            states += hasStates && RecordRow.IsRecord(row.Key) && RecordRow.Decode(row.Value).Exists ? 1 : 0;
             return true;
         }
     }
