@@ -107,7 +107,10 @@ public sealed class StopTests : IDisposable
         await using var silos = Silos(3, new SharedDirectory());
         await silos.StartAsync(0, 1, 2);
         await SayHelloToAllOnAsync(silos, 0);
-        await silos.StopTogetherAsync(1, 2);
+
+        // One after another, so that the first silo gets all groups. Writes that it sent to a former leader would be in doubt.
+        await silos.StopAsync(2);
+        await silos.StopAsync(1);
 
         // A leader that has not noticed yet would take the writes, and nobody could say what becomes of them.
         await Until.AsyncTrue(silos.Management(0).GetGroupsAsync, static groups =>
