@@ -137,7 +137,7 @@ internal sealed class GrainClasses(IServiceProvider services)
                 : null;
         }
 
-        /// <summary>Which silos or classes may still need items that can be deleted; null if none is known.</summary>
+        /// <summary>What may still need items that can be deleted; null if nothing is known.</summary>
         public string? DescribeDoubts(GrainType type, string? stateName) =>
             stateName is not null && Running.Any(silo => silo.Has(type))
                 ? $"The class still runs, and does not declare '{stateName}'. Do not continue if it opens that state at run time, "
