@@ -108,7 +108,7 @@ public sealed class StopTests : IDisposable
         await silos.StartAsync(0, 1, 2);
         await SayHelloToAllOnAsync(silos, 0);
 
-        // One after another, so that the first silo gets all groups. Writes that it sent to a former leader would be in doubt.
+        // In turn, so that the first silo gets all groups. A write sent to a former leader would be in doubt.
         await silos.StopAsync(2);
         await silos.StopAsync(1);
 
