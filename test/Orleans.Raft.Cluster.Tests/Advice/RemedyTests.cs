@@ -270,7 +270,9 @@ public sealed partial class RemedyTests
     [GeneratedRegex(@"\{\{ \$labels\.\w+ \}\}")]
     private static partial Regex Label();
 
-    [GeneratedRegex(@"Admin/Status/|Hosting/Diagnostics/|(HealthCheck|ReplicaFindings|Diagnosis|ReportedFindings)\.cs$")]
+    [GeneratedRegex(
+        @"Admin/Status/|Hosting/Diagnostics/|(HealthCheck|ReplicaFindings|Diagnosis|ReportedFindings)\.cs$"
+    )]
     private static partial Regex Judge();
 
     [GeneratedRegex(@"new (Remedy|Finding)\(|new\(\s*HealthLevel\.")]
