@@ -32,6 +32,7 @@ public sealed class NextApplicationTests : IAsyncLifetime
         Json = 2,
         AcceptsLoss = 4,
         Narrow = 8,
+        Unsampled = 16,
     }
 
     public Task InitializeAsync() => Task.CompletedTask;
@@ -82,6 +83,42 @@ public sealed class NextApplicationTests : IAsyncLifetime
         Assert.Equal((17, 40), (await PurseOn(0, 7).ReadAsync(), await PurseOn(0, 40).ReadAsync()));
         await _silos.StopAsync(0);
         Assert.Contains("which this silo does not have", await RefusalAsync(Build.Record, 0));
+    }
+
+    [Fact]
+    public async Task A_release_needs_the_serializer_of_states_that_have_no_samples()
+    {
+        var grain = GrainId.Create(Purse, GrainIdKeyExtensions.CreateIntegerKey(1));
+        await StartAsync(Build.Unsampled | Build.Json, 0);
+        await Storage().WriteStateAsync("opened", grain, new GrainState<PurseClass>(new() { Cents = 500 }));
+        await UntilWritersAsync(areRecorded: true);
+        await _silos.StopAsync(0);
+        var refusal = await RefusalAsync(Build.Unsampled, 0);
+        Assert.Contains($"State 'opened' of grain {grain} was written by a serializer with id", refusal);
+        Assert.Contains("add \"purse\" to", refusal);
+
+        await StartAsync(Build.Unsampled | Build.Json, 0);
+        var state = new GrainState<PurseClass>();
+        await Storage().ReadStateAsync("opened", grain, state);
+        Assert.Equal(500, state.State?.Cents);
+        await Storage().ClearStateAsync("opened", grain, state);
+        await _silos.StopAsync(0);
+        await StartAsync(Build.Unsampled, 0);
+        await UntilWritersAsync(areRecorded: false);
+
+        IGrainStorage Storage() => _silos[0].GetRequiredKeyedService<IGrainStorage>(Provider);
+
+        Task UntilWritersAsync(bool areRecorded) =>
+            Until.AsyncTrue(
+                () =>
+                    new SampleStore(_silos[0].GetRequiredKeyedService<GroupRouter>(Provider)).ReadAsync(
+                        RaftReadOptions.Linearizable,
+                        default
+                    ),
+                found =>
+                    found.History.AllWriters.Any(static one => one is { GrainType: "purse", Serializer: > 15 })
+                    == areRecorded
+            );
     }
 
     [Fact]
@@ -237,6 +274,7 @@ public sealed class NextApplicationTests : IAsyncLifetime
             silo.Services.AddSingleton<IGrainTypeProvider, OnePurse>();
             var own =
                 build.HasFlag(Build.Record) ? typeof(RecordPurseGrain)
+                : build.HasFlag(Build.Unsampled) ? typeof(UnsampledPurseGrain)
                 : build.HasFlag(Build.Narrow) ? typeof(NarrowPurseGrain)
                 : typeof(ClassPurseGrain);
             silo.Services.PostConfigure<GrainTypeOptions>(types =>
@@ -312,6 +350,8 @@ public sealed class ClassPurseGrain(
 public sealed class RecordPurseGrain(
     [PersistentState("purse", NextApplicationTests.Provider)] IPersistentState<PurseRecord> purse
 ) : PurseGrain<PurseRecord>(purse);
+
+public sealed class UnsampledPurseGrain(IPersistentState<PurseClass> purse) : PurseGrain<PurseClass>(purse);
 
 [GenerateSerializer]
 public sealed class NarrowPurse : IHasCents

@@ -69,6 +69,9 @@ internal sealed partial class ReleaseSamples(
             select new SampledState(type, state.Name, state.Type),
         ];
 
+    /// <summary>The check for missing serializers, which also covers the states without samples.</summary>
+    public SerializerCheck Writers => field ??= new(this, serializers, options.AcceptStateLoss, services);
+
     // Orleans' generated code names every assembly that has serializable classes.
     private StateShapes Shapes =>
         field ??= new(

@@ -46,6 +46,7 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
 
     // The kinds and serializers of which the start has found no state, so that they are not searched twice.
     private readonly HashSet<(SampledState, SerializerId, bool IsOfAll)> _absent = [];
+    private readonly HashSet<SerializerId> _unneeded = [];
     private bool _isNeeded;
     private string? _lastError;
 
@@ -108,6 +109,11 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
                 )
                 .AsTask()
         );
+        check = await Release.Writers.CheckAsync(check, writer, serializer =>
+            records()
+                .Where(one => one.SerializerId == serializer)
+                .Select(static one => new RaftStateId(one.GrainId, one.StateName))
+        );
         return check.Refusal is { } refusal
             ? throw new RaftException(
                 $"This release would misread states that the backup has for '{provider}'. Restore it with the release that "
@@ -137,13 +143,18 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
     {
         _isNeeded =
             CustomGroupFactoryAdapter.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster
-            && HasStates();
+            && FindsStates();
         if (!_isNeeded)
         {
             return;
         }
 
-        Serializers.Gate.Close();
+        // A missing serializer destroys nothing, so only the comparison of samples holds states back.
+        if (Release.States.Count > 0)
+        {
+            Serializers.Gate.Close();
+        }
+
         if (!await FindGroupAsync(cancellationToken))
         {
             return;
@@ -201,11 +212,11 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
             await deadline.UntilAsync(() => Host.TryFind(id, out _), PollInterval, cancellationToken);
     }
 
-    private bool HasStates()
+    private bool FindsStates()
     {
         try
         {
-            return Release.States.Count > 0;
+            return Release.States is not null;
         }
         catch (Exception exception)
         {
@@ -255,7 +266,30 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
         Host.TryFind(id, out var group)
         && group.Descriptor.MayDecide(silo => silo == Host.Silo || !Host.Peers.IsGone(silo));
 
-    private Task<ReleaseCheck> CheckAsync(
+    private async Task<ReleaseCheck> CheckAsync(
+        SampleHistory history,
+        StateSerializer writer,
+        CancellationToken cancellationToken
+    )
+    {
+        var searched = new List<SerializerId>();
+        var samples = await CheckSamplesAsync(history, writer, cancellationToken);
+        var check = await Release.Writers.CheckAsync(samples, writer, serializer =>
+        {
+            if (_unneeded.Contains(serializer))
+            {
+                return AsyncEnumerable.Empty<RaftStateId>();
+            }
+
+            searched.Add(serializer);
+            LogSearchingAll(provider, serializer);
+            return Store.ListAsync(serializer, cancellationToken);
+        });
+        _unneeded.UnionWith(check.Refusal is null ? searched : []);
+        return check;
+    }
+
+    private Task<ReleaseCheck> CheckSamplesAsync(
         SampleHistory history,
         StateSerializer writer,
         CancellationToken cancellationToken
@@ -370,8 +404,17 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
     // A cluster of 0.5.0 has no samples, and may have states from before a change of the serializer.
     private async Task<SampleHistory> SampleFormerSerializersAsync(StateSerializer writer, CancellationToken stopping)
     {
-        var history = SampleHistory.Empty;
-        foreach (var state in await FamilyMetadata.FindStatesAsync(Router, stopping) is [] ? [] : Release.States)
+        var firsts = await FamilyMetadata.FindStatesAsync(Router, stopping);
+        if (firsts is [])
+        {
+            return SampleHistory.Empty;
+        }
+
+        var history = Release.Writers.Add(
+            SampleHistory.Empty,
+            Serializers.RegisteredIds.Concat(firsts.Select(static one => one.Serializer))
+        );
+        foreach (var state in Release.States)
         {
             var used = await Store
                 .ListAsync(state, RaftReadOptions.Linearizable, stopping)
@@ -385,11 +428,9 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
             var samples = (
                 await Task.WhenAll(former.Select(one => Release.SampleOfAsync(state, one)))
             ).OfType<ClassSample>();
-            history = history.With(
-                $"{state.GrainType}",
-                state.StateName,
-                [.. samples.Where(static one => one.Members is not [])]
-            );
+            history = Release
+                .Writers.Add(history, used)
+                .With($"{state.GrainType}", state.StateName, [.. samples.Where(static one => one.Members is not [])]);
         }
 
         return history;
@@ -428,4 +469,11 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
         "The state classes of '{Name}' could not be found, so their changes are not checked."
     )]
     private partial void LogUnchecked(Exception exception, string name);
+
+    [LoggerMessage(
+        7,
+        LogLevel.Information,
+        "Raft grain storage '{Name}': this release lacks {Serializer}. Looking for stored states that it has written."
+    )]
+    private partial void LogSearchingAll(string name, SerializerId serializer);
 }

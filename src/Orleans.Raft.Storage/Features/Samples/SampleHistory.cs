@@ -8,6 +8,9 @@ namespace Orleans.Raft.Storage.Samples;
 /// <summary>The samples of one kind of state that stored states may still need, oldest first.</summary>
 internal sealed record KindSamples(string GrainType, string StateName, ClassSample[] Samples);
 
+/// <summary>A serializer that may have written states of a grain type.</summary>
+internal sealed record StateWriter(string GrainType, uint Serializer);
+
 /// <summary>The samples of all kinds of state of one provider. The cluster and backups have it as JSON in Brotli.</summary>
 internal sealed record SampleHistory(KindSamples[] Kinds)
 {
@@ -23,6 +26,12 @@ internal sealed record SampleHistory(KindSamples[] Kinds)
             RespectNullableAnnotations = true,
             RespectRequiredConstructorParameters = true,
         };
+
+    /// <summary>What <see cref="SerializerCheck"/> has recorded; null for nothing.</summary>
+    public StateWriter[]? Writers { get; init; }
+
+    [JsonIgnore]
+    public StateWriter[] AllWriters => Writers ?? [];
 
     public static SampleHistory Decode(ReadOnlyMemory<byte> bytes)
     {
@@ -48,16 +57,25 @@ internal sealed record SampleHistory(KindSamples[] Kinds)
     public SampleHistory With(string grainType, string stateName, ClassSample[] samples) =>
         samples.SequenceEqual(Of(grainType, stateName), ReferenceEqualityComparer.Instance)
             ? this
-            : new([
-                .. Kinds
-                    .Where(kind => kind.GrainType != grainType || kind.StateName != stateName)
-                    .Append(new(grainType, stateName, samples))
-                    .OrderBy(static kind => kind.GrainType, StringComparer.Ordinal)
-                    .ThenBy(static kind => kind.StateName, StringComparer.Ordinal),
-            ]);
+            : this with
+            {
+                Kinds =
+                [
+                    .. Kinds
+                        .Where(kind => kind.GrainType != grainType || kind.StateName != stateName)
+                        .Append(new(grainType, stateName, samples))
+                        .OrderBy(static kind => kind.GrainType, StringComparer.Ordinal)
+                        .ThenBy(static kind => kind.StateName, StringComparer.Ordinal),
+                ],
+            };
+
+    /// <summary>The history with other writers; this very object if they are the same.</summary>
+    public SampleHistory WithWriters(IEnumerable<StateWriter> writers) =>
+        writers.ToHashSet() is var all && all.SetEquals(AllWriters) ? this : this with { Writers = [.. all] };
 
     /// <summary>The history after the states of a backup have come into the cluster. Their samples count as older.</summary>
-    public SampleHistory After(SampleHistory restored) => restored.Kinds.Aggregate(this, static (history, kind) =>
+    public SampleHistory After(SampleHistory restored) =>
+        restored.Kinds.Aggregate(WithWriters(AllWriters.Concat(restored.AllWriters)), static (history, kind) =>
         {
             var own = history.Of(kind.GrainType, kind.StateName);
             return kind.Samples.All(sample => own.Any(sample.IsSameAs))

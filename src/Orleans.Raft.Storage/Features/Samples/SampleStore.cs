@@ -69,6 +69,23 @@ internal sealed class SampleStore(GroupRouter router)
             key.Span.SequenceCompareTo(prefix) > 0 && !key.Span.StartsWith(prefix);
     }
 
+    /// <summary>The existing states of all kinds that a serializer has written.</summary>
+    public async IAsyncEnumerable<RaftStateId> ListAsync(
+        SerializerId serializer,
+        [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        var owners = await router.OwnersAsync(cancellationToken);
+        var listing = GrainPage.ListingOf(owners, Platform.Current.Limit(PageBytes), RaftReadOptions.Linearizable);
+        await foreach (var (_, item) in listing.ReadAsync(SlotMap.All, default, cancellationToken))
+        {
+            if (item.Record.Serializer == serializer && RecordKey.TryParse(item.Key.Span, out var grain, out var name))
+            {
+                yield return new(grain, name);
+            }
+        }
+    }
+
     private static ReadOnlyMemory<byte> PayloadOf(GrainRecord record) =>
         record.Open(out var plain) is { } damage
             ? throw new RaftException($"The samples of the state classes, version {record.Version}: {damage}.")

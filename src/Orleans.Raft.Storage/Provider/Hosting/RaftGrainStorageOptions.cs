@@ -147,7 +147,8 @@ public sealed class RaftGrainStorageOptions
     /// <summary>
     /// State classes that may change although their stored states are then misread. Without an entry, such a release does
     /// not start. Each is the class's full name, as that error shows it: <c>Shop.Cart</c>. The stored values are lost with
-    /// each state's next write. Remove the entry after the deployment, because it also accepts every later change.
+    /// each state's next write. Remove the entry after the deployment, because it also accepts every later change. A grain
+    /// type accepts that its states can't be read for lack of their serializer.
     /// </summary>
     /// <value>Empty by default.</value>
     public ISet<string> AcceptStateLoss { get; } = new HashSet<string>(StringComparer.Ordinal);

@@ -179,7 +179,10 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
                 + $"{string.Join(", ", _registered.Value.Select(Describe))}."
         );
 
-    /// <summary>The same; null if it is not registered.</summary>
+    /// <summary>The ids of all serializers that this silo has.</summary>
+    public IEnumerable<SerializerId> RegisteredIds => _registered.Value.Select(static one => one.SerializerId);
+
+    /// <summary>The serializer that wrote a state; null if it is not registered.</summary>
     public StateSerializer? Find(SerializerId serializerId) =>
         serializerId == _own.SerializerId ? _own
         : serializerId == _silo?.SerializerId ? _silo
