@@ -85,10 +85,15 @@ public sealed class AbsentSubscriberTests : IAsyncLifetime
         await StartWorkerAsync();
         await _silos.StopAsync(Worker);
         await StreamOf(_silos[Holder], "implicit-gone").OnNextBatchAsync(["0", "1"]);
+
+        // These fit into the queue. With their errors, they exceed the limit on dead letters.
+        await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => PublishAsync("implicit-large", new string('x', 1900))));
         await UntilDeliveredAsync();
         await PublishAsync("implicit-gone", "2");
         await UntilDeliveredAsync();
-        var letter = Assert.Single(await Streams.ListDeadLettersAsync().ToArrayAsync());
+        var letters = await Streams.ListDeadLettersAsync().ToArrayAsync();
+        Assert.Equal(9, letters.Length);
+        var letter = Assert.Single(letters, static one => one.Stream.GetKeyAsString() == "implicit-gone");
         Assert.Equal(["0", "1"], (await Streams.ReadEventAsync(letter.Id)).GetEvents());
         await UntilFailingAsync(0);
 
@@ -148,6 +153,7 @@ public sealed class AbsentSubscriberTests : IAsyncLifetime
                 {
                     options.Groups = 1;
                     options.Retention = _retention;
+                    options.MaxQueueBytes = 16 << 10;
                     options.StuckAfter = TimeSpan.FromSeconds(1);
                     options.DeadLetterAfterRejections = 1;
                 },

@@ -96,6 +96,25 @@ internal sealed class StreamQueue
         CancellationToken cancellationToken
     ) => ProposeAsync(QueueCommandKind.Skip, 0, DeadLetters.EncodeSkip(failure, letter?.Encode()), cancellationToken);
 
+    /// <summary>Keeps an event as a dead letter, however many the queue has. False if the entry is gone.</summary>
+    public ValueTask<bool> ParkBeyondLimitAsync(
+        DeliveryFailure failure,
+        QueueEntry letter,
+        CancellationToken cancellationToken
+    ) =>
+        ProposeAsync(
+            new QueueCommand(
+                QueueCommandKind.Skip,
+                _limits with
+                {
+                    MaxBytes = long.MaxValue,
+                },
+                0,
+                DeadLetters.EncodeSkip(failure, letter.Encode())
+            ),
+            cancellationToken
+        );
+
     private async ValueTask<bool> ProposeAsync(QueueCommand command, CancellationToken cancellationToken)
     {
         await _family.RequireOpenAsync(cancellationToken);

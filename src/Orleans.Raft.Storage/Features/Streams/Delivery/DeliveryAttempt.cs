@@ -286,13 +286,21 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
         }
     }
 
-    // The events that have waited for a class which has not returned become dead letters. Later ones are not for it.
+    // The events that have waited for a class which has not returned become dead letters. Later ones are not for it,
+    // so these letters need no limit. With one, they could hold the queue for ever.
     private async Task<bool> TryGiveUpAsync(int count, DateTimeOffset ended) =>
         !_batch.HasEvents
         || agent.Queue.Local.ReadEntry(Id.Number)?.Time > ended.UtcTicks
-        || await TryParkAsync(FailureSoFar() with { LastPlace = First.First + count - 1, Error = GoneForGood });
+        || await TryParkAsync(
+            FailureSoFar() with
+            {
+                LastPlace = First.First + count - 1,
+                Error = GoneForGood,
+            },
+            isLimited: false
+        );
 
-    private async Task<bool> TryParkAsync(DeliveryFailure failure)
+    private async Task<bool> TryParkAsync(DeliveryFailure failure, bool isLimited = true)
     {
         if (!agent.Queue.CanSetAside || agent.Queue.Local.ReadEntry(Id.Number) is not { } entry)
         {
@@ -303,15 +311,12 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
         try
         {
             var letter = FailedEventExtractor.Of(agent.Cache.Serializer, entry, failure);
+            var parked = failure with { Parked = Time.GetUtcNow().UtcTicks };
+            var stopping = agent.Cache.Stopping.Token;
             if (
-                await agent.Queue.SkipAsync(
-                    failure with
-                    {
-                        Parked = Time.GetUtcNow().UtcTicks,
-                    },
-                    letter,
-                    agent.Cache.Stopping.Token
-                )
+                isLimited
+                    ? await agent.Queue.SkipAsync(parked, letter, stopping)
+                    : await agent.Queue.ParkBeyondLimitAsync(parked, letter, stopping)
             )
             {
                 agent.Failures.OnParked(failure);
