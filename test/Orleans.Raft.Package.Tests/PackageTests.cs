@@ -17,6 +17,11 @@ public sealed partial class PackageTests
         using var workshop = new Workshop();
         var project = await MakeQuickStartAsync(workshop);
         var port = FreePort();
+        Assert.Contains(
+            "ConfigurationSchema.json",
+            await workshop.RunAsync("dotnet msbuild -getItem:JsonSchemaSegment", project),
+            StringComparison.Ordinal
+        );
         for (var run = 1; run <= 2; run++)
         {
             Assert.Contains(
@@ -40,6 +45,7 @@ public sealed partial class PackageTests
         string[] papers = ["LICENSE", "README.md", "THIRD-PARTY-NOTICES.txt"];
         Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.xml").ToHashSet(), raft);
         Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Client.xml").ToHashSet(), client);
+        Assert.Contains("ConfigurationSchema.json", client);
         Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Storage.xml").ToHashSet(), storage);
         Assert.True(File.Exists(Path.Combine(workshop.Home, "made", "Orleans.Raft.Storage.0.6.0.snupkg")));
         Assert.EndsWith(")", raftNeeds["Microsoft.Orleans.Server"], StringComparison.Ordinal);
