@@ -44,7 +44,8 @@ export function patch(parent, content) {
 }
 
 function patchElement(old, fresh) {
-  old.getAttributeNames().filter(name => !fresh.hasAttribute(name)).forEach(name => old.removeAttribute(name));
+  // What the user has unfolded stays open.
+  old.getAttributeNames().filter(name => !fresh.hasAttribute(name) && name !== 'open').forEach(name => old.removeAttribute(name));
   for (const { name, value } of fresh.attributes) {
     if (old.getAttribute(name) !== value) {
       set(old, name, value);

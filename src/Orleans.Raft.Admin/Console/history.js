@@ -41,9 +41,23 @@ let last = { read: -Infinity };
 /** The history of one silo, or without a name that of the cluster. */
 export async function loadHistory(silo) {
   if (last.silo !== silo || performance.now() - last.read > 8000) {
-    last = { silo, history: await get('history', { silo }), read: performance.now() };
+    last = { silo, history: await get('history', { silo }).then(found => silo ? found : withEarlier(found)), read: performance.now() };
   }
   return last.history;
+}
+
+// A stopped silo takes its samples along, and the silo that answers next may never have seen them. This tab has.
+function withEarlier(history) {
+  const key = `orleans-raft-history ${location.pathname}`;
+  const points = new Map(history.points.map(point => [point.time, point]));
+  for (const point of JSON.parse(sessionStorage.getItem(key) ?? '[]')) {
+    if (Date.parse(history.time) - Date.parse(point.time) < 3600000 && point.silos > (points.get(point.time)?.silos ?? 0)) {
+      points.set(point.time, point);
+    }
+  }
+  const merged = [...points.values()].sort((left, right) => Date.parse(left.time) - Date.parse(right.time));
+  sessionStorage.setItem(key, JSON.stringify(merged));
+  return { ...history, points: merged };
 }
 
 export const lastHour = (view, history, charts) => [

@@ -22,7 +22,8 @@ const orphans = kind => (view, { command }) => !command.endsWith(' TYPE') && dro
 const buttons = {
   'silo add': onSilo('Add', add),
   'silo drain': onSilo('Drain', drain, 'risky'),
-  'silo remove': onSilo('Remove', remove, 'risky'),
+  // These remedies remove a voter only after it has got a spare.
+  'silo remove': (view, problem) => !problem.kind?.startsWith('voter-needs-') && onSilo('Remove', remove, 'risky')(view, problem),
   'silo can-stop': (_, problem) => problem.silo && link(`Show ${problem.silo}`, 'silos', { name: problem.silo }),
   'group recover': () => link('Groups to recover', 'groups', { health: 'unavailable' }),
   'group drop': () => link('Groups to drop', 'groups', { health: 'unregistered' }),

@@ -14,6 +14,9 @@ internal sealed record HistoryPoint(
     long DataBytes
 )
 {
+    /// <summary>How many silos' samples it is made of.</summary>
+    public int Silos { get; init; }
+
     /// <summary>Of the busiest silo.</summary>
     public double? ProcessorPercent { get; init; }
 
@@ -46,6 +49,7 @@ internal sealed record HistoryPoint(
             samples.Sum(sample => sample.Levels.DataBytes)
         )
         {
+            Silos = samples.Length,
             ProcessorPercent = samples.Max(sample => sample.Levels.ProcessorPercent),
             MemoryBytes = samples.Max(sample => sample.Levels.MemoryBytes),
         };

@@ -71,6 +71,9 @@ internal sealed record ClusterStatus(
 
     public HealthLevel Verdict => Problems.Select(problem => problem.Severity).DefaultIfEmpty().Max();
 
+    /// <summary>Null unless silos are away.</summary>
+    public Headline? Headline => Headline.Of(Problems, Groups, Silos);
+
     public string Summary =>
         Problems is [var worst, ..] ? worst.Message
         : Groups.Moving > 0

@@ -92,7 +92,14 @@ internal sealed class StatusCommand : IRemoteCommand
         var silos = status.Items("silos");
         var groups = status["groups"]!;
         var disk = status["disk"];
-        session.Line(ColouredText.State(status.Text("verdict").ToUpperInvariant()), $"  {status.Text("summary")}");
+        var headline = status["headline"];
+        var verdict = status.Text("verdict").ToUpperInvariant();
+        session.Line(ColouredText.State(verdict), $"  {headline?.Text("effect") ?? status.Text("summary")}");
+        if (headline is not null)
+        {
+            session.Line($"{new string(' ', verdict.Length)}  {headline.Text("step")}");
+        }
+
         session.Line();
         session.Line(
             $"Service  {status.Text("serviceId")}, as seen by {status.Text("answeredBy")} at {status.Time("time")}"

@@ -62,6 +62,8 @@ public sealed partial class ConsoleTests
         await scene.Silos.BecomeWholeAsync("shop");
         await scene.Silos.StopAsync(3);
         await OpenAsync(browser, "", "Remove s4…");
+        await WaitAsync(browser, "#verdict p b", "Reads and writes succeed without s4.");
+        await browser.PressAsync("#verdict summary", Enter);
         await browser.PressAsync("#verdict button.risky", Enter);
         await browser.TypeAsync("dialog input", "s4" + Enter);
         await WaitAsync(browser, "#verdict", "is healthy");

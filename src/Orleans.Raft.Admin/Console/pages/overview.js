@@ -21,15 +21,22 @@ async function load() {
 const figure = (value, label, kind, link) => h(`a.figure.${value ? kind : 'zero'}`, { href: link }, h('b', number(value)), label);
 
 function verdict(view) {
-  const { verdict: word, summary, problems } = view.status;
+  const { verdict: word, summary, problems, headline } = view.status;
+  const list = [
+    h('ul', problems.slice(0, 8).map((problem, place, shown) => h('li', h('b', problem.message),
+      // Problems with the same remedy show it once, after the last of them.
+      !shown.slice(place + 1).some(later => later.remedy === problem.remedy) && [' ', withCommands(problem.remedy), remedyButtons(view, problem)]))),
+    problems.length > 8 && h('p', `${count(problems.length - 8, 'more problem')} can be seen with `, h('code', 'orleans-raft status')),
+  ];
   return h(`section.verdict.${tone(word)}`, { id: 'verdict' },
     h('span.sign', icon(verdicts[word][1])),
     h('div',
       h('h1', verdicts[word][0]),
-      problems.length === 0 ? h('p', summary) : h('ul', problems.slice(0, 8).map((problem, place, shown) => h('li', h('b', problem.message),
-        // Problems with the same remedy show it once, after the last of them.
-        !shown.slice(place + 1).some(later => later.remedy === problem.remedy) && [' ', withCommands(problem.remedy), remedyButtons(view, problem)]))),
-      problems.length > 8 && h('p', `${count(problems.length - 8, 'more problem')} can be seen with `, h('code', 'orleans-raft status'))));
+      problems.length === 0 ? h('p', summary) : !headline ? list : [
+        h('p', h('b', headline.effect)),
+        h('p', headline.step),
+        h('details', h('summary', `${count(problems.length, 'finding')}, and what to do if a silo is gone for good`), list),
+      ]));
 }
 
 const upgrade = view => view.status.upgrade && card('Upgrade', h('p.padded', withCommands(view.status.upgrade.message)),
