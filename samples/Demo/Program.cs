@@ -1,44 +1,40 @@
-using Orleans.Hosting;
+using Demo;
 using Samples;
-using WebSilo;
 
-// Counters on three silos, without a database. Stop a silo on the page, and keep counting.
-// The grain is in ../WebSilo/CounterGrain.cs, and the silos' names and addresses are in ../Shared/ThreeSilos.cs.
+// Three silo processes without a database, and a page that crashes them. This process starts the silos (DemoSilo.cs), serves
+// the page, and passes all other requests to a silo that runs, as a load balancer would.
 //   dotnet run --project samples/Demo [-- --urls http://127.0.0.1:5000 --data raft-data --silo-port 11111]
 var builder = WebApplication.CreateBuilder(args);
 builder.Logging.SetMinimumLevel(LogLevel.Warning);
-builder.WebHost.UseUrls(builder.Configuration["urls"] ?? "http://127.0.0.1:5000");
 var data = Path.GetFullPath(builder.Configuration["data"] ?? "raft-data");
+var firstPort = builder.Configuration.GetValue("silo-port", 11111);
+if (builder.Configuration.GetValue<int?>("silo") is { } number)
+{
+    await DemoSilo.RunAsync(builder, data, firstPort, number);
+    return;
+}
 
-await using var silos = new ThreeSilos(data, builder.Configuration.GetValue("silo-port", 11111), silo =>
-    silo.AddRaftGrainStorage("raft", storage => storage.DeactivateOnFailedWrite = true).AddRaftAdmin()
-);
+builder.WebHost.UseUrls(builder.Configuration["urls"] ?? "http://127.0.0.1:5000");
+await using var silos = new SiloProcesses(["--data", data, "--silo-port", $"{firstPort}"]);
 Console.WriteLine($"Starting three silos, with their data in {data}.");
 await silos.StartAsync();
 
-// Requests go to a silo that runs. In production, each silo is a process, and a load balancer chooses.
-string? stopped = null;
-IServiceProvider RunningSilo() => silos[stopped == "s1" ? 1 : 0];
-ICounterGrain Counter(string name) => RunningSilo().GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>(name);
-
-// The application, and the console.
 await using var app = builder.Build();
 app.MapGet("/", () => Results.File(Path.Combine(AppContext.BaseDirectory, "index.html"), "text/html"));
-app.MapGet("/counters/{name}", (string name) => Counter(name).Get());
-app.MapPost("/counters/{name}", (string name) => Counter(name).Add());
-app.MapRaftAdmin("/admin", RunningSilo);
+app.Map("/{**path}", silos.ForwardAsync);
 
-// The page's buttons. Two of three silos are a majority, so one can be stopped at a time.
+// The page's buttons. Two of three silos are a majority, so one can be away at a time.
 using var switching = new SemaphoreSlim(1);
-app.MapGet("/stopped", () => stopped ?? "");
-app.MapPut("/stopped/{name?}", StopOnlyAsync);
+app.MapGet("/stopped", () => string.Join(',', silos.Stopped));
+app.MapPut("/stopped/{name?}", (string? name, CancellationToken aborted) => EndOnlyAsync(name, kill: false, aborted));
+app.MapPut("/crashed/{name}", (string name, CancellationToken aborted) => EndOnlyAsync(name, kill: true, aborted));
 
 await app.StartAsync();
 Console.WriteLine($"Open {app.Urls.First()} in a browser. The console is at /admin. Ctrl-C ends the demo.");
 await app.WaitForShutdownAsync();
 
-// Starts the silo that is stopped, and then stops the named one, if any.
-async Task<IResult> StopOnlyAsync(string? name, CancellationToken aborted)
+// Starts the silos that are away, and then ends the named one, if any.
+async Task<IResult> EndOnlyAsync(string? name, bool kill, CancellationToken aborted)
 {
     if (name is not null && !ThreeSilos.Names.Contains(name))
     {
@@ -48,17 +44,8 @@ async Task<IResult> StopOnlyAsync(string? name, CancellationToken aborted)
     await switching.WaitAsync(aborted);
     try
     {
-        if (stopped is not null)
-        {
-            await silos.StartAsync(Array.IndexOf(ThreeSilos.Names, stopped));
-        }
-
-        stopped = name;
-        if (name is not null)
-        {
-            await silos.StopAsync(Array.IndexOf(ThreeSilos.Names, name));
-        }
-
+        await silos.StartAsync();
+        await (name is null ? Task.CompletedTask : silos.EndAsync(Array.IndexOf(ThreeSilos.Names, name), kill));
         return Results.NoContent();
     }
     finally

@@ -25,6 +25,31 @@ internal sealed class ThreeSilos(string data, int firstPort, Action<ISiloBuilder
     public IServiceProvider this[int silo] =>
         _hosts[silo]?.Services ?? throw new InvalidOperationException($"The silo {Names[silo]} does not run.");
 
+    /// <summary>Gives a silo its name, its ports and its directory.</summary>
+    public static void Configure(ISiloBuilder orleans, string data, int firstPort, int silo)
+    {
+        orleans.Configure<ClusterOptions>(cluster =>
+        {
+            cluster.ClusterId = "sample";
+            cluster.ServiceId = "sample";
+        });
+        orleans.Configure<SiloOptions>(options => options.SiloName = Names[silo]);
+        orleans.ConfigureEndpoints("127.0.0.1", firstPort + silo, firstPort + silo + GatewayOffset);
+        orleans.UseRaftClustering(clustering =>
+        {
+            clustering.DataDirectory = Path.Combine(data, Names[silo]);
+            for (var voter = 0; voter < Names.Length; voter++)
+            {
+                clustering.Voters[Names[voter]] = $"127.0.0.1:{firstPort + voter + ClusteringOffset}";
+            }
+        });
+        orleans.AddRaft(raft =>
+        {
+            raft.InitialSilos = Names;
+            raft.DataDirectory = Path.Combine(data, Names[silo]);
+        });
+    }
+
     /// <summary>Starts all at once: the first start of all needs every silo, each later one a majority.</summary>
     public Task StartAsync() => Task.WhenAll(Enumerable.Range(0, Names.Length).Select(StartAsync));
 
@@ -57,26 +82,7 @@ internal sealed class ThreeSilos(string data, int firstPort, Action<ISiloBuilder
         builder.Logging.AddSimpleConsole(console => console.SingleLine = true).SetMinimumLevel(LogLevel.Error);
         builder.UseOrleans(orleans =>
         {
-            orleans.Configure<ClusterOptions>(cluster =>
-            {
-                cluster.ClusterId = "sample";
-                cluster.ServiceId = "sample";
-            });
-            orleans.Configure<SiloOptions>(options => options.SiloName = Names[silo]);
-            orleans.ConfigureEndpoints("127.0.0.1", firstPort + silo, firstPort + silo + GatewayOffset);
-            orleans.UseRaftClustering(clustering =>
-            {
-                clustering.DataDirectory = Path.Combine(data, Names[silo]);
-                for (var voter = 0; voter < Names.Length; voter++)
-                {
-                    clustering.Voters[Names[voter]] = $"127.0.0.1:{firstPort + voter + ClusteringOffset}";
-                }
-            });
-            orleans.AddRaft(raft =>
-            {
-                raft.InitialSilos = Names;
-                raft.DataDirectory = Path.Combine(data, Names[silo]);
-            });
+            Configure(orleans, data, firstPort, silo);
             configure(orleans);
         });
         return builder.Build();

@@ -11,7 +11,7 @@ public sealed class SamplesTests : IDisposable
     public void Dispose() => _data.Dispose();
 
     [Fact]
-    public async Task The_demo_counts_on_without_a_silo_and_the_checklist_names_that_silo()
+    public async Task The_demo_loses_no_write_when_a_silo_crashes_and_the_checklist_names_that_silo()
     {
         var url = $"http://127.0.0.1:{LoopbackPorts.TakeAt([0])}";
         await using var demo = SampleRun.Start("Demo", $"--urls {url} --silo-port {SampleRun.FreePorts()}", _data.Path);
@@ -19,23 +19,34 @@ public sealed class SamplesTests : IDisposable
         using var http = new HttpClient { BaseAddress = new Uri(url) };
         await ExpectAsync(HttpMethod.Get, "/", "Stop a silo");
         await ExpectAsync(HttpMethod.Post, "/counters/a", "^[1-9]");
-        await ExpectAsync(HttpMethod.Put, "/stopped/s1", "^$");
+        var visit = await ExpectAsync(HttpMethod.Post, "/visits", "^[1-9]");
+        await ExpectAsync(HttpMethod.Put, "/crashed/s1", "^$");
+        await ExpectAsync(HttpMethod.Get, $"/visits?from={visit}", $@"^\[{visit}\]$");
+        await ExpectAsync(
+            HttpMethod.Get,
+            "/admin/api/v1/status",
+            @"effect\W+Reads and writes succeed without s1.+Start s1 again"
+        );
         await ExpectAsync(HttpMethod.Get, "/counters/a", "^[1-9]");
         await ExpectAsync(HttpMethod.Post, "/counters/a", "^[1-9]");
         await ExpectAsync(HttpMethod.Get, "/admin/api/v1/checklist", @"s1\W+reason\W+It does not answer");
 
         // Orleans may reject a call just after a silo has left.
-        Task ExpectAsync(HttpMethod method, string path, string pattern) =>
-            Until.TrueAsync(
+        async Task<string> ExpectAsync(HttpMethod method, string path, string pattern)
+        {
+            var text = "";
+            await Until.TrueAsync(
                 async () =>
                 {
                     using var request = new HttpRequestMessage(method, path);
                     using var answer = await http.SendAsync(request);
-                    var text = await answer.Content.ReadAsStringAsync();
-                    return answer.IsSuccessStatusCode && Regex.IsMatch(text, pattern);
+                    text = await answer.Content.ReadAsStringAsync();
+                    return answer.IsSuccessStatusCode && Regex.IsMatch(text, pattern, RegexOptions.Singleline);
                 },
-                () => $"{method} {path}\n{demo}"
+                () => $"{method} {path}\n{text}\n{demo}"
             );
+            return text;
+        }
     }
 
     [Fact]
