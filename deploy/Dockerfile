@@ -1,6 +1,7 @@
 # An image with a silo and the tool orleans-raft. Build it in the root of the repository:
 #
 #   docker build -f deploy/Dockerfile -t shop:1 .
+#   docker run -p 127.0.0.1:8080:8080 -v shop:/data shop:1    # one silo
 #
 # "CHANGE" marks what to adapt for your own application.
 
@@ -24,6 +25,7 @@ USER $APP_UID
 VOLUME /data
 WORKDIR /app
 ENV PATH="/opt/orleans-raft:$PATH" ASPNETCORE_URLS="http://*:8080" ASPNETCORE_HTTP_PORTS=""
+ENV Orleans__Raft__DataDirectory=/data/raft
 # The application and its probes, the console and the metrics, calls between silos, and the membership table.
 EXPOSE 8080 8081 11111 11311
 # CHANGE: your silo's assembly. In this form of ENTRYPOINT, the silo gets the stop signal and hands its groups over.

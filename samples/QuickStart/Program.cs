@@ -11,7 +11,8 @@ builder.UseOrleans(silo =>
     silo.Configure<SiloOptions>(options => options.SiloName = "s1") // The data belongs to this name.
         .ConfigureEndpoints(System.Net.IPAddress.Loopback, port, port + 100)
         .UseRaftClustering(clustering => clustering.Voters["s1"] = $"127.0.0.1:{port + 200}")
-        .AddRaftGrainStorage("raft", storage => storage.DeactivateOnFailedWrite = true) // Stored in raft-data/s1.
+        .AddRaft(raft => raft.DataDirectory = "raft-data/s1")
+        .AddRaftGrainStorage("raft", storage => storage.DeactivateOnFailedWrite = true)
 );
 using var host = builder.Build();
 await host.StartAsync();

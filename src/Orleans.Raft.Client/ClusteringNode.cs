@@ -1,4 +1,6 @@
+using System.Net;
 using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Clustering;
@@ -100,6 +102,13 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
     public SiloData? Data { get; set; }
 
     public bool IsStopping => _stopping.IsCancellationRequested;
+
+    /// <summary>Whether it waits for voters that are all on this machine, where a person has to start them.</summary>
+    public bool WaitsOnOneMachine =>
+        Links.All.Any(static link => link.Peer is null) && _settings.Voters.Values.All(IsLoopback);
+
+    private bool IsUnnamedBesideOneVoter =>
+        _voter is null && _settings is { IsSilo: true, Name: RaftOptions.UnnamedSilo, Voters.Count: 1 };
 
     /// <summary>Opens the voter, listens, and begins to dial. Does not wait for other voters.</summary>
     public async Task StartAsync(CancellationToken cancellationToken)
@@ -216,7 +225,10 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
     public string DescribeWaiting()
     {
         var own =
-            _voter is null && _settings.IsSilo
+            IsUnnamedBesideOneVoter
+                ? $"This silo has no name, so it is not the voter {_settings.Voters.Keys.First()}. If it is meant to be, "
+                    + $"set SiloOptions.SiloName (Orleans:Name) to {_settings.Voters.Keys.First()}. Otherwise it waits for that voter. "
+            : _voter is null && _settings.IsSilo
                 ? $"{Name} is not one of the voters {string.Join(", ", _settings.Voters.Keys)}, and does not vote (a "
                     + "voter's name is its SiloOptions.SiloName). "
                     + (_settings.Voters.ContainsKey("0") ? ListHint : "")
@@ -292,6 +304,14 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
             _changing.Release();
         }
     }
+
+    private static bool IsLoopback(string address) =>
+        VoterAddress.TryParse(address, out var host, out _)
+        && (
+            IPAddress.TryParse(host, out var ip)
+                ? IPAddress.IsLoopback(ip)
+                : host.Equals("localhost", StringComparison.OrdinalIgnoreCase)
+        );
 
     private async Task OpenVoterAsync(VoterOpener opener, CancellationToken cancellationToken)
     {

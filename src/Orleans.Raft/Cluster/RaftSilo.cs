@@ -249,7 +249,11 @@ internal sealed partial class RaftSilo
             }
         }
 
-        LogOpened(_settings.Logger, _settings.Silo, _store.Identity, Groups.Count, Groups.Replicas.Count());
+        var place =
+            _settings.IsInMemory ? "starts empty, in memory"
+            : _store.Identity.OpenCounter == 1 ? $"created {_settings.FullDirectory}, and starts empty"
+            : $"opened {_settings.FullDirectory}";
+        LogOpened(_settings.Logger, _settings.Silo, place, _store.Identity, Groups.Count, Groups.Replicas.Count());
         return null;
     }
 
@@ -509,6 +513,9 @@ internal sealed partial class RaftSilo
     /// <summary>Opens the channels to the cluster's silos.</summary>
     internal void OpenChannels()
     {
+        // Every group elects or learns its leader at a start, which tells an operator nothing.
+        var settled = Deadline.After(StartLogPolicy.Limit, _settings.Time);
+        Shared.ElectionLevel = () => settled.HasPassed ? LogLevel.Information : LogLevel.Debug;
         Join.CompareInitialSilos();
         var genesis = Record.Value.Genesis;
         var incarnation = _store.Identity;
@@ -685,9 +692,16 @@ internal sealed partial class RaftSilo
     [LoggerMessage(
         EventId = (int)RaftEvent.HostOpened,
         Level = LogLevel.Information,
-        Message = "Raft on {Silo}: store {Store} is open, {Groups} groups are known, {Replicas} have a replica here."
+        Message = "Raft on {Silo}: {Place}. Store {Store} is open, {Groups} groups are known, {Replicas} have a replica here."
     )]
-    private static partial void LogOpened(ILogger logger, string silo, StoreIdentity store, int groups, int replicas);
+    private static partial void LogOpened(
+        ILogger logger,
+        string silo,
+        string place,
+        StoreIdentity store,
+        int groups,
+        int replicas
+    );
 
     [LoggerMessage(
         EventId = (int)RaftEvent.HostClosed,

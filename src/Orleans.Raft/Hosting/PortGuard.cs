@@ -28,6 +28,7 @@ internal sealed partial class PortGuard(
     // Before Orleans' listeners, and before a clustering voter listens and waits.
     private const int BeforeAnythingListens = 500;
     private static readonly TimeSpan BetweenTries = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(1);
 
     /// <summary>For how long a former process of this silo may still be ending.</summary>
     internal static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(5);
@@ -58,13 +59,18 @@ internal sealed partial class PortGuard(
             );
         }
 
-        if (!await Deadline.After(WaitLimit, time).UntilAsync(() => !IsTaken(silo), BetweenTries, cancellationToken))
+        if (!await BecomesFreeAsync(silo, QuietWait, cancellationToken))
         {
-            throw new OrleansConfigurationException(
-                $"Another process listens on {silo}, this silo's port, most likely a silo whose settings were "
-                    + "copied. If both listened there, the older one would end. Give this silo a port of its own "
-                    + "(EndpointOptions.SiloPort, Orleans:Endpoints:SiloPort), or stop the other one first."
-            );
+            var taken =
+                $"Another process listens on {silo}, this silo's port, most likely a silo with the same settings. Stop "
+                + "that one first. To run both, give this silo a name (Orleans:Name) and ports "
+                + "(Orleans:Endpoints:SiloPort and GatewayPort, or EndpointOptions.SiloPort) of its own, and another "
+                + "RaftOptions.DataDirectory if that is set.";
+            LogSiloPortTaken(taken);
+            if (!await BecomesFreeAsync(silo, WaitLimit - QuietWait, cancellationToken))
+            {
+                throw new OrleansConfigurationException(taken);
+            }
         }
 
         if (gateway is not null && IsTaken(gateway))
@@ -72,6 +78,9 @@ internal sealed partial class PortGuard(
             LogGatewayTaken(gateway.ToString());
         }
     }
+
+    private async Task<bool> BecomesFreeAsync(IPEndPoint port, TimeSpan limit, CancellationToken cancellationToken) =>
+        await Deadline.After(limit, time).UntilAsync(() => !IsTaken(port), BetweenTries, cancellationToken);
 
     // Without port sharing, binding fails where another socket listens, and succeeds where one has only listened
     // before.
@@ -97,6 +106,9 @@ internal sealed partial class PortGuard(
             + "this silo a gateway port of its own (EndpointOptions.GatewayPort, Orleans:Endpoints:GatewayPort)."
     )]
     private partial void LogGatewayTaken(string gateway);
+
+    [LoggerMessage(EventId = (int)RaftEvent.SiloPortTaken, Level = LogLevel.Warning, Message = "{Reason}")]
+    private partial void LogSiloPortTaken(string reason);
 }
 
 /// <summary>Where the silo's clustering voter is going to listen; null in a silo that does not vote.</summary>

@@ -6,6 +6,9 @@ namespace Orleans.Configuration;
 /// <summary>Settings of Raft groups in a silo.</summary>
 public sealed class RaftOptions
 {
+    /// <summary>The name of a silo that was given none, if there is at most one voter.</summary>
+    internal const string UnnamedSilo = "silo";
+
     /// <summary>Default of <see cref="TickInterval"/>.</summary>
     public static readonly TimeSpan DefaultTickInterval = TimeSpan.FromMilliseconds(50);
 

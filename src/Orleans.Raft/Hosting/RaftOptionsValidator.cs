@@ -142,7 +142,8 @@ internal sealed class RaftOptionsValidator(
                     + $"every start the silo's data "
                     + $"would belong to no silo. Set SiloOptions.SiloName (Orleans:Name) to a stable name, one of "
                     + $"{option} [{string.Join(", ", names)}] "
-                    + "where the silo holds the first replicas. A silo that has data from a run without a name is "
+                    + "where the silo holds the first replicas, and start all of those. To run one silo alone, as in "
+                    + "development, also list only that one. A silo that has data from a run without a name is "
                     + "called silo: under another name it would start empty."
             );
         }

@@ -59,6 +59,7 @@ public static class RaftServiceCollectionExtensions
             provider.GetRequiredService<RaftHost>()
         );
         services.AddPortGuard();
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, StartReport>();
         InterruptedStart.AddTo(services);
         MistypedSettings.AddTo(services);
         services.AddTlsFiles();

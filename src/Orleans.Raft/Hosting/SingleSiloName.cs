@@ -12,8 +12,6 @@ namespace Orleans.Raft.Hosting;
 internal sealed partial class SingleSiloName(IOptions<RaftOptions> raft, IEnumerable<ClusteringVoters> voters)
     : IPostConfigureOptions<SiloOptions>
 {
-    private const string Name = "silo";
-
     /// <inheritdoc/>
     public void PostConfigure(string? name, SiloOptions options)
     {
@@ -23,7 +21,7 @@ internal sealed partial class SingleSiloName(IOptions<RaftOptions> raft, IEnumer
             && (string.IsNullOrEmpty(options.SiloName) || IsRandom(options.SiloName))
         )
         {
-            options.SiloName = Name;
+            options.SiloName = RaftOptions.UnnamedSilo;
         }
     }
 

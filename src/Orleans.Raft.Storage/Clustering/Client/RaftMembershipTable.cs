@@ -23,6 +23,7 @@ internal sealed partial class RaftMembershipTable(
     private static readonly TimeSpan StartsKnownAfter = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan BetweenReads = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan HintAfter = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan BetweenLogs = TimeSpan.FromSeconds(10);
 
     private readonly bool _gossips = membership.UseLivenessGossip;
@@ -47,6 +48,7 @@ internal sealed partial class RaftMembershipTable(
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken)
     {
         var hasWaited = false;
+        var hasHinted = false;
         var since = node.Time.GetTimestamp();
         while (true)
         {
@@ -61,6 +63,12 @@ internal sealed partial class RaftMembershipTable(
                         .ConfigureAwait(false)
                 )
                 {
+                    if (!hasHinted && node.Time.GetElapsedTime(since) >= HintAfter && node.WaitsOnOneMachine)
+                    {
+                        hasHinted = true;
+                        LogWaiting(LogLevel.Warning, node.DescribeWaiting());
+                    }
+
                     if (node.FindMisconfiguration(hasWaited) is not null)
                     {
                         await round.CancelAsync().ConfigureAwait(false);

@@ -90,8 +90,9 @@ internal static class DiskError
     {
         return kind switch
         {
-            DiskErrorKind.Locked => $"{path}: the data directory is in use by another silo or process. Each silo needs "
-                + $"a directory of its own ({DirectoryOption}); stop the other one first.",
+            DiskErrorKind.Locked => $"{path}: the data directory is in use by another silo or process. Stop "
+                + "that one first. To run both, give this silo a name of its own (SiloOptions.SiloName, Orleans:Name). The "
+                + $"default directory follows the name; otherwise also change {DirectoryOption}.",
             DiskErrorKind.NoLocks =>
                 $"{path}: the file system of the data directory has no locks ({cause}), so nothing "
                     + "would keep a second process from writing to the same log and damaging it. Name a directory on a "

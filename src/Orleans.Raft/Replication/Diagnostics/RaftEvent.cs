@@ -281,4 +281,19 @@ internal enum RaftEvent
 
     /// <summary>Another process listens on the gateway port.</summary>
     GatewayPortTaken = 181082,
+
+    /// <summary>Another process listens on the silo port, and may be about to end.</summary>
+    SiloPortTaken = 181083,
+
+    /// <summary>The silo has all its replicas, and they know their leaders.</summary>
+    SiloReady = 181014,
+
+    /// <summary>No data directory is configured outside of development.</summary>
+    DefaultDirectory = 181015,
+
+    /// <summary>A silo starts empty beside the data of another name.</summary>
+    SiblingHasData = 181016,
+
+    /// <summary>The folder above the data directory can't be used.</summary>
+    ParentClosed = 181017,
 }

@@ -8,11 +8,11 @@ internal static partial class ReplicaEvents
 {
     [LoggerMessage(
         EventId = (int)RaftEvent.ReplicaRole,
-        Level = LogLevel.Information,
         Message = "Replica {Group} {Replica} {Term}: is {Role}, leader is {Leader}."
     )]
     public static partial void LogSoftState(
         ILogger logger,
+        LogLevel level,
         RaftGroupId group,
         ReplicaId replica,
         long term,

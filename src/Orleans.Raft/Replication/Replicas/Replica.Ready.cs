@@ -211,7 +211,7 @@ internal sealed partial class Replica
         _context.Soft = soft;
         _context.SoftTerm = Node.Term;
         _handOver.OnRoleChanged(_applyBlockedReason is not null);
-        ReplicaEvents.LogSoftState(_context.Logger, Group, Id, Node.Term, soft.Role, soft.Leader);
+        ReplicaEvents.LogSoftState(_context.Logger, Silo.ElectionLevel(), Group, Id, Node.Term, soft.Role, soft.Leader);
         if (wasLeader != isLeader)
         {
             Silo.Metrics.LeaderChanged(Group.Name, leads: isLeader);

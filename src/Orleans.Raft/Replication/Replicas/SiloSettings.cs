@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Replication;
@@ -44,6 +45,9 @@ internal sealed record SiloSettings
 
     /// <summary>The limits that the silo's snapshots share.</summary>
     public SnapshotTraffic Snapshots { get; init; } = new(limit: 2, long.MaxValue);
+
+    /// <summary>The level at which a change of role is logged now.</summary>
+    public Func<LogLevel> ElectionLevel { get; set; } = static () => LogLevel.Debug;
 
     /// <summary>Whether leadership may be handed to the replica on a silo now.</summary>
     public Func<string, bool> MayLead { get; init; } = static _ => true;
