@@ -17,7 +17,9 @@ internal static class TaskLimits
         CancellationToken cancellationToken
     )
     {
-        var waiting = task.WaitAsync(limit, time, cancellationToken);
+        // Timers drop fractions of a millisecond, so a caller that waits for the rest of a period would spin.
+        var whole = TimeSpan.FromMilliseconds(Math.Ceiling(limit.TotalMilliseconds));
+        var waiting = task.WaitAsync(whole, time, cancellationToken);
         await waiting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (waiting.IsCanceled)
         {
