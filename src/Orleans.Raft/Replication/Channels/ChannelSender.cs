@@ -338,6 +338,8 @@ internal sealed class ChannelSender
             var isFreed = !isRefused && TakeReceipt_Locked(header.Receipt);
             if (isFreed && _peerIncarnation.IsDefault)
             {
+                // A handshake is lost if the peer has not opened its channels yet. Its deadline would break this one.
+                _open.ForgetBefore(header.Receipt.Sequence);
                 _peerIncarnation = incarnation;
                 isReached = true;
             }

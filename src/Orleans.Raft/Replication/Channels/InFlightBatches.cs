@@ -76,6 +76,13 @@ internal sealed class InFlightBatches(long firstSession = 1)
         return false;
     }
 
+    /// <summary>Stops waiting for the batches before a number. They must have no frames.</summary>
+    public void ForgetBefore(long sequence)
+    {
+        AwaitedCount -= _batches.Count(batch => batch.Sequence < sequence && batch.WantsReceipt);
+        _batches.RemoveAll(batch => batch.Sequence < sequence);
+    }
+
     /// <summary>Takes out one that was given up and has arrived after all.</summary>
     public bool TryTakeLate(in ChannelReceipt receipt, out InFlightBatch batch)
     {

@@ -425,6 +425,24 @@ public sealed class ChannelTests
     }
 
     [Fact]
+    public void A_greeting_that_was_lost_does_not_break_the_session_that_the_next_one_has_begun()
+    {
+        _channel.OnTick();
+        _scheduler.Run();
+        _transport.Take();
+
+        // The peer opens its channels only now, and its own greeting is answered with a second one.
+        _there.To("s1")!.OnTick();
+        _scheduler.Run();
+        DeliverAll();
+        var session = _channel.Session;
+        Assert.Null(_channel.SilentSince);
+
+        Tick(20);
+        Assert.Equal(session, _channel.Session);
+    }
+
+    [Fact]
     public void A_silent_peer_gets_one_greeting_at_a_time_and_costs_no_memory()
     {
         for (var tick = 0; tick < 2_000; tick++)
