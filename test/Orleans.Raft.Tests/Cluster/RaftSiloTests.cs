@@ -96,7 +96,6 @@ public sealed class RaftSiloTests : IAsyncLifetime
     [Fact]
     public async Task A_silo_that_stops_hands_over_and_the_others_go_on_without_it()
     {
-        await Until.TrueAsync(() => _nodes.Values.All(node => node.Replica.IsAsleep));
         var leader = await LeaderAsync();
         await leader.Silo.Exit.HandOverAsync(CancellationToken.None);
         Assert.False(leader.Replica.IsLeader);
@@ -158,7 +157,6 @@ public sealed class RaftSiloTests : IAsyncLifetime
     [Fact]
     public async Task Why_leadership_does_not_go_to_a_silo_is_not_read_off_its_name()
     {
-        await Until.TrueAsync(() => _nodes.Values.All(node => node.Replica.IsAsleep));
         var leader = await LeaderAsync();
         if (leader == _nodes["Learner1"])
         {

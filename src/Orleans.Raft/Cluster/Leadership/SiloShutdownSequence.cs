@@ -130,8 +130,18 @@ internal sealed partial class SiloShutdownSequence(
             group.Replica?.PostLastHandOver(successors.CanLead);
         }
 
-        return isLeading;
+        return isLeading || groups.All.Any(AwaitsSuccessor);
     }
+
+    // A channel that has only just broken is usually connected again within a tick.
+    private bool AwaitsSuccessor(GroupRuntime group) =>
+        group.Replica is { IsLeader: true }
+        && group.Descriptor.Members.Any(member =>
+            !IsThis(member.Silo)
+            && members.IsActive(member.Silo)
+            && channels.To(member.Silo) is { PeerPhase: SiloShutdownPhase.Running } channel
+            && !IsSilentForLong(channel)
+        );
 
     // Allows a whole election timeout. A channel breaks when its answer is late by half of that, so a pause of this
     // process briefly breaks all channels. A further pause is no silence either: no answer could be read in it.
