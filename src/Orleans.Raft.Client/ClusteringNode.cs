@@ -67,7 +67,10 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
             settings.ClientTls,
             time,
             loggers.CreateLogger<VoterDirectory>()
-        );
+        )
+        {
+            Network = settings.Network,
+        };
         Client = new TableClient(Servers, time);
     }
 
@@ -164,9 +167,11 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
     {
         using var deadline = new CancellationTokenSource(_settings.OperationTimeout, Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, caller);
+#pragma warning disable RS0030 // This source has the node's TimeProvider.
         using var stop = whenStopping is { } left
             ? _stopping.Token.Register(() => deadline.CancelAfter(left))
             : default;
+#pragma warning restore RS0030
         try
         {
             return await operation(either.Token).ConfigureAwait(false);

@@ -36,6 +36,9 @@ internal sealed record ClusteringNodeSettings
     /// <summary>TLS of outgoing connections; null for none.</summary>
     public SslClientAuthenticationOptions? ClientTls { get; init; }
 
+    /// <summary>Carries all connections of the process.</summary>
+    public VoterNetwork Network { get; init; } = VoterNetwork.Tcp;
+
     /// <summary>The settings by which a process reaches the voters.</summary>
     /// <param name="options">Validated options.</param>
     /// <param name="cluster">The cluster's id.</param>

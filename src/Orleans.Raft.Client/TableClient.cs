@@ -58,7 +58,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
     /// another silo has written since: the change may have been done.</exception>
     public async Task<TableResult> ChangeAsync(TableCommand command, CancellationToken cancellationToken)
     {
-        var named = command with { Nonce = Guid.NewGuid(), Group = _group };
+        var named = command with { Nonce = Platform.Current.NewGuid(), Group = _group };
         var answer = await AskAsync(FrameKind.Submit, named.Encode(), cancellationToken).ConfigureAwait(false);
         var result = TableOutcome.Decode(answer.Body).Result;
         return result switch

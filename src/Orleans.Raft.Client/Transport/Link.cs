@@ -44,6 +44,9 @@ internal sealed partial class Link(
     /// <summary>Opens the TCP connections.</summary>
     public Dialer Dialer { get; init; } = new(time);
 
+    /// <summary>Carries them.</summary>
+    public VoterNetwork Network { get; init; } = VoterNetwork.Tcp;
+
     /// <summary>Whether the link dials again; asked after each pause. <see cref="DialNow"/> dials in any case.</summary>
     public Func<bool> IsNeeded { get; init; } = static () => true;
 
@@ -161,7 +164,7 @@ internal sealed partial class Link(
             do
             {
                 // A random part keeps voters that restart together from dialing in step.
-                var pause = backoff.After(pauses++) * (0.5 + Random.Shared.NextDouble());
+                var pause = backoff.After(pauses++) * (0.5 + Platform.Current.Random.NextDouble());
                 await _dialNow.Task.CompletesWithinAsync(pause, time, _stopping.Token).ConfigureAwait(false);
             } while (!_stopping.IsCancellationRequested && !_dialNow.Task.IsCompleted && !IsNeeded());
 
@@ -254,11 +257,10 @@ internal sealed partial class Link(
             throw new TransportException("The address does not have the form host:port.");
         }
 
-        var (connected, remote) = await Dialer.DialAsync(host, port, _stopping.Token).ConfigureAwait(false);
-        using var socket = connected;
+        var (connected, remote) = await Network.DialAsync(Dialer, host, port, _stopping.Token).ConfigureAwait(false);
+        await using var network = connected;
         _acceptedAt = time.GetTimestamp();
         _isUnanswered = true;
-        await using var network = new NetworkStream(socket, ownsSocket: false);
         await using Stream stream = tls is null ? network : new SslStream(network, leaveInnerStreamOpen: true);
         if (stream is SslStream ssl)
         {

@@ -47,6 +47,9 @@ internal sealed class VoterDirectory(
     private readonly Lock _gate = new();
     private bool _isClosed;
 
+    /// <summary>Carries the links.</summary>
+    public VoterNetwork Network { get; init; } = VoterNetwork.Tcp;
+
     /// <summary>All links.</summary>
     public IEnumerable<Link> All => _links.Values;
 
@@ -68,7 +71,10 @@ internal sealed class VoterDirectory(
             .Remove(self)
             .Keys.Select(async name =>
             {
-                await using var link = new Link(name, handshake, Addresses, tls, time, NullLogger.Instance);
+                await using var link = new Link(name, handshake, Addresses, tls, time, NullLogger.Instance)
+                {
+                    Network = Network,
+                };
                 return await link.ProbeProtocolAsync().ConfigureAwait(false) is { } other
                     ? $"Voter {name}: {other}"
                     : null;
@@ -167,6 +173,7 @@ internal sealed class VoterDirectory(
 
             _links[name] = new Link(name, handshake, Addresses, tls, time, logger)
             {
+                Network = Network,
                 IsNeeded = () => IsNeeded(name),
                 OnAddresses = body => Learn(SchemaBytes.Read<Schema.Addresses>(body).Voters.Select(VoterBinding.Of)),
             };

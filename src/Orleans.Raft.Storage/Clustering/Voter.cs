@@ -58,7 +58,10 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         _node = node;
         _address = settings.Process.Voters.GetValueOrDefault(Name, "");
         _logger = new(loggers.CreateLogger<Voter>(), _time, RepeatingEvents.Subjects, RepeatingEvents.Contains);
-        _listener = new Listener(node.Handshake, this, settings.ServerTls, _time, loggers.CreateLogger<Listener>());
+        _listener = new Listener(node.Handshake, this, settings.ServerTls, _time, loggers.CreateLogger<Listener>())
+        {
+            Network = settings.Process.Network,
+        };
         _turns = new TableWriterQueue(WriterTurn, _time);
         _channels = new SerialScheduler(failure => LogFailed(failure, Name));
         _siloSettings = NewSettings(settings, node, _logger) with { ControlMachine = NewMachine };

@@ -27,11 +27,14 @@ internal sealed partial class Listener(
     private readonly ConcurrentDictionary<Task, byte> _connections = new();
     private readonly PendingHandshakes _pending = new();
     private readonly SummarizingLogger _logger = new(logger, time, ["Peer", "Reason"]);
-    private Socket? _socket;
+    private IListeningPort? _port;
     private Task _accepting = Task.CompletedTask;
 
+    /// <summary>Carries the connections.</summary>
+    public VoterNetwork Network { get; init; } = VoterNetwork.Tcp;
+
     /// <summary>Where it listens.</summary>
-    public IPEndPoint EndPoint => (IPEndPoint)_socket!.LocalEndPoint!;
+    public IPEndPoint EndPoint => _port!.EndPoint;
 
     /// <summary>Connections that are open.</summary>
     public int ConnectionCount => _connections.Count;
@@ -40,15 +43,7 @@ internal sealed partial class Listener(
     /// <exception cref="SocketException">The address can't be bound.</exception>
     public void Start(IPEndPoint address)
     {
-        _socket?.Dispose();
-        _socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-        if (address.Address.Equals(IPAddress.IPv6Any))
-        {
-            _socket.DualMode = true;
-        }
-
-        _socket.Bind(address);
-        _socket.Listen(128);
+        _port = Network.Listen(address);
         _accepting = Task.Run(AcceptAsync);
     }
 
@@ -56,7 +51,7 @@ internal sealed partial class Listener(
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync().ConfigureAwait(false);
-        _socket?.Dispose();
+        _port?.Dispose();
         await _accepting.ConfigureAwait(false);
         await Task.WhenAll(_connections.Keys).ConfigureAwait(false);
         _stopping.Dispose();
@@ -67,10 +62,11 @@ internal sealed partial class Listener(
     {
         while (!_stopping.IsCancellationRequested)
         {
-            Socket accepted;
+            Stream accepted;
+            EndPoint? remote;
             try
             {
-                accepted = await _socket!.AcceptAsync(_stopping.Token).ConfigureAwait(false);
+                (accepted, remote) = await _port!.AcceptAsync(_stopping.Token).ConfigureAwait(false);
             }
             catch (Exception) when (_stopping.IsCancellationRequested)
             {
@@ -87,27 +83,23 @@ internal sealed partial class Listener(
             if (_connections.Count >= TransportLimits.MaxConnections)
             {
                 LogTooMany(_logger, _connections.Count);
-                accepted.Dispose();
+                await accepted.DisposeAsync().ConfigureAwait(false);
                 continue;
             }
 
             var pending = _pending.Add(accepted);
-            var serving = Task.Run(() => ServeAsync(accepted, pending));
+            var serving = Task.Run(() => ServeAsync(accepted, remote, pending));
             _connections.TryAdd(serving, 0);
             _ = serving.ContinueWith(done => _connections.TryRemove(done, out _), TaskScheduler.Default);
         }
     }
 
-    private async Task ServeAsync(Socket accepted, LinkedListNode<Socket> pending)
+    private async Task ServeAsync(Stream stream, EndPoint? remote, LinkedListNode<Stream> pending)
     {
-        EndPoint? remote = null;
         PeerIdentity? peer = null;
         var hadRoom = true;
         try
         {
-            remote = accepted.RemoteEndPoint;
-            accepted.NoDelay = true;
-            await using var stream = new NetworkStream(accepted, ownsSocket: true);
             await using Stream secured = tls is null ? stream : new SslStream(stream, leaveInnerStreamOpen: true);
             var begun = time.GetTimestamp();
             if (secured is SslStream ssl)
@@ -138,7 +130,7 @@ internal sealed partial class Listener(
         }
         finally
         {
-            accepted.Dispose();
+            await stream.DisposeAsync().ConfigureAwait(false);
             _pending.Remove(pending);
         }
     }

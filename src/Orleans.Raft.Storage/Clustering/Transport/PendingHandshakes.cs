@@ -1,5 +1,3 @@
-using System.Net.Sockets;
-
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
@@ -10,13 +8,13 @@ namespace Orleans.Raft.Storage.Clustering;
 internal sealed class PendingHandshakes
 {
     private readonly Lock _gate = new();
-    private readonly LinkedList<Socket> _pending = new();
+    private readonly LinkedList<Stream> _pending = new();
 
     /// <summary>Adds a connection; closes the oldest one if the list is full.</summary>
-    public LinkedListNode<Socket> Add(Socket connection)
+    public LinkedListNode<Stream> Add(Stream connection)
     {
-        Socket? oldest = null;
-        LinkedListNode<Socket> node;
+        Stream? oldest = null;
+        LinkedListNode<Stream> node;
         lock (_gate)
         {
             if (_pending.Count >= TransportLimits.MaxPendingHandshakes)
@@ -35,7 +33,7 @@ internal sealed class PendingHandshakes
     /// <summary>
     /// Removes a connection that has finished its handshake or has ended; false if it was already closed to make room.
     /// </summary>
-    public bool Remove(LinkedListNode<Socket> pending)
+    public bool Remove(LinkedListNode<Stream> pending)
     {
         lock (_gate)
         {
