@@ -44,6 +44,7 @@ internal static class Scenarios
             12 => IncrementScenarios.BusyIncrements(world),
             13 => StateMoveScenarios.BusyStateMoves(world),
             14 => PurgeScenarios.BusyPurges(world),
+            15 => VoterStory.BusyVoters(world),
             _ => new Story(world, Mix.Choose(world.Random)).RunAsync(),
         };
 
