@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+
 namespace Orleans.Raft;
 
 /// <summary>
@@ -5,12 +7,19 @@ namespace Orleans.Raft;
 /// grain can recognize a repeated call. It works with the binary serializer and with JSON.
 /// </summary>
 /// <remarks>
-/// Ids come from <see cref="Guid.CreateVersion7()"/>, and so are ordered by time. The oldest one is forgotten first, and
-/// no id that is as old is accepted afterwards. So a call never counts twice, however late it is repeated.
+/// Ids come from <see cref="Guid.CreateVersion7()"/>, and so are ordered by time. It keeps those of the last five minutes,
+/// by default at least 256 and at most 16,384. The oldest one is forgotten first, and no id that is as old is accepted
+/// afterwards. So a call never counts twice, however late it is repeated, and whatever the clocks show.
 /// </remarks>
 [GenerateSerializer, Alias("Orleans.Raft.RecentCalls")]
 public sealed class RecentCalls
 {
+    private const int MaxIds = 16_384;
+    private const int MaxGrowth = 64;
+
+    // Outlasts the eviction of a silo, a few timeouts, and the pauses between a caller's attempts.
+    private const long RetentionMilliseconds = 5 * 60 * 1000;
+
     /// <summary>The ids that are remembered, the oldest first.</summary>
     [Id(0)]
     public List<Guid> Ids { get; init; } = [];
@@ -21,8 +30,8 @@ public sealed class RecentCalls
 
     /// <summary>Remembers a call. Returns false if it is a repetition, whose change the state has already.</summary>
     /// <param name="id">The caller creates it once, and passes it with each attempt.</param>
-    /// <param name="capacity">How many ids to keep, at least 1; each takes about 20 bytes. It should exceed the calls that
-    /// the grain gets while a caller retries, plus those within the difference between the callers' clocks.</param>
+    /// <param name="capacity">How many ids to keep whatever their age, at least 1. Those of the last five minutes are kept
+    /// beyond that, up to 64 times as many and up to 16,384. Each takes about 20 bytes, or 40 in JSON.</param>
     /// <exception cref="ArgumentException">The id is not of version 7.</exception>
     /// <exception cref="OutcomeUnknownException">The id is so old that it may have been forgotten.</exception>
     public bool TryAdd(Guid id, int capacity = 256)
@@ -37,7 +46,7 @@ public sealed class RecentCalls
         {
             throw new OutcomeUnknownException(
                 $"The call {id} is older than the {Ids.Count} that the state remembers, so an earlier attempt may have "
-                    + "been applied. This one was not. Raise the capacity in RecentCalls.TryAdd, or check the caller's clock."
+                    + "been applied. This one was not. Check the caller's clock, or raise the capacity in RecentCalls.TryAdd."
             );
         }
 
@@ -48,12 +57,34 @@ public sealed class RecentCalls
         }
 
         Ids.Insert(~place, id);
-        if (Ids.Count - capacity is > 0 and var excess)
+
+        // An id from a clock that is ahead must not make the others look old, and neither must this silo's clock.
+        var now = Math.Min(MillisecondsOf(id), Platform.Current.Time.GetUtcNow().ToUnixTimeMilliseconds());
+        if (CountExcess(capacity, now) is > 0 and var excess)
         {
             Forgotten = Ids[excess - 1];
             Ids.RemoveRange(0, excess);
         }
 
         return true;
+    }
+
+    private static long MillisecondsOf(Guid id)
+    {
+        Span<byte> bytes = stackalloc byte[16];
+        _ = id.TryWriteBytes(bytes, bigEndian: true, out _);
+        return (long)(BinaryPrimitives.ReadUInt64BigEndian(bytes) >> 16);
+    }
+
+    private int CountExcess(int capacity, long now)
+    {
+        var most = capacity >= MaxIds ? capacity : Math.Min(MaxGrowth * capacity, MaxIds);
+        var excess = Math.Max(0, Ids.Count - most);
+        while (Ids.Count - excess > capacity && now - MillisecondsOf(Ids[excess]) > RetentionMilliseconds)
+        {
+            excess++;
+        }
+
+        return excess;
     }
 }

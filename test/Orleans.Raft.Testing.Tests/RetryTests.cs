@@ -1,3 +1,4 @@
+using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Storage;
 using RigApplication;
@@ -49,6 +50,57 @@ public sealed class RetryTests(SharedCluster shared)
             async () => Assert.Equal((2, 5), (await payer.GetCentsAsync(), await payee.GetCentsAsync()))
         );
     }
+
+    [Fact]
+    public async Task A_burst_of_deposits_whose_ids_arrive_in_any_order_has_a_known_end()
+    {
+        var ids = Enumerable.Range(0, 1200).Select(_ => Guid.CreateVersion7()).OrderDescending().ToArray();
+        await Task.WhenAll(ids.Select(id => RaftTestCluster.RetryAsync(() => Jar.DepositAsync(id))));
+        Assert.Equal(12_000, await Jar.GetCentsAsync());
+    }
+
+    [Theory]
+    [InlineData(25, 256, 7_501)]
+    [InlineData(1000, 256, 16_384)]
+    [InlineData(25, 4, 256)]
+    [InlineData(25, 20_000, 20_000)]
+    [InlineData(0.1, 256, 256)]
+    public void Ids_are_kept_for_five_minutes_within_a_least_and_a_greatest_number(
+        double perSecond,
+        int capacity,
+        int kept
+    )
+    {
+        var calls = new RecentCalls();
+        var ids = Enumerable
+            .Range(0, 21_000)
+            .Select(at => Guid.CreateVersion7(DateTimeOffset.UnixEpoch.AddMilliseconds(at * (1000 / perSecond))))
+            .ToArray();
+        Assert.All(ids, id => Assert.True(calls.TryAdd(id, capacity)));
+        Assert.Equal(ids[^kept..], calls.Ids);
+        Assert.False(calls.TryAdd(ids[^kept], capacity));
+        Assert.Throws<OutcomeUnknownException>(() => calls.TryAdd(ids[^(kept + 1)], capacity));
+    }
+
+    [Fact]
+    public void A_caller_whose_clock_is_ahead_makes_no_other_id_look_old()
+    {
+        var calls = new RecentCalls();
+        Assert.All(Enumerable.Range(0, 1000), at =>
+            Assert.True(calls.TryAdd(Guid.CreateVersion7(DateTimeOffset.UtcNow.AddDays(at % 2))))
+        );
+        Assert.Equal(Guid.Empty, calls.Forgotten);
+    }
+
+    // Earlier releases read and write exactly these members.
+    [Fact]
+    public void The_stored_form_has_only_the_ids_and_the_newest_forgotten_one() =>
+        Assert.Equal(
+            ["<Ids>k__BackingField", "<Forgotten>k__BackingField"],
+            typeof(RecentCalls)
+                .GetFields(BindingFlags.Instance | BindingFlags.NonPublic | BindingFlags.Public)
+                .Select(one => one.Name)
+        );
 
     [Fact]
     public void An_id_that_may_have_been_forgotten_is_refused_with_every_serializer()
