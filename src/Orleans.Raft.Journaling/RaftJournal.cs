@@ -269,7 +269,7 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
             );
         }
 
-        var command = new RowCommand(kind, _key, write.ToByteArray());
+        var command = new RowCommand(kind, _key, write.ToByteArray()) { SourceBytes = (long)write.Bytes };
         RowAnswer answer;
         try
         {
@@ -298,15 +298,16 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
     private async Task<PartRun> StageAsync(List<ByteString> parts, CancellationToken cancellationToken)
     {
         var run = NewRun();
+        var bytes = parts.Sum(static part => (long)part.Length);
         for (; run.Parts < parts.Count - 1; run.Parts++)
         {
-            await StageAsync(run, parts[run.Parts], cancellationToken);
+            await StageAsync(run, parts[run.Parts], bytes, cancellationToken);
         }
 
         return run;
     }
 
-    private async Task StageAsync(PartRun run, ByteString part, CancellationToken cancellationToken)
+    private async Task StageAsync(PartRun run, ByteString part, long bytes, CancellationToken cancellationToken)
     {
         var stage = new JournalStage
         {
@@ -317,7 +318,7 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
         try
         {
             var answer = await Rows.ProposeAsync(
-                new(JournalMachine.Stage, _key, stage.ToByteArray()),
+                new(JournalMachine.Stage, _key, stage.ToByteArray()) { SourceBytes = bytes },
                 cancellationToken
             );
             if (answer.Result is not RowResult.Done)

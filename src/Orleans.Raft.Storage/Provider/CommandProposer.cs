@@ -1,4 +1,6 @@
+using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
@@ -11,7 +13,11 @@ internal readonly record struct StateCall<T>(
     StateLocation Location,
     IGrainState<T> State,
     IAttachment? Attachment
-);
+)
+{
+    /// <summary>What stays in memory for it beside the command that is sent.</summary>
+    public long HeldBytes { get; init; }
+}
 
 /// <summary>
 /// Proposes a grain's write or clear, and waits for the group's result. A group that refuses a command has changed
@@ -33,10 +39,18 @@ internal sealed partial class CommandProposer(
         StateCall<T> call,
         GrainCommand command,
         CancellationToken cancellationToken
-    ) =>
-        seams.Encoder.Suits(command)
+    )
+    {
+        // A serializer's buffer may be much larger than what it has written there.
+        if (MemoryMarshal.TryGetArray(command.Payload, out var buffer) && buffer.Array is { } whole)
+        {
+            call = call with { HeldBytes = whole.Length - buffer.Count };
+        }
+
+        return seams.Encoder.Suits(command)
             ? SendEncodedAsync(call, command, cancellationToken)
             : SendAsync(call, command, wait: null, cancellationToken);
+    }
 
     // A method of its own, so that only a write which may be encoded allocates the closure.
     private Task<GrainAnswer> SendEncodedAsync<T>(
@@ -48,7 +62,8 @@ internal sealed partial class CommandProposer(
             call.Id,
             plain,
             mustStayPlain: call.Attachment is { NeedsPlainPayload: true },
-            encoded => SendAsync(call, encoded, wait: null, cancellationToken)
+            (encoded, held) =>
+                SendAsync(call with { HeldBytes = call.HeldBytes + held }, encoded, wait: null, cancellationToken)
         );
 
     private async Task<GrainAnswer> SendAsync<T>(
@@ -75,9 +90,9 @@ internal sealed partial class CommandProposer(
             var encoded = attachment?.Encode(command) ?? command.Encode();
             var bytes = await (
                 seams.Interceptor?.ProposeAsync(
-                    new(id.GrainId, id.StateName, location.Group, encoded),
+                    new(id.GrainId, id.StateName, location.Group, encoded, call.HeldBytes),
                     cancellationToken
-                ) ?? location.Group.ProposeAsync(encoded, cancellationToken)
+                ) ?? RaftGroup.ProposeAsync(location.Group, encoded, call.HeldBytes, cancellationToken)
             );
             isAnswered = true;
             answer = GrainAnswer.Decode(location.Group.Id, bytes);

@@ -61,6 +61,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
     {
         var ring = await RingAsync(cancellationToken);
         var encoded = command.Encode();
+        var held = 2 * (command.SourceBytes ?? command.Content.Length);
         var hash = RowKey.HashOf(command.Key.Span);
         for (SlotOwnerWait? wait = null; ; )
         {
@@ -68,7 +69,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
             var bytes = await (
                 skipsLine && group is RaftGroup own
                     ? own.ProposeAtOnceAsync(encoded, cancellationToken)
-                    : group.ProposeAsync(encoded, cancellationToken)
+                    : RaftGroup.ProposeAsync(group, encoded, held, cancellationToken)
             );
             if (!RowAnswer.TryDecode(bytes, out var answer))
             {

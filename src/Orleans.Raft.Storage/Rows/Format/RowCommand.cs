@@ -22,6 +22,12 @@ internal readonly record struct RowCommand(
     /// <summary>The kind that writes a row of a backup (<see cref="RowBackupFamily"/>).</summary>
     public const byte Restore = StoredTags.RowCommands.Restore;
 
+    /// <summary>
+    /// The size of all that its caller is writing, of which the command may be a part. It is not encoded. While the command
+    /// waits, the caller has that twice: as it was serialized, and in the feature's own form.
+    /// </summary>
+    public long? SourceBytes { get; init; }
+
     /// <summary>Encodes the command.</summary>
     public byte[] Encode()
     {

@@ -17,13 +17,30 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
     public ValueTask<ReadOnlyMemory<byte>> ProposeAsync(
         ReadOnlyMemory<byte> command,
         CancellationToken cancellationToken
+    ) => ProposeAsync(command, heldBytes: 0, cancellationToken);
+
+    /// <summary>Proposes to any group, for a caller that <see cref="QueuedRequest.HeldBytes">holds more</see>.</summary>
+    public static ValueTask<ReadOnlyMemory<byte>> ProposeAsync(
+        IRaftGroup group,
+        ReadOnlyMemory<byte> command,
+        long heldBytes,
+        CancellationToken cancellationToken
+    ) =>
+        group is RaftGroup own
+            ? own.ProposeAsync(command, heldBytes, cancellationToken)
+            : group.ProposeAsync(command, cancellationToken);
+
+    private ValueTask<ReadOnlyMemory<byte>> ProposeAsync(
+        ReadOnlyMemory<byte> command,
+        long heldBytes,
+        CancellationToken cancellationToken
     ) =>
         RaftActivities.IsObserved
-            ? new(ProposeObservedAsync(command, cancellationToken))
+            ? new(ProposeObservedAsync(command, heldBytes, cancellationToken))
             : new(
                 _runtime is { IsReplaced: false } runtime
-                    ? runtime.Client.ProposeAsync(command, cancellationToken)
-                    : FindAndProposeAsync(command, cancellationToken)
+                    ? runtime.Client.ProposeAsync(command, skipsLine: false, heldBytes, cancellationToken)
+                    : FindAndProposeAsync(command, heldBytes, cancellationToken)
             );
 
     /// <inheritdoc/>
@@ -163,21 +180,23 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
     // next one, and the whole chain would stay in memory.
     private async Task<ReadOnlyMemory<byte>> ProposeObservedAsync(
         ReadOnlyMemory<byte> command,
+        long heldBytes,
         CancellationToken cancellationToken
     )
     {
         var activity = RaftActivities.Start("propose", Id);
-        var operation = FindAndProposeAsync(command, cancellationToken);
+        var operation = FindAndProposeAsync(command, heldBytes, cancellationToken);
         return await (activity is null ? operation : RaftActivities.UntilAsync(activity, operation));
     }
 
     private async Task<ReadOnlyMemory<byte>> FindAndProposeAsync(
         ReadOnlyMemory<byte> command,
+        long heldBytes,
         CancellationToken cancellationToken
     )
     {
         var runtime = await FindAsync(cancellationToken);
-        return await runtime.Client.ProposeAsync(command, cancellationToken);
+        return await runtime.Client.ProposeAsync(command, skipsLine: false, heldBytes, cancellationToken);
     }
 }
 

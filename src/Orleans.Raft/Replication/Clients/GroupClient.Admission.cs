@@ -22,7 +22,7 @@ internal sealed partial class GroupClient
                 _tasks?.ReadLine.YieldsTo = kind is RequestKind.ReadBeforeWrite ? Tasks.CommandLine : null;
             }
 
-            return Reject_Locked(isWrite: kind is RequestKind.Write, caller, skipsLine: false);
+            return Reject_Locked(isWrite: kind is RequestKind.Write, caller, request: null);
         }
     }
 
@@ -36,7 +36,7 @@ internal sealed partial class GroupClient
     {
         RefuseIfGivenUp_Locked();
         var isWrite = request is PendingCommand;
-        if (Reject_Locked(isWrite, caller, request.SkipsLine) is { } busy)
+        if (Reject_Locked(isWrite, caller, request) is { } busy)
         {
             throw busy;
         }
@@ -46,7 +46,7 @@ internal sealed partial class GroupClient
         return isUnderWay;
     }
 
-    private Exception? Reject_Locked(bool isWrite, Caller caller, bool skipsLine)
+    private Exception? Reject_Locked(bool isWrite, Caller caller, QueuedRequest? request)
     {
         if (_tasks is null)
         {
@@ -56,11 +56,10 @@ internal sealed partial class GroupClient
         var line = LineOf_Locked(isWrite);
         var what = isWrite ? "commands" : "reads";
 
-        // A group without a line is not to suffer for one that has filled the memory.
         var reason =
             line.Count >= _settings.MaxWaiting
                 ? $"{line.Count} {what} of this silo wait already; the limit is {_settings.MaxWaiting}."
-            : skipsLine || line.Length == 0 || _settings.Admission is not { IsCrowded: true } admission ? null
+            : _settings.Admission is not { IsCrowded: true } admission || IsSpared(admission, line, request) ? null
             : admission.IsFullFor(caller)
                 ? $"{what} arrive faster than they are done, and the silo has no memory for more to wait."
             : !caller.IsUnrepeated && line.Length >= line.Backlog.Limit && line.IsMoving(_clock.Now)
@@ -74,6 +73,11 @@ internal sealed partial class GroupClient
         Measure(isWrite, "busy", TimeSpan.Zero);
         return Busy_Locked(line, isWrite, reason);
     }
+
+    // A group that stays within its share is not to suffer for one that has filled the memory.
+    private static bool IsSpared(Admission admission, RequestQueue line, QueuedRequest? request) =>
+        request is { SkipsLine: true }
+        || (line is { Length: 0, IsOccupied: false } && (request is null || !admission.ExceedsShare(request)));
 
     // Requests also pile up behind a group that answers nothing, which is no overload.
     private Exception Busy_Locked(RequestQueue full, bool isWrite, string reason)

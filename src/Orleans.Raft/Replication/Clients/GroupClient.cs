@@ -107,11 +107,19 @@ internal sealed partial class GroupClient : IGroupClientPort
         ReadOnlyMemory<byte> command,
         bool skipsLine,
         CancellationToken cancellationToken
+    ) => ProposeAsync(command, skipsLine, heldBytes: 0, cancellationToken);
+
+    /// <summary>The same, for a caller that <see cref="QueuedRequest.HeldBytes">holds more</see> while it waits.</summary>
+    public Task<ReadOnlyMemory<byte>> ProposeAsync(
+        ReadOnlyMemory<byte> command,
+        bool skipsLine,
+        long heldBytes,
+        CancellationToken cancellationToken
     )
     {
         cancellationToken.ThrowIfCancellationRequested();
         RefuseIfTooLarge(command);
-        var pending = new PendingCommand(command, _clock.Now) { SkipsLine = skipsLine };
+        var pending = new PendingCommand(command, _clock.Now) { SkipsLine = skipsLine, HeldBytes = heldBytes };
         var caller = FindCaller();
         lock (_gate)
         {

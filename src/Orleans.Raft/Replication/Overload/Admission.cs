@@ -8,7 +8,8 @@ namespace Orleans.Raft.Replication;
 /// <para>
 /// <b>Places.</b> A silo is <em>crowded</em> while it has more requests than keep the cluster busy. It then divides that
 /// number among its <see cref="RequestQueue"/>s, and further requests wait in them. Each line has its own share, so a group
-/// that answers nothing holds up no other. All lines together may take only a part of the silo's memory.
+/// that answers nothing holds up no other. All requests together may take only a part of the silo's memory. That
+/// counts what their callers hold for them, which for a packed state is many times what is sent.
 /// </para>
 /// <para>
 /// <b>Debt.</b> A state store accepts writes faster than it can compact them, until it stops accepting any.
@@ -30,8 +31,8 @@ internal sealed class Admission(Func<string, int?> debtOf)
     // A line has these places however many lines there are, unless its requests are large.
     private const int LeastPlaces = 16;
 
-    // So many requests are accepted whatever their size.
-    private const int AlwaysAccepted = 256;
+    // Requests that hold this part of the memory crowd the silo, however few bytes they send.
+    private const int UncrowdedMemoryDivisor = 16;
 
     // What a waiting call keeps alive beside its payload: its tasks, its message, and often a new activation.
     private const int BytesOfCall = 4 << 10;
@@ -51,6 +52,7 @@ internal sealed class Admission(Func<string, int?> debtOf)
     private volatile bool _hasDebt;
     private long _requests;
     private long _bytes;
+    private long _heldBytes;
     private int _lines;
 
     /// <summary>The memory that the silo may use.</summary>
@@ -69,19 +71,29 @@ internal sealed class Admission(Func<string, int?> debtOf)
     public OverloadMeter Overload { get; } = new();
 
     /// <summary>True while there are so many requests that new ones may have to wait in line.</summary>
-    public bool IsCrowded => Exceeds(_places, UncrowdedBytes);
+    public bool IsCrowded => Exceeds(_places, UncrowdedBytes, UncrowdedMemory);
 
     /// <summary>True while the silo is crowded, or the next requests may make it so.</summary>
-    public bool IsFilling => Exceeds(_places / 2, UncrowdedBytes / 2);
+    public bool IsFilling => Exceeds(_places / 2, UncrowdedBytes / 2, UncrowdedMemory / 2);
+
+    private long UncrowdedMemory => MemoryBytes / UncrowdedMemoryDivisor;
+
+    private long UsedMemory =>
+        MemoryOf(Volatile.Read(ref _requests), Volatile.Read(ref _bytes), Volatile.Read(ref _heldBytes));
 
     /// <summary>The bytes per second that one silo may send to groups with this debt.</summary>
     public static double RateOf(int debt) => FirstBytesPerSecond * Math.Pow(2, -debt / PointsPerHalving);
 
     /// <summary>Counts requests that begin and lines that get their first or, with negative numbers, the reverse.</summary>
-    public void Count(int requests, long bytes, int lines)
+    public void Count(int requests, long bytes, int lines, long heldBytes = 0)
     {
         Interlocked.Add(ref _requests, requests);
         Interlocked.Add(ref _bytes, bytes);
+        if (heldBytes != 0)
+        {
+            Interlocked.Add(ref _heldBytes, heldBytes);
+        }
+
         if (lines != 0)
         {
             Interlocked.Add(ref _lines, lines);
@@ -89,7 +101,7 @@ internal sealed class Admission(Func<string, int?> debtOf)
     }
 
     /// <summary>Whether a line with so many requests and bytes under way may start another request.</summary>
-    public bool HasPlace(int requests, long bytes)
+    public bool HasPlace(int requests, long bytes, long heldBytes)
     {
         if (!IsCrowded)
         {
@@ -97,17 +109,17 @@ internal sealed class Admission(Func<string, int?> debtOf)
         }
 
         var lines = Math.Max(1, Volatile.Read(ref _lines));
-        return requests < Math.Max(_leastPlaces, _places / lines) && bytes <= UncrowdedBytes / lines;
+        return requests < Math.Max(_leastPlaces, _places / lines)
+            && bytes <= UncrowdedBytes / lines
+            && MemoryOf(requests, bytes, heldBytes) <= UncrowdedMemory / lines;
     }
 
+    /// <summary>Whether one request takes more memory than all that a line may have under way in a crowded silo.</summary>
+    public bool ExceedsShare(QueuedRequest request) =>
+        MemoryOf(1, request.Bytes, request.HeldBytes) > UncrowdedMemory / Math.Max(1, Volatile.Read(ref _lines));
+
     /// <summary>Whether the requests take all the memory that such a caller may count on.</summary>
-    public bool IsFullFor(Caller caller)
-    {
-        // The caller still holds the bytes from which it has made its command.
-        var requests = Volatile.Read(ref _requests);
-        var used = (requests * BytesOfCall) + (2 * Volatile.Read(ref _bytes));
-        return requests >= AlwaysAccepted && used >= MemoryBytes / (caller.IsUnrepeated ? 2 : 4);
-    }
+    public bool IsFullFor(Caller caller) => UsedMemory >= MemoryBytes / (caller.IsUnrepeated ? 2 : 4);
 
     /// <summary>Whether a majority of a group's silos has answered within some time.</summary>
     public bool HearsMajority(IReadOnlyList<GroupMember> members, TimeSpan within) =>
@@ -155,8 +167,12 @@ internal sealed class Admission(Func<string, int?> debtOf)
         }
     }
 
-    private bool Exceeds(int requests, int bytes) =>
-        Volatile.Read(ref _requests) > requests || Volatile.Read(ref _bytes) > bytes;
+    // A caller still holds the bytes from which it has made its command.
+    private static long MemoryOf(long requests, long bytes, long heldBytes) =>
+        (requests * BytesOfCall) + (2 * bytes) + heldBytes;
+
+    private bool Exceeds(int requests, int bytes, long memory) =>
+        Volatile.Read(ref _requests) > requests || Volatile.Read(ref _bytes) > bytes || UsedMemory > memory;
 
     private (string? Silo, int Debt) SlowestOfMajority(IReadOnlyList<GroupMember> members) =>
         members

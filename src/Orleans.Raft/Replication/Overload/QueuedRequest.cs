@@ -24,6 +24,9 @@ internal abstract class QueuedRequest(int bytes, TimeSpan cameAt)
     /// <summary>Its size, and that of its expected answer.</summary>
     public int Bytes { get; set; } = bytes;
 
+    /// <summary>What its caller keeps in memory for it, beyond the request and one copy of its content.</summary>
+    public long HeldBytes { get; init; }
+
     /// <summary>When its budget ends, once it is under way.</summary>
     public TimeSpan Deadline { get; set; }
 

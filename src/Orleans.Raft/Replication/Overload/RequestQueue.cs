@@ -38,6 +38,7 @@ internal sealed class RequestQueue(GroupClientSettings settings)
     private readonly LinkedList<QueuedRequest> _line = new();
     private int _underWay;
     private long _bytesUnderWay;
+    private long _heldUnderWay;
     private TimeSpan? _answeredAt;
     private TimeSpan _earliest = TimeSpan.MaxValue;
     private TimeSpan _searchedAt;
@@ -48,6 +49,9 @@ internal sealed class RequestQueue(GroupClientSettings settings)
 
     /// <summary>The requests in line and under way.</summary>
     public int Count => _line.Count + _underWay;
+
+    /// <summary>Whether the requests under way take all its places, so that a further one would wait.</summary>
+    public bool IsOccupied => settings.Admission?.HasPlace(_underWay, _bytesUnderWay, _heldUnderWay) is false;
 
     /// <summary>The request that has been in line for longest.</summary>
     public QueuedRequest? First => _line.First?.Value;
@@ -87,12 +91,12 @@ internal sealed class RequestQueue(GroupClientSettings settings)
     /// <summary>Adds a request. Returns true if it is under way at once, and false if it waits in line.</summary>
     public bool Enter(QueuedRequest request, Caller caller)
     {
-        settings.Admission?.Count(1, request.Bytes, lines: Count == 0 ? 1 : 0);
+        settings.Admission?.Count(1, request.Bytes, lines: Count == 0 ? 1 : 0, request.HeldBytes);
         request.Deadline = request.CameAt + settings.Budget;
         request.IsUnrepeated = caller.IsUnrepeated;
         if (request.SkipsLine || (Length == 0 && HasPlace(request, request.CameAt)))
         {
-            CountUnderWay(1, request.Bytes);
+            CountUnderWay(1, request);
             return true;
         }
 
@@ -113,7 +117,7 @@ internal sealed class RequestQueue(GroupClientSettings settings)
         request.Deadline = DeadlineOf(request);
         request.Place = null;
         _line.RemoveFirst();
-        CountUnderWay(1, request.Bytes);
+        CountUnderWay(1, request);
         return request;
     }
 
@@ -121,7 +125,7 @@ internal sealed class RequestQueue(GroupClientSettings settings)
     public void Expect(QueuedRequest request, int bytes)
     {
         request.Bytes += bytes;
-        CountUnderWay(0, bytes);
+        _bytesUnderWay += bytes;
         settings.Admission?.Count(0, bytes, lines: 0);
     }
 
@@ -135,10 +139,10 @@ internal sealed class RequestQueue(GroupClientSettings settings)
         }
         else
         {
-            CountUnderWay(-1, -request.Bytes);
+            CountUnderWay(-1, request);
         }
 
-        settings.Admission?.Count(-1, -request.Bytes, lines: Count == 0 ? -1 : 0);
+        settings.Admission?.Count(-1, -request.Bytes, lines: Count == 0 ? -1 : 0, -request.HeldBytes);
     }
 
     /// <summary>The group has answered a request.</summary>
@@ -178,8 +182,7 @@ internal sealed class RequestQueue(GroupClientSettings settings)
     {
         var yields =
             YieldsTo is { } other && other.Length > other._underWay && other.IsMoving(now) && !request.IsUnrepeated;
-        return (!yields || _underWay < YieldingPlaces)
-            && (settings.Admission?.HasPlace(_underWay, _bytesUnderWay) ?? true);
+        return (!yields || _underWay < YieldingPlaces) && !IsOccupied;
     }
 
     // The rest of the caller's time is for the request itself, or for the rejection's way back.
@@ -193,9 +196,10 @@ internal sealed class RequestQueue(GroupClientSettings settings)
             : left - TimeSpan.FromTicks(Math.Min(usual.Ticks / 15, left.Ticks / 2));
     }
 
-    private void CountUnderWay(int requests, long bytes)
+    private void CountUnderWay(int sign, QueuedRequest request)
     {
-        _underWay = _underWay + requests;
-        _bytesUnderWay = _bytesUnderWay + bytes;
+        _underWay += sign;
+        _bytesUnderWay += sign * request.Bytes;
+        _heldUnderWay += sign * request.HeldBytes;
     }
 }

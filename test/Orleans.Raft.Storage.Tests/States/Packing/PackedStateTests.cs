@@ -54,6 +54,36 @@ public sealed class PackedStateTests
         });
     }
 
+    [Theory]
+    [InlineData(RaftStatePacking.Patch, 2)]
+    [InlineData(RaftStatePacking.Compress, 1)]
+    [InlineData(RaftStatePacking.None, 0)]
+    public async Task A_write_tells_how_many_copies_of_its_state_it_holds_beside_the_form_that_is_sent(
+        RaftStatePacking packing,
+        int copies
+    )
+    {
+        var router = new GroupRouter("service", "raft", new FakeRaftGroups { FeatureLevel = FeatureLevels.Packing })
+        {
+            Packing = packing,
+        };
+        var packer = new StatePacker("raft", router, BaseCache.ForMemory(1 << 30), meter: null);
+        var location = new StateLocation(0, 0, [1], null!);
+        var plain = GrainCommand.Write(
+            location,
+            OperationIds.Next(Records.SerializerId.Binary),
+            WritePrecondition.Absent,
+            new byte[100_000]
+        );
+        var held = -1L;
+        await packer.SendAsync(new(GrainId.Create("cart", "a"), "s"), plain, mustStayPlain: false, (_, bytes) =>
+        {
+            held = bytes;
+            return Task.FromResult(new GrainAnswer(GrainResult.Written, 0, null));
+        });
+        Assert.Equal(copies * 100_000, held);
+    }
+
     [Fact]
     public void Listings_index_builds_queries_and_exports_get_the_plain_states()
     {

@@ -252,6 +252,35 @@ public sealed class OverloadTests : IGroupRoutes
         Assert.InRange(_open.Count, 1_000, 1_024);
     }
 
+    [Theory]
+    [InlineData(2 << 20, 500, 512)]
+    [InlineData(16 << 20, 63, 64)]
+    public void Small_commands_count_with_what_their_callers_hold(int held, int least, int most)
+    {
+        _hasLeader = false;
+        using var cancellation = new CancellationTokenSource();
+        var admitted = 0;
+        for (; admitted < 1000 && _client.Reject(RequestKind.Write) is null; admitted++)
+        {
+            _ = _client.ProposeAsync(Payload, skipsLine: false, held, cancellation.Token);
+        }
+
+        Assert.InRange(admitted, least, most);
+        cancellation.Cancel();
+        Assert.False(_admission.IsFilling);
+    }
+
+    [Fact]
+    public void Once_other_groups_have_filled_the_memory_an_idle_one_takes_only_its_share()
+    {
+        _admission.Count(64, 0, lines: 64, heldBytes: 1L << 30);
+        Assert.Throws<RaftBusyException>(() =>
+        {
+            _ = _client.ProposeAsync(Payload, skipsLine: false, 16 << 20, default);
+        });
+        Assert.False(_client.ProposeAsync(Payload, skipsLine: false, 1 << 20, default).IsCompleted);
+    }
+
     [Fact]
     public void Few_reads_with_large_answers_are_under_way_at_once()
     {

@@ -24,7 +24,7 @@ internal sealed class StatePacker(string provider, GroupRouter router, BaseCache
         RaftStateId id,
         GrainCommand plain,
         bool mustStayPlain,
-        Func<GrainCommand, Task<GrainAnswer>> send
+        Func<GrainCommand, long, Task<GrainAnswer>> send
     )
     {
         var answer = await SendAsync(mustStayPlain ? new(plain) : Pack(id.GrainId, id.StateName, plain));
@@ -32,7 +32,9 @@ internal sealed class StatePacker(string provider, GroupRouter router, BaseCache
 
         async Task<GrainAnswer> SendAsync(PackedWrite write)
         {
-            var decided = await send(write.Command);
+            // The base counts even if the cache has it, because the cache may drop it while the write waits.
+            var plainBytes = write.Command.Payload.Equals(plain.Payload) ? 0L : plain.Payload.Length;
+            var decided = await send(write.Command, plainBytes + (write.History?.Base?.Plain.Length ?? 0));
             OnAnswered(id.GrainId, id.StateName, plain.Payload.Length, write, decided);
             return decided;
         }

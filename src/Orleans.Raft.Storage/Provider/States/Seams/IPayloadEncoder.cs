@@ -10,12 +10,12 @@ internal interface IPayloadEncoder
     /// <param name="id">The state.</param>
     /// <param name="plain">The write, with the payload as it was serialized.</param>
     /// <param name="mustStayPlain">Whether no other form is allowed.</param>
-    /// <param name="send">Proposes one form of the write.</param>
+    /// <param name="send">Proposes one form of the write. It is told how many bytes stay in memory beside that form.</param>
     Task<GrainAnswer> SendAsync(
         RaftStateId id,
         GrainCommand plain,
         bool mustStayPlain,
-        Func<GrainCommand, Task<GrainAnswer>> send
+        Func<GrainCommand, long, Task<GrainAnswer>> send
     );
 
     /// <summary>A grain reads a record. Call it before the serializer gets the bytes, which it may keep and change.</summary>

@@ -1,3 +1,5 @@
+using Orleans.Raft.Hosting;
+
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>
@@ -11,4 +13,15 @@ internal interface IWriteInterceptor
 }
 
 /// <summary>A write or clear of a grain's state, encoded with its events.</summary>
-internal sealed record InterceptedWrite(GrainId Grain, string StateName, IRaftGroup Group, byte[] Command);
+internal sealed record InterceptedWrite(
+    GrainId Grain,
+    string StateName,
+    IRaftGroup Group,
+    byte[] Command,
+    long HeldBytes
+)
+{
+    /// <summary>Passes it on to its group.</summary>
+    public ValueTask<ReadOnlyMemory<byte>> ProposeAsync(CancellationToken cancellationToken) =>
+        RaftGroup.ProposeAsync(Group, Command, HeldBytes, cancellationToken);
+}
