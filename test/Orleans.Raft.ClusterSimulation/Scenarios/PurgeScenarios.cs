@@ -120,19 +120,6 @@ internal static class PurgeScenarios
         await moving.DeployAsync(isOutward: null);
         await PurgeAsync(cluster);
 
-        var refusal = await Assert.ThrowsAsync<RaftException>(() =>
-            cluster.CallAsync(silo =>
-                CatalogOf(silo)
-                    .ImportAsync<Note>(
-                        moving.Other,
-                        MovingWorkload.Name,
-                        AsyncEnumerable.Repeat(grain.Id, 1),
-                        null,
-                        default
-                    )
-            )
-        );
-        Assert.Contains("purged", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(1, (await ImportAsync(RaftImportMode.KeepCleared)).Untraced);
         await moving.DeployAsync(isOutward: false);
         var move = await moving.AnyAsync();
@@ -144,6 +131,64 @@ internal static class PurgeScenarios
 
         Task<RaftImportProgress> ImportAsync(RaftImportMode mode) =>
             cluster.CallAsync(silo => CatalogOf(silo).ImportAsync(saved.ToAsyncEnumerable(), mode, null, default));
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task AnImportHoldsBackThePurgeOfItsKindUntilItCompletes(World world)
+    {
+        using var silos = new Scene(world, 3, Configure);
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync(SiloServices.Storage);
+        var source = new SimOtherStorage(world, deletesOnClear: false);
+        await silos[0]
+            .Process.CallAsync(() =>
+                Task.WhenAll(
+                    Enumerable
+                        .Range(0, 6)
+                        .Select(key =>
+                            source.WriteStateAsync("note", IdOf(key), new GrainState<Note>(new() { Text = "old" }))
+                        )
+                )
+            );
+
+        // The first pass meets a tombstone that is held, and one of another kind.
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => ImportAsync(InterruptedAsync()));
+        var idle = await silos.ReadAsync(0, 0);
+        await silos.ClearAsync(0, 0, idle);
+        await silos.ClearAsync(0, 1);
+        var storage = Remote.To(silos[0], static own =>
+            own.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage)
+        );
+        var other = new GrainState<Note>(new());
+        await storage.WriteStateAsync("other", IdOf(0), other);
+        await storage.ClearStateAsync("other", IdOf(0), other);
+
+        // Another import of that kind ends no hold but its own.
+        await ImportAsync(IdsOf(3));
+        await world.WaitAsync(10 * Retention);
+        Assert.Equal(3 * 2 * 2, CountTombstones(silos.Cluster));
+        await silos.WriteAsync(0, 0, idle);
+        Assert.Equal(new RaftImportProgress(3, 1, 0, 1) { Cleared = 1 }, await ImportAsync(IdsOf(2, 1, 0)));
+
+        await PurgeAsync(silos.Cluster);
+        Assert.Equal(new RaftImportProgress(3, 2, 0, 1) { WrittenUntraced = 2 }, await ImportAsync(IdsOf(3, 4, 5)));
+        Assert.True((await silos.ReadAsync(1, 5)).RecordExists);
+
+        static GrainId IdOf(int key) => GrainId.Create("note", $"{key}");
+
+        static IAsyncEnumerable<GrainId> IdsOf(params int[] keys) => keys.Select(IdOf).ToAsyncEnumerable();
+
+        async IAsyncEnumerable<GrainId> InterruptedAsync()
+        {
+            yield return IdOf(0);
+            yield return IdOf(1);
+            await world.WaitAsync(Seconds(1));
+            throw new OperationCanceledException();
+        }
+
+        Task<RaftImportProgress> ImportAsync(IAsyncEnumerable<GrainId> grains) =>
+            silos[0]
+                .Process.CallAsync(() => CatalogOf(silos[0]).ImportAsync<Note>(source, "note", grains, null, default));
     }
 
     private static IRaftStorageCatalog CatalogOf(SimSilo silo) =>

@@ -67,7 +67,8 @@ public interface IRaftStorageCatalog
     /// Copies states from any other grain storage. The caller supplies the ids, because grain storages can't list them.
     /// States that exist here or were cleared here are left alone, so an interrupted copy can be run again. Stop all
     /// writes to the source first: later writes are not copied. Each state is serialized, read back and compared with
-    /// its source before it is written. The copy stops at a state that may have been cleared and purged.
+    /// its source before it is written. Until the copy has completed, cleared states of its kind are not purged. A
+    /// state that was purged before is written, and counts as <see cref="RaftImportProgress.WrittenUntraced"/>.
     /// </summary>
     /// <typeparam name="T">Type of the state, as the grain declares it.</typeparam>
     /// <param name="source">The other grain storage: a keyed service under its provider's name.</param>

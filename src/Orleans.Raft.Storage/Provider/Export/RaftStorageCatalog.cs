@@ -44,6 +44,7 @@ internal sealed class RaftStorageCatalog(
     public required Action RequireWhole { get; init; }
 
     private readonly StateRecords _records = new(router, serializers);
+    private readonly PurgeHolds _holds = new(router, time);
 
     /// <inheritdoc/>
     public RaftQuery<TState> Query<TState>(RaftIndex<TState> index)
@@ -198,8 +199,21 @@ internal sealed class RaftStorageCatalog(
         var writer = await serializers.ChooseAsync(cancellationToken);
 
         // A copy that is run again must not bring back what the grains here have cleared since.
-        var import = new StateImport(router, maxStateSize, RaftImportMode.KeepCleared) { StopsAtPurged = true };
-        return await Foreign.ImportAsync<T>((source, stateName), grains, (import, writer), progress, cancellationToken);
+        var holds = await ImportHolds.BeginAsync(_holds, cancellationToken);
+        var import = new StateImport(router, maxStateSize, RaftImportMode.KeepCleared)
+        {
+            WritesUntraced = true,
+            Holds = holds,
+        };
+        var counts = await Foreign.ImportAsync<T>(
+            (source, stateName),
+            grains,
+            (import, writer),
+            progress,
+            cancellationToken
+        );
+        await holds.CompleteAsync(cancellationToken);
+        return counts;
     }
 
     /// <inheritdoc/>
@@ -245,11 +259,22 @@ internal sealed class RaftStorageCatalog(
         ImportRun.RequireDefined(mode);
         RequireWhole();
         var writer = await serializers.ChooseAsync(cancellationToken);
-        var import = new StateImport(router, maxStateSize, mode);
-        return await ImportRun.RunAsync(records, WriteAsync, progress, cancellationToken);
+        var holds = mode is RaftImportMode.KeepCleared ? await ImportHolds.BeginAsync(_holds, cancellationToken) : null;
+        var import = new StateImport(router, maxStateSize, mode) { Holds = holds };
+        var counts = await ImportRun.RunAsync(records, WriteAsync, progress, cancellationToken);
+        await (holds?.CompleteAsync(cancellationToken) ?? Task.CompletedTask);
+        return counts;
 
-        async Task<ImportOutcome> WriteAsync(RaftStateRecord record, CancellationToken stopping) =>
-            ToImported(record, writer) is { } state ? await import.WriteAsync(state, stopping) : ImportOutcome.Absent;
+        async Task<ImportOutcome> WriteAsync(RaftStateRecord record, CancellationToken stopping)
+        {
+            if (ToImported(record, writer) is not { } state)
+            {
+                return ImportOutcome.Absent;
+            }
+
+            holds?.Pass(state.GrainId, state.StateName);
+            return await import.WriteAsync(state, stopping);
+        }
     }
 
     private RaftStateRecord? ToImported(RaftStateRecord record, StateSerializer writer) =>

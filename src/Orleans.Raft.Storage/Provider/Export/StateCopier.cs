@@ -64,6 +64,7 @@ internal sealed partial class StateCopier(
                 doubts[grain.Type] = CheckName(grain.Type, stateName);
             }
 
+            target.Import.Holds?.Pass(grain, stateName);
             var state = new GrainState<T>();
             await source.Storage.ReadStateAsync(stateName, grain, state, stopping);
             if (!state.RecordExists)

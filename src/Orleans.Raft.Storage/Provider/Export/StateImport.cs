@@ -15,8 +15,11 @@ internal sealed class StateImport(
     Func<Task<bool>>? mayReplace = null
 )
 {
-    /// <summary>Whether a state that may have been purged ends the import, instead of being counted.</summary>
-    public bool StopsAtPurged { get; init; }
+    /// <summary>Whether a state that may have been purged is written, although the mode keeps cleared states.</summary>
+    public bool WritesUntraced { get; init; }
+
+    /// <summary>Keeps the tombstones that a repetition of the import needs; null if it needs none.</summary>
+    public ImportHolds? Holds { get; init; }
 
     /// <summary>
     /// Called after a group has shown a cleared state or a new fence, and before that is passed. It may throw.
@@ -54,13 +57,15 @@ internal sealed class StateImport(
     {
         var location = await router.LocateAsync(state.GrainId, state.StateName, cancellationToken);
         var command = InsertOf(location, state) with { IndexKeys = IndexKeys };
-        var wasCleared = false;
+        await (Holds?.HoldAsync(location.Key, cancellationToken) ?? Task.CompletedTask);
+        var namesFence = WritesUntraced || mode is not RaftImportMode.KeepCleared;
+        var written = ImportOutcome.Written;
         for (var attempt = 1; ; attempt++)
         {
             GrainAnswer answer;
+            var fence = namesFence ? Fences.Of(location) : 0;
             try
             {
-                var fence = mode is RaftImportMode.KeepCleared ? 0 : Fences.Of(location);
                 answer = await router.ProposeAsync(
                     location,
                     (command with { Fence = fence }).Encode(),
@@ -82,20 +87,20 @@ internal sealed class StateImport(
             {
                 case { Result: GrainResult.Written }:
                 case { Result: GrainResult.Conflict, Record: { } ours } when ours.Operation == command.Operation:
-                    return wasCleared ? ImportOutcome.Restored : ImportOutcome.Written;
+                    return WritesUntraced && fence != 0 ? ImportOutcome.WrittenUntraced : written;
                 case { Result: GrainResult.Conflict, Record.Exists: true }
                     when mode is not RaftImportMode.Replace && (mayReplace is null || !await mayReplace()):
                     return ImportOutcome.Kept;
                 case { Result: GrainResult.Conflict, Record.Exists: false } when mode is RaftImportMode.KeepCleared:
                     return ImportOutcome.Cleared;
-                case { Result: GrainResult.Fenced } when mode is RaftImportMode.KeepCleared:
-                    return StopsAtPurged ? throw Purged(state) : ImportOutcome.Untraced;
+                case { Result: GrainResult.Fenced } when !namesFence:
+                    return ImportOutcome.Untraced;
                 case { Result: GrainResult.Fenced }:
                     Fences.Learn(location, answer.Fence);
                     break;
                 case { Result: GrainResult.Conflict } when attempt < ImportRun.MaxAttempts:
                     // The next attempt expects the record that was found, or no record if it was deleted meanwhile.
-                    wasCleared = answer.Record is { Exists: false };
+                    written = answer.Record is { Exists: false } ? ImportOutcome.Restored : ImportOutcome.Written;
                     command = command with
                     {
                         Precondition = answer.Record is { } found
@@ -111,11 +116,4 @@ internal sealed class StateImport(
             }
         }
     }
-
-    private static RaftException Purged(RaftStateRecord state) =>
-        new(
-            $"State '{state.StateName}' of grain {state.GrainId} was not imported. Cleared states of that type and "
-                + "name have been purged here, and it may be one of them. If it is not, import it into a new Raft "
-                + "provider, and pass that provider's ExportAsync to this one's ImportAsync."
-        );
 }

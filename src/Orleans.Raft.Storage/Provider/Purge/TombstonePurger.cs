@@ -1,9 +1,13 @@
+using Google.Protobuf;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -16,6 +20,7 @@ internal sealed partial class TombstonePurger(
     string provider,
     IOptionsMonitor<RaftGrainStorageOptions> monitor,
     IFeatureHost raft,
+    IServiceProvider services,
     ILogger<TombstonePurger> logger
 ) : ILifecycleParticipant<ISiloLifecycle>
 {
@@ -23,6 +28,8 @@ internal sealed partial class TombstonePurger(
     private static readonly TimeSpan UrgentAge = TimeSpan.FromHours(1);
 
     private readonly BackgroundWork _work = new(raft.Time);
+
+    private GroupRouter Router => field ??= services.GetRequiredKeyedService<GroupRouter>(provider);
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer) =>
@@ -90,7 +97,7 @@ internal sealed partial class TombstonePurger(
             var query = new PurgeQuery { Now = raft.Time.GetUtcNow().UtcTicks, Retention = retention.Ticks };
             var step = await replica.QueryAsync(Tombstones.Encode(query)).WaitAsync(stopping);
             var group = raft.Groups.GetGroup(provider, replica.Group.Index);
-            return !step.IsEmpty && !(await group.ProposeAsync(step, stopping)).IsEmpty;
+            return !step.IsEmpty && !(await group.ProposeAsync(await SpareHeldAsync(step, stopping), stopping)).IsEmpty;
         }
         catch (Exception exception)
             when (exception
@@ -102,6 +109,52 @@ internal sealed partial class TombstonePurger(
         {
             LogPostponed(replica.Group, exception.Message);
             return false;
+        }
+    }
+
+    // The holds are read after the step was found, so they include each import that had begun before one of its clears.
+    private async Task<ReadOnlyMemory<byte>> SpareHeldAsync(ReadOnlyMemory<byte> command, CancellationToken stopping)
+    {
+        var step = Tombstones.DecodeStep(command);
+        if (step.Keys.Count == 0)
+        {
+            return command;
+        }
+
+        var holds = await new PurgeHolds(Router, raft.Time).ReadAsync(stopping);
+        var kinds = holds.Select(static one => one.Kind).ToHashSet();
+        var isHeld = step.Keys.ToLookup(key => kinds.Contains(RecordKey.KindOf(key.Span)));
+        if (Tombstones.IsOfFirstPass(step))
+        {
+            await Task.WhenAll(isHeld[true].Select(key => ClearAgainAsync(key, stopping)));
+        }
+
+        step.Keys.Clear();
+        step.Keys.Add(isHeld[false]);
+        return Tombstones.Encode(step);
+    }
+
+    // Gives a tombstone the purge row by which later passes find it. A grain's ETag of the tombstone stays valid
+    // (docs/internals/safety.md#rewritten-states).
+    private async Task ClearAgainAsync(ByteString key, CancellationToken stopping)
+    {
+        if (!RecordKey.TryParse(key.Span, out var grain, out var stateName))
+        {
+            return;
+        }
+
+        var location = await Router.LocateAsync(grain, stateName, stopping);
+        if (await Router.ReadAsync(location, RaftReadOptions.Linearizable, stopping) is { Exists: false } found)
+        {
+            var operation = OperationId.RewriteOf(found.Version, default);
+            await Router.ProposeAsync(
+                location,
+                Router.RewriteOf(location, found) with
+                {
+                    Operation = operation,
+                },
+                stopping
+            );
         }
     }
 

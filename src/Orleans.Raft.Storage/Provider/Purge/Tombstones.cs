@@ -41,6 +41,11 @@ internal sealed class Tombstones(IRowLayout layout)
 
     public static byte[] Encode(IMessage message) => PrefixedMessages.Encode(Tag, message);
 
+    public static PurgeStep DecodeStep(ReadOnlyMemory<byte> command) => Decode(PurgeStep.Parser, command);
+
+    /// <summary>Whether a step is of a first pass, whose tombstones may lack purge rows.</summary>
+    public static bool IsOfFirstPass(PurgeStep step) => step.Pass?.Cursor is [Records, ..];
+
     /// <summary>Lets the next pass find a new tombstone.</summary>
     public static void OnCleared(IScannedRows rows, ReadOnlySpan<byte> key, long index)
     {

@@ -23,6 +23,9 @@ internal sealed class FamilyMetadata(GroupRouter router)
     /// <summary>Its key.</summary>
     public static byte[] SamplesKey { get; } = RecordKey.Create(Samples.GrainId, Samples.StateName);
 
+    /// <summary>The record with the imports that have not completed.</summary>
+    public static RaftStateId Imports { get; } = new(GrainId.Create(Type, IdSpan.Create("imports")), "imports");
+
     /// <summary>Whether a state is such a metadata row.</summary>
     public static bool IsMetadata(GrainId grain) => grain.Type == Type;
 

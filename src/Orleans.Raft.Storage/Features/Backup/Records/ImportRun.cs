@@ -9,6 +9,7 @@ internal enum ImportOutcome
     Kept,
     Cleared,
     Untraced,
+    WrittenUntraced,
 }
 
 /// <summary>What imports of states and of reminders have in common: several items at once, and the counts.</summary>
@@ -86,6 +87,11 @@ internal static class ImportRun
             ImportOutcome.Absent => counts with { Absent = counts.Absent + 1 },
             ImportOutcome.Written => counts with { Written = counts.Written + 1 },
             ImportOutcome.Restored => counts with { Written = counts.Written + 1, Restored = counts.Restored + 1 },
+            ImportOutcome.WrittenUntraced => counts with
+            {
+                Written = counts.Written + 1,
+                WrittenUntraced = counts.WrittenUntraced + 1,
+            },
             ImportOutcome.Kept => counts with { Kept = counts.Kept + 1 },
             ImportOutcome.Cleared => counts with { Cleared = counts.Cleared + 1 },
             ImportOutcome.Untraced => counts with { Untraced = counts.Untraced + 1 },

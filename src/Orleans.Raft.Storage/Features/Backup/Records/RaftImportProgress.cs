@@ -12,6 +12,9 @@ public readonly record struct RaftImportProgress(long Read, long Written, long A
     /// <summary>Of the states written, those that had been cleared here.</summary>
     public long Restored { get; init; }
 
+    /// <summary>Of the states written, those that are new or had been cleared and purged, which can't be told apart.</summary>
+    public long WrittenUntraced { get; init; }
+
     /// <summary>States that had been cleared here and were left so.</summary>
     public long Cleared { get; init; }
 
@@ -23,5 +26,7 @@ public readonly record struct RaftImportProgress(long Read, long Written, long A
         string.Create(
             CultureInfo.InvariantCulture,
             $"{Read} read, {Written} written ({Restored} of them had been cleared), {Absent} absent, {Kept} kept, {Cleared} left cleared"
-        ) + (Untraced == 0 ? "" : $", {Untraced} not written because they may have been cleared and purged");
+        )
+        + (Untraced == 0 ? "" : $", {Untraced} not written because they may have been cleared and purged")
+        + (WrittenUntraced == 0 ? "" : $", {WrittenUntraced} written after a purge of their kind");
 }
