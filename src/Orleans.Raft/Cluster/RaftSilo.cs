@@ -446,7 +446,10 @@ internal sealed partial class RaftSilo
             _settings.Clock,
             _settings.Metrics,
             _settings.Logger
-        );
+        )
+        {
+            IsDeadAt = _members.IsDeadAt,
+        };
 
     private CatalogFollower NewFollower() =>
         new(

@@ -17,6 +17,9 @@ internal sealed class SimMembership(SimCluster cluster)
     public ClusterMembershipSnapshot Table { get; private set; } =
         new(ImmutableDictionary.Create<SiloAddress, ClusterMember>(ByGeneration), new MembershipVersion(1));
 
+    /// <summary>Silos that learn of a change only when they read the table.</summary>
+    public HashSet<SimSilo> Uninformed { get; } = [];
+
     public void Set(SimSilo silo, SiloStatus status)
     {
         if (Table.Members.GetValueOrDefault(silo.SiloAddress)?.Status is SiloStatus.Dead)
@@ -34,7 +37,7 @@ internal sealed class SimMembership(SimCluster cluster)
             latest = Seconds(10);
         }
 
-        foreach (var reader in cluster.Living)
+        foreach (var reader in cluster.Living.Where(one => !Uninformed.Contains(one)))
         {
             reader.Process.After(cluster.World.Random.Between(Millis(2), latest), () => reader.Membership.Offer(table));
         }

@@ -5,6 +5,7 @@ using Orleans.Journaling;
 using Orleans.Raft.Journaling;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Metadata;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Streams;
 using Xunit;
 
@@ -172,6 +173,47 @@ internal static class RestoreScenarios
                         default
                     );
         }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_chunk_of_a_silo_that_was_declared_dead_revives_no_deletion(World world)
+    {
+        var files = await BackUpAsync(world);
+        using var silos = await StartAsync(world, count: 3, static options => options.DeleteStateOnClear = true);
+        var (dead, approvals) = (silos[0], 0);
+        await silos.Group(2, 0, SiloServices.Storage).TransferLeadershipAsync(silos[2].Name, default);
+        await RestoreUntilWritingAsync(silos, 0, files);
+        RaftStateRecord[] chunk = [new(GrainId.Create("note", "0"), "note", SerializerId.Binary, new byte[] { 1 })];
+        await dead.Process.CallAsync(() => WriteChunkAsync(static _ => Task.CompletedTask));
+
+        // The silo stands still just after a chunk was approved.
+        var late = dead.Process.CallAsync(() =>
+            WriteChunkAsync(async _ =>
+            {
+                if (++approvals == 2)
+                {
+                    dead.Process.Pause();
+                    await Task.Yield();
+                }
+            })
+        );
+        await silos.UntilAsync(() => dead.Process.IsPaused);
+        silos.Cluster.Membership.Uninformed.UnionWith([dead, silos[2]]);
+        silos.Cluster.Membership.Set(dead, SiloStatus.Dead);
+        await world.WaitAsync(Seconds(3));
+        files.Delay = static (_, _) => Task.CompletedTask;
+        await silos.Service<IRaftBackups>(1).RestoreAsync(Backup, files);
+        await silos.ClearAsync(1, 0);
+
+        dead.Process.Resume();
+        await Outcomes.OfAsync(Task.WhenAny(late, world.WaitAsync(Seconds(3))));
+        Assert.False((await silos.ReadAsync(1, 0)).RecordExists);
+
+        Task WriteChunkAsync(Func<string?, Task> approve) =>
+            dead
+                .Services.GetRequiredService<BackupContext>()
+                .Families.First(static one => one.Name == SiloServices.Storage)
+                .RestoreAsync(chunk.ToAsyncEnumerable(), static _ => Task.CompletedTask, approve, default);
     }
 
     [Scenario(Seeds = 1)]

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Google.Protobuf;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Wire;
 using Kind = Orleans.Raft.Wire.BackupRequest.Types.Kind;
 
@@ -319,6 +320,12 @@ internal sealed class BackupPeers(BackupContext silo)
         if (!(silo.Catalog?.Version >= version))
         {
             await silo.MetadataStore.ReadAsync(cancellationToken);
+        }
+
+        // The earlier run's silo may have been declared dead and still run. This silo refuses its commands once it knows.
+        if (silo.MetadataStore.Known.Restore is { Stage: RestoreStage.Writing })
+        {
+            await silo.Peers.ReadMembersAsync(cancellationToken);
         }
 
         if (silo.MetadataStore.WhyClosed is null)

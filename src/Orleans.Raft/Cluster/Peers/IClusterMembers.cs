@@ -45,6 +45,9 @@ internal interface IClusterMembers
     /// <summary>Whether membership still lists a silo, and lists it as dead.</summary>
     bool IsDead(string silo) => false;
 
+    /// <summary>Whether membership lists the process at an address as dead. It may still run, and not know that.</summary>
+    bool IsDeadAt(string address) => false;
+
     /// <summary>Drops the address that a silo has sent, since the silo has left.</summary>
     void Forget(string silo) { }
 

@@ -19,6 +19,9 @@ internal sealed class FeaturePeers(LocalRaft raft, SiloDirectory silos)
     /// <summary>Whether membership no longer shows a silo as living.</summary>
     public bool IsGone(string silo) => silos.IsGone(silo);
 
+    /// <inheritdoc cref="SiloDirectory.ReadAnewAsync"/>
+    public Task ReadMembersAsync(CancellationToken cancellationToken) => silos.ReadAnewAsync(cancellationToken);
+
     /// <summary>Whether Raft's channel to a silo works.</summary>
     public bool IsAlive(string silo) => raft.Opened.Channels.IsAlive(silo);
 

@@ -104,6 +104,13 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
     public bool IsDead(string silo) => Members.GetValueOrDefault(silo) is { Status: SiloStatus.Dead };
 
     /// <inheritdoc/>
+    public bool IsDeadAt(string address) => ViewOf(Membership.CurrentSnapshot).Dead.Contains(address);
+
+    /// <summary>Reads membership anew, and throws if that fails.</summary>
+    public Task ReadAnewAsync(CancellationToken cancellationToken) =>
+        Membership.Refresh().AsTask().WaitAsync(cancellationToken);
+
+    /// <inheritdoc/>
     public void Forget(string silo) => _heard.TryRemove(silo, out _);
 
     /// <summary>
@@ -187,18 +194,27 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
         _heard[name] = address;
     }
 
-    private ILookup<string, SiloAddress> LivingOf(ClusterMembershipSnapshot snapshot)
+    private ILookup<string, SiloAddress> LivingOf(ClusterMembershipSnapshot snapshot) => ViewOf(snapshot).Addresses;
+
+    private LiveSilos ViewOf(ClusterMembershipSnapshot snapshot)
     {
         if (_living is not { } living || !ReferenceEquals(living.Snapshot, snapshot))
         {
             var addresses = snapshot
                 .Members.Values.Where(static member => member.Status != SiloStatus.Dead)
                 .ToLookup(static member => member.Name, static member => member.SiloAddress, StringComparer.Ordinal);
-            _living = living = new LiveSilos(snapshot, addresses);
+            var dead = snapshot
+                .Members.Values.Where(static member => member.Status == SiloStatus.Dead)
+                .Select(static member => member.SiloAddress.ToParsableString());
+            _living = living = new LiveSilos(snapshot, addresses, [.. dead]);
         }
 
-        return living.Addresses;
+        return living;
     }
 
-    private sealed record LiveSilos(ClusterMembershipSnapshot Snapshot, ILookup<string, SiloAddress> Addresses);
+    private sealed record LiveSilos(
+        ClusterMembershipSnapshot Snapshot,
+        ILookup<string, SiloAddress> Addresses,
+        HashSet<string> Dead
+    );
 }

@@ -68,4 +68,7 @@ internal enum DropReason
 
     /// <summary>Its batch has been delivered already.</summary>
     Repeated,
+
+    /// <summary>It is a command of a process that membership has declared dead.</summary>
+    DeadProcess,
 }

@@ -43,6 +43,9 @@ internal sealed partial class ChannelRouter(
     // Silos that the groups count as lost.
     private readonly ConcurrentDictionary<string, bool> _lost = new(StringComparer.Ordinal);
 
+    /// <summary>Whether membership lists the process at an address as dead.</summary>
+    public Func<string, bool> IsDeadAt { get; init; } = static _ => false;
+
     /// <summary>Raised on the channels' scheduler when the first batch of a silo's new process arrives.</summary>
     public event Action<string, PeerProcess>? ProcessChanged;
 
@@ -176,6 +179,15 @@ internal sealed partial class ChannelRouter(
                 isRemoved ? DropReason.Removed : DropReason.UnboundStore,
                 $"{id} from replica {item.From}, {reason}"
             );
+        }
+        else if (
+            item.Kind is ChannelItemKind.Propose
+            && _processes.GetValueOrDefault(peer).Address is { } address
+            && IsDeadAt(address)
+        )
+        {
+            // Another silo may have taken its work over (docs/internals/safety.md#batches). No answer would reach it.
+            Refused(peer, DropReason.DeadProcess, $"{id} commands of {address}, which was declared dead");
         }
         else if (group.Replica is { } replica)
         {
