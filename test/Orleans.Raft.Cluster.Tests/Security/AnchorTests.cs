@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Orleans.Configuration;
 using Xunit;
@@ -44,6 +45,67 @@ public sealed class AnchorTests
         var expired = Issuer.NewAuthority("team", Root, TimeSpan.FromDays(-1), Team.Key);
         Assert.Matches("depends on 'CN=team', which is expired", Check(Team.Issue("silo"), expired));
         Assert.Null(Check(expired.Issue("silo"), expired, Team));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Another_issue_of_the_anchor_on_the_machine_changes_nothing(bool isRsa)
+    {
+        var name = $"team-{Guid.NewGuid():N}";
+        var known = Issuer.NewAuthority(name, Root, key: isRsa ? RSA.Create(2048) : null);
+        var extended = Issuer.NewAuthority(name, Root, TimeSpan.FromDays(200), known.Key);
+        var silo = extended.Issue("silo.shop.test");
+        using var machine = new X509Store(
+            StoreName.CertificateAuthority,
+            StoreLocation.CurrentUser,
+            OpenFlags.ReadWrite
+        );
+        machine.Add(known.Certificate);
+        try
+        {
+            await Until.TrueAsync(() =>
+            {
+                using var chain = new X509Chain
+                {
+                    ChainPolicy = { DisableCertificateDownloads = true, RevocationMode = X509RevocationMode.NoCheck },
+                };
+                return !chain.Build(silo.Certificate) && chain.ChainElements.Count > 1;
+            });
+            Assert.Null(Check(silo, extended));
+            Assert.Null(Check(Issuer.NewAuthority("daily", extended).Issue("silo"), extended));
+
+            var namesake = Issuer.NewAuthority(name, Theirs, key: isRsa ? RSA.Create(2048) : null);
+            Assert.NotNull(Check(namesake.Issue("silo") with { Parent = extended }, extended));
+            Assert.NotNull(
+                Check((Issuer.NewAuthority("daily", namesake) with { Parent = extended }).Issue("silo"), extended)
+            );
+            Assert.NotNull(Check(extended.Issue("no-authority").Issue("silo"), extended));
+            Assert.Matches("is expired", Check(extended.Issue("silo", TimeSpan.FromHours(-1)), extended));
+
+            // The dates and the constraints are those of the file.
+            Assert.Matches(
+                "which is expired",
+                Check(silo, Issuer.NewAuthority(name, Root, TimeSpan.FromDays(-1), known.Key))
+            );
+            var last = known.Reissue(X509BasicConstraintsExtension.CreateForCertificateAuthority(0));
+            Assert.Null(Check(silo, last));
+            Assert.NotNull(Check(Issuer.NewAuthority("daily", known).Issue("silo"), last));
+            var authority = X509BasicConstraintsExtension.CreateForCertificateAuthority();
+            var forServers = known.Reissue(
+                authority,
+                new X509EnhancedKeyUsageExtension([new Oid(Issuer.Server)], false)
+            );
+            Assert.Matches("lacks a usage", Check(silo, forServers));
+            byte[] onlyShop = [0x30, 15, 0xA0, 13, 0x30, 11, 0x82, 9, .. "shop.test"u8];
+            var forShop = known.Reissue(authority, new X509Extension("2.5.29.30", onlyShop, critical: true));
+            Assert.Null(Check(silo, forShop));
+            Assert.NotNull(Check(known.Issue("silo.bank.test"), forShop));
+        }
+        finally
+        {
+            machine.Remove(known.Certificate);
+        }
     }
 
     [Theory]

@@ -34,6 +34,17 @@ internal sealed record Issuer(X509Certificate2 Certificate, AsymmetricAlgorithm 
             X509BasicConstraintsExtension.CreateForCertificateAuthority()
         );
 
+    /// <summary>Another certificate with the same name and key.</summary>
+    public Issuer Reissue(params X509Extension[] extensions) =>
+        Create(
+            Certificate.GetNameInfo(X509NameType.SimpleName, false),
+            Parent,
+            Key,
+            TimeSpan.FromDays(1),
+            TimeSpan.FromDays(1),
+            extensions
+        );
+
     /// <summary>Issues a certificate that is half a day old, with half a day left unless that is given.</summary>
     public Issuer Issue(string name, TimeSpan? left = null, string[]? usages = null, AsymmetricAlgorithm? key = null)
     {
@@ -101,7 +112,10 @@ internal sealed record Issuer(X509Certificate2 Certificate, AsymmetricAlgorithm 
     {
         var request = new CertificateRequest(new($"CN={name}"), new PublicKey(key), HashAlgorithmName.SHA256);
         Array.ForEach(extensions, request.CertificateExtensions.Add);
-        var (now, signer) = (DateTimeOffset.UtcNow, X509SignatureGenerator.CreateForECDsa((ECDsa)(parent?.Key ?? key)));
+        var now = DateTimeOffset.UtcNow;
+        var signer = (parent?.Key ?? key) is RSA rsa
+            ? X509SignatureGenerator.CreateForRSA(rsa, RSASignaturePadding.Pkcs1)
+            : X509SignatureGenerator.CreateForECDsa((ECDsa)(parent?.Key ?? key));
         var issuer = parent?.Certificate.SubjectName ?? request.SubjectName;
         return new(request.Create(issuer, signer, now - age, now + left, Guid.NewGuid().ToByteArray()), key, parent);
     }

@@ -24,6 +24,8 @@ internal sealed record CertificateAuthorities(string Path, X509Certificate2Colle
     private const X509ChainStatusFlags Unrooted =
         X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
 
+    private const X509ChainStatusFlags Unsigned = Unrooted | X509ChainStatusFlags.NotSignatureValid;
+
     /// <summary>Names an authority by its key, which stays when its certificate is only extended.</summary>
     public static string IdOf(X509Certificate2 authority) =>
         Convert.ToHexString(SHA256.HashData(authority.PublicKey.ExportSubjectPublicKeyInfo()), 0, 8);
@@ -85,14 +87,16 @@ internal sealed record CertificateAuthorities(string Path, X509Certificate2Colle
             .ChainPolicy.CustomTrustStore.Where(one => IsIntermediate(one) && sent.Select(IdOf).Contains(IdOf(one)))
             .Select(anchor =>
             {
-                using var chain = new X509Chain { ChainPolicy = rejected.ChainPolicy.Clone() };
-                chain.ChainPolicy.CustomTrustStore.Clear();
-                chain.ChainPolicy.ExtraStore.Clear();
-                chain.ChainPolicy.ExtraStore.AddRange(
-                    sent.TakeWhile(one => IdOf(one) != IdOf(anchor)).Append(anchor).ToArray()
-                );
+                var policy = rejected.ChainPolicy.Clone();
+                policy.CustomTrustStore.Clear();
+                policy.ExtraStore.Clear();
+                policy.ExtraStore.AddRange(sent.TakeWhile(one => IdOf(one) != IdOf(anchor)).ToArray());
+                using var chain = new X509Chain { ChainPolicy = policy.Clone() };
+                chain.ChainPolicy.ExtraStore.Add(anchor);
                 chain.Build(first.Certificate);
-                return FindFault(chain, anchor);
+                return FindFault(chain, anchor) is { } fault
+                    ? FindFaultBelowRoot(first.Certificate, policy, anchor, fault)
+                    : null;
             })
             .ToArray();
         return faults.Contains(null) ? null : faults.FirstOrDefault() ?? Describe(rejected, Unrooted);
@@ -126,13 +130,45 @@ internal sealed record CertificateAuthorities(string Path, X509Certificate2Colle
             : null;
     }
 
+    // The machine may know another issue of the anchor, or authorities above it. .NET prefers those to the file's, but it
+    // prefers a trusted root to them. So the anchor is made a root, and that root's own signature is all that is forgiven.
+    private static string? FindFaultBelowRoot(
+        X509Certificate2 peer,
+        X509ChainPolicy policy,
+        X509Certificate2 anchor,
+        string otherwise
+    )
+    {
+        using var root = UnsignedRoot.Of(anchor);
+        policy.CustomTrustStore.Add(root);
+        using var chain = new X509Chain { ChainPolicy = policy };
+        chain.Build(peer);
+        if (
+            chain.ChainElements is not [_, .., var top]
+            || !top.Certificate.RawData.AsSpan().SequenceEqual(root.RawData)
+        )
+        {
+            return otherwise;
+        }
+
+        var faults = chain
+            .ChainElements.SelectMany(one =>
+                one.ChainElementStatus.Select(status => status.Status & ~(one == top ? Unsigned : default))
+            )
+            .Concat(chain.ChainStatus.Select(static one => one.Status & ~Unsigned))
+            .Aggregate(X509ChainStatusFlags.NoError, static (all, one) => all | one);
+        return faults is X509ChainStatusFlags.NoError ? null
+            : (faults & Unsigned) != 0 ? otherwise
+            : DescribeWithinTrust(chain, Unsigned);
+    }
+
     private static string DescribeDates(X509Certificate2 late, bool isOwn) =>
         $"{(isOwn ? "is" : $"depends on '{late.Subject}', which is")} expired or not valid yet: "
         + $"it is valid from {Show(late.NotBefore)} until {Show(late.NotAfter)}";
 
     private static string Describe(X509Chain chain, X509ChainStatusFlags foreign)
     {
-        if (chain is not { ChainElements: [var first, ..] elements })
+        if (chain is not { ChainElements: [var first, ..] })
         {
             return "is not valid";
         }
@@ -142,14 +178,56 @@ internal sealed record CertificateAuthorities(string Path, X509Certificate2Colle
             return $"is issued by '{first.Certificate.Issuer}', which leads to no authority that is trusted here";
         }
 
-        var late = elements.FirstOrDefault(static one =>
+        return DescribeWithinTrust(chain, forgiven: default);
+    }
+
+    private static string DescribeWithinTrust(X509Chain chain, X509ChainStatusFlags forgiven)
+    {
+        var late = chain.ChainElements.FirstOrDefault(static one =>
             one.ChainElementStatus.Any(static status => status.Status.HasFlag(X509ChainStatusFlags.NotTimeValid))
         );
-        return late is not null ? DescribeDates(late.Certificate, isOwn: late == first)
+        return late is not null ? DescribeDates(late.Certificate, isOwn: late == chain.ChainElements[0])
             : chain.ChainStatus.Any(static one => one.Status.HasFlag(X509ChainStatusFlags.NotValidForUsage))
                 ? "lacks a usage: a silo's needs serverAuth and clientAuth, and a client's needs clientAuth"
-            : $"is not valid: {string.Join(", ", chain.ChainStatus.Select(static one => one.Status))}";
+            : $"is not valid: {string.Join(", ", chain.ChainStatus.Select(static one => one.Status).Where(one => (one & ~forgiven) != 0))}";
     }
+}
+
+/// <summary>Makes a root certificate with an authority's name, key, dates and constraints, and no valid signature.</summary>
+internal sealed class UnsignedRoot(PublicKey key) : X509SignatureGenerator
+{
+    private const string RsaKey = "1.2.840.113549.1.1.1";
+
+    // OpenSSL takes a certificate for a root only if the algorithm of its signature fits its key.
+    private static readonly byte[] RsaWithSha256 = Convert.FromHexString("300D06092A864886F70D01010B0500");
+    private static readonly byte[] EcdsaWithSha256 = Convert.FromHexString("300A06082A8648CE3D040302");
+
+    public static X509Certificate2 Of(X509Certificate2 authority)
+    {
+        var request = new CertificateRequest(authority.SubjectName, authority.PublicKey, HashAlgorithmName.SHA256);
+        foreach (
+            var extension in authority.Extensions.Where(static one => one is not X509AuthorityKeyIdentifierExtension)
+        )
+        {
+            request.CertificateExtensions.Add(extension);
+        }
+
+        return request.Create(
+            authority.SubjectName,
+            new UnsignedRoot(authority.PublicKey),
+            authority.NotBefore.ToUniversalTime(),
+            authority.NotAfter.ToUniversalTime(),
+            authority.SerialNumberBytes.Span
+        );
+    }
+
+    public override byte[] GetSignatureAlgorithmIdentifier(HashAlgorithmName hashAlgorithm) =>
+        key.Oid.Value is RsaKey ? RsaWithSha256 : EcdsaWithSha256;
+
+    // Has the form of an ECDSA signature, which is a pair of numbers.
+    public override byte[] SignData(byte[] data, HashAlgorithmName hashAlgorithm) => [0x30, 6, 2, 1, 1, 2, 1, 1];
+
+    protected override PublicKey BuildPublicKey() => key;
 }
 
 /// <summary>The certificate of a connection's other end is not accepted. The message has the whole reason.</summary>
