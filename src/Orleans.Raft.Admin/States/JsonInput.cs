@@ -2,11 +2,12 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 
 namespace Orleans.Raft.Admin;
 
 /// <summary>Reads JSON that a person has edited, and finds what a serializer has not kept of it.</summary>
-internal static class JsonInput
+internal static partial class JsonInput
 {
     private const int MaxQuoted = 80;
 
@@ -63,7 +64,16 @@ internal static class JsonInput
     }
 
     /// <summary>The first value that was given and is not kept; null if all are. Other spellings of a value count.</summary>
-    public static string? FindLoss(JsonNode? given, JsonNode? kept, string path = "$") =>
+    /// <param name="given">What a person has written.</param>
+    /// <param name="kept">What comes back from the serializer.</param>
+    /// <param name="isKnown">Whether the serializer reads a member of an object in <paramref name="given"/>.</param>
+    /// <param name="path">The way to both.</param>
+    public static string? FindLoss(
+        JsonNode? given,
+        JsonNode? kept,
+        Func<JsonObject, string, bool> isKnown,
+        string path = "$"
+    ) =>
         (Unwrap(given), Unwrap(kept)) switch
         {
             (JsonObject members, JsonObject stored) => members
@@ -71,17 +81,80 @@ internal static class JsonInput
                 .Select(member =>
                     // Serializers of JSON may leave out default values, and types that are the declared ones.
                     stored.TryGetPropertyValue(member.Key, out var value)
-                        ? FindLoss(member.Value, value, $"{path}.{member.Key}")
-                    : member.Key == "$type" || member.Value?.ToJsonString() is null or "0" or "false" ? null
+                        ? FindLoss(member.Value, value, isKnown, $"{path}.{member.Key}")
+                    : member.Key == "$type" || (IsDefault(member.Value) && isKnown(members, member.Key)) ? null
                     : $"{path}.{member.Key} would not be stored"
                 )
                 .FirstOrDefault(loss => loss is not null),
             (JsonArray items, JsonArray stored) when items.Count == stored.Count => items
-                .Select((item, at) => FindLoss(item, stored[at], $"{path}[{at}]"))
+                .Select((item, at) => FindLoss(item, stored[at], isKnown, $"{path}[{at}]"))
                 .FirstOrDefault(loss => loss is not null),
             var (one, other) when JsonNode.DeepEquals(one, other) => null,
             (JsonValue one, JsonValue other) when AreSpellings($"{one}", $"{other}") => null,
             var (one, other) => $"{path} is {Quote(one)}, and would be stored as {Quote(other)}",
+        };
+
+    /// <summary>
+    /// Whether a serializer reads a member. One that it has left out may be misspelled, or have its default value. With
+    /// another value, only the second comes back, or is rejected.
+    /// </summary>
+    /// <param name="owner">The object that has the member, within the whole JSON.</param>
+    /// <param name="name">The member.</param>
+    /// <param name="roundTrip">What the serializer keeps of some JSON; null if it rejects that.</param>
+    public static bool IsRead(JsonObject owner, string name, Func<JsonNode, JsonNode?> roundTrip)
+    {
+        var changed = owner.Root.DeepClone();
+        Locate(owner, changed)![name] = owner[name]?.GetValueKind() is JsonValueKind.False ? (JsonNode)true : 1;
+        return roundTrip(changed) is not { } kept
+            || (
+                Locate(owner, kept) is JsonObject members
+                && members.Any(one => one.Key.Equals(name, StringComparison.OrdinalIgnoreCase))
+            );
+    }
+
+    /// <summary>A path without the positions in arrays, so that it is the same for all their items.</summary>
+    public static string ShapeOf(JsonNode node) => Position().Replace(node.GetPath(), "");
+
+    /// <summary>Gives the date at a path the form of ISO 8601. False if there is none with a space for its T.</summary>
+    public static bool TryRespellDate(JsonNode? node, string? path)
+    {
+        if (node is null || path?.StartsWith(node.GetPath(), StringComparison.Ordinal) is not true)
+        {
+            return false;
+        }
+
+        if (
+            node is JsonValue
+            && node.GetPath() == path
+            && SpacedDate().Match($"{node}") is { Success: true } date
+            && node.Parent is not null
+        )
+        {
+            node.ReplaceWith(date.Result("$1T$2$3"));
+            return true;
+        }
+
+        return node is JsonObject members
+            ? members.Any(one => TryRespellDate(one.Value, path))
+            : node is JsonArray items && items.Any(one => TryRespellDate(one, path));
+    }
+
+    private static bool IsDefault(JsonNode? value) =>
+        value?.GetValueKind() switch
+        {
+            null or JsonValueKind.False => true,
+            JsonValueKind.Number => value.AsValue().TryGetValue<double>(out var number) && number == 0,
+            _ => false,
+        };
+
+    // The node of another document that is at the same place.
+    private static JsonNode? Locate(JsonNode node, JsonNode other) =>
+        node.Parent switch
+        {
+            null => other,
+            JsonArray items => (Unwrap(Locate(items, other)) as JsonArray)?.ElementAtOrDefault(node.GetElementIndex()),
+            var owner when node.GetPropertyName() == "$values" => Locate(owner, other),
+            var owner => (Locate(owner, other) as JsonObject)?[node.GetPropertyName()],
         };
 
     // Serializers that keep references wrap their arrays.
@@ -103,4 +176,10 @@ internal static class JsonInput
         (node?.ToJsonString(AdminJson.Options) ?? "null") is var text && text.Length > MaxQuoted
             ? $"{text[..MaxQuoted]}..."
             : text;
+
+    [GeneratedRegex(@"\[[0-9]+\]")]
+    private static partial Regex Position();
+
+    [GeneratedRegex("^([0-9]{4}-[0-9]{2}-[0-9]{2}) ([0-9]{2}:[0-9:.]+) ?(Z|[+-][0-9:]+)?$")]
+    private static partial Regex SpacedDate();
 }

@@ -62,13 +62,7 @@ internal abstract class StateFromJson
             JsonNode? kept;
             try
             {
-                payload = _serializer.Serialize(
-                    isStoredAsJson
-                        ? _serializer.Deserialize<T>(BinaryData.FromString(given.ToJsonString()))
-                        : given.Deserialize<T>(_options)
-                );
-                var back = _serializer.Deserialize<T>(payload);
-                kept = isStoredAsJson ? JsonNode.Parse(payload) : JsonSerializer.SerializeToNode(back, _options);
+                (payload, kept) = Store(given, isStoredAsJson);
             }
             catch (Exception exception)
             {
@@ -76,13 +70,60 @@ internal abstract class StateFromJson
                 throw new AdminException(400, $"The JSON is not a state of the type {typeof(T)}: {exception.Message}");
             }
 
-            return JsonInput.FindLoss(given, kept) is { } loss
+            var known = new Dictionary<(string Path, string? Type, string Name), bool>();
+            return JsonInput.FindLoss(given, kept, IsKnown) is { } loss
                 ? throw new AdminException(
                     400,
                     $"The JSON does not survive the round trip through {typeof(T)}: {loss}. Nothing was written. Correct "
                         + "that member, or remove it if the type computes it or does not store it."
                 )
                 : new SerializedState(writer.SerializerId, payload);
+
+            bool IsKnown(JsonObject owner, string name)
+            {
+                var member = (JsonInput.ShapeOf(owner), owner["$type"]?.ToString(), name);
+                if (!known.TryGetValue(member, out var isKnown))
+                {
+                    isKnown = JsonInput.IsRead(owner, name, changed => Try(() => Store(changed, isStoredAsJson).Kept!));
+                    known[member] = isKnown;
+                }
+
+                return isKnown;
+            }
+        }
+
+        // The bytes, and the JSON of what a grain would read from them.
+        private (BinaryData Payload, JsonNode? Kept) Store(JsonNode given, bool isStoredAsJson)
+        {
+            var payload = _serializer.Serialize(Read(given, isStoredAsJson));
+            var back = _serializer.Deserialize<T>(payload);
+            return (
+                payload,
+                isStoredAsJson
+                    ? JsonNode.Parse(_serializer.Serialize(back))
+                    : JsonSerializer.SerializeToNode(back, _options)
+            );
+        }
+
+        // Only the error shows that a text is meant to be a date, and not to be kept as it is.
+        private T? Read(JsonNode given, bool isStoredAsJson)
+        {
+            while (true)
+            {
+                try
+                {
+                    return isStoredAsJson
+                        ? _serializer.Deserialize<T>(BinaryData.FromString(given.ToJsonString()))
+                        : given.Deserialize<T>(_options);
+                }
+                catch (JsonException exception)
+                {
+                    if (!JsonInput.TryRespellDate(given, exception.Path))
+                    {
+                        throw;
+                    }
+                }
+            }
         }
 
         private static TResult? Try<TResult>(Func<TResult> read)

@@ -100,6 +100,40 @@ public sealed class StateFromJsonTests : IDisposable
         Rejects(() => Put<Shelf>([.. "{\"Nmae\": \"a\"}"u8], json), "$.Nmae would not be stored");
     }
 
+    [Theory]
+    [InlineData("{\"Cache\": 0, \"Name\": null, \"Places\": [{\"Row\": 0, \"Label\": null}]}", null)]
+    [InlineData("{\"Cahce\": 0}", "$.Cahce")]
+    [InlineData("{\"IsOpne\": false}", "$.IsOpne")]
+    [InlineData("{\"Nmae\": null}", "$.Nmae")]
+    [InlineData("{\"Places\": [{\"Row\": 0}, {\"Rwo\": 0.0}]}", "$.Places[1].Rwo")]
+    [InlineData("{\"Places\": {\"$values\": [{\"Row\": 0, \"Lable\": null}]}}", "$.Places[0].Lable")]
+    public void A_default_value_may_be_left_out_only_if_its_member_exists(string text, string? misspelled)
+    {
+        var options = new OrleansJsonSerializerOptions { JsonSerializerSettings = new() };
+        options.JsonSerializerSettings.PreserveReferencesHandling = Newtonsoft.Json.PreserveReferencesHandling.All;
+        options.JsonSerializerSettings.DefaultValueHandling = Newtonsoft.Json.DefaultValueHandling.Ignore;
+        var json = new JsonGrainStorageSerializer(new OrleansJsonSerializer(Options.Create(options)));
+        var error = Record.Exception(() => Put<Shelf>(Encoding.UTF8.GetBytes(text), json))?.Message;
+        Assert.Equal(misspelled, error?.Split(": ")[1].Split(" would not be stored")[0]);
+    }
+
+    [Theory]
+    [InlineData("2026-01-02 03:04:05Z")]
+    [InlineData("2026-01-02 03:04:05")]
+    [InlineData("2026-01-02 05:04:05 +02:00")]
+    public void A_date_may_have_a_space_for_its_T_and_a_text_keeps_it(string date)
+    {
+        var time = new DateTimeOffset(2026, 1, 2, 3, 4, 5, TimeSpan.Zero);
+        var both = Put<Dictionary<string, Tuple<string, DateTimeOffset[]>>>(
+            $$$"""{"a b": {"Item1": "{{{date}}}", "Item2": ["2026-01-02 03:04:05Z", "2026-01-02 04:04:05+01:00"]}}"""
+        );
+        var (text, times) = Binary.Deserialize<Dictionary<string, Tuple<string, DateTimeOffset[]>>>(both)!["a b"];
+        Assert.Equal(date, text);
+        Assert.Equal([time, time], times);
+        Assert.True(Binary.Deserialize<Shelf>(Put<Shelf>($$"""{"_opened": "{{date}}"}"""))!.IsOpen);
+        Rejects(() => Put<Shelf>("""{"_opened": "2026-13-02 03:04:05"}"""), "$._opened");
+    }
+
     [Fact]
     public void Both_forms_of_a_key_are_those_of_Orleans()
     {
