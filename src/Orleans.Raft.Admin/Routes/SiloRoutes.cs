@@ -114,11 +114,12 @@ internal sealed class SiloRoutes : IAdminRoutes
     private static async Task<object?> PreviewRemovalAsync(AdminCall call)
     {
         var (silo, successor) = await PlanRemovalAsync(call);
-        return new
-        {
-            Effect = silo.DrainEffect + (successor is null ? "" : $" Its vote will pass to {successor}."),
-            Successor = successor,
-        };
+        var vote =
+            successor is not null ? $" Its vote will pass to {successor}."
+            : (call.Optional("successor") ?? call.Optional("address")) is { } given
+                ? $" It has no vote, so none passes to {given}."
+            : "";
+        return new { Effect = silo.DrainEffect + vote, Successor = successor };
     }
 
     private static async Task<object?> RemoveAsync(AdminCall call)

@@ -30,7 +30,7 @@ internal sealed class VoterRoutes : IAdminRoutes
     }
 
     /// <summary>The spare that is to take a voter's vote.</summary>
-    /// <param name="call">The request, which may name a successor.</param>
+    /// <param name="call">The request, which may give the successor's name, its address, or both.</param>
     /// <param name="voter">The voter.</param>
     /// <param name="voters">All voters.</param>
     /// <exception cref="AdminException">The successor cannot take the vote, or no spare runs.</exception>
@@ -42,7 +42,8 @@ internal sealed class VoterRoutes : IAdminRoutes
     {
         var admin = call.Silo;
         var successor = call.Optional("successor");
-        RequireAddress(call.Optional("address"));
+        var address = call.Optional("address");
+        RequireAddress(address);
         if (successor is not null)
         {
             RequireSuccessor(await admin.Status.ReadSiloAsync(successor, call.Aborted), voters);
@@ -52,18 +53,24 @@ internal sealed class VoterRoutes : IAdminRoutes
         while (true)
         {
             var spares = await admin.Status.TryReadSparesAsync() ?? throw Silent();
-            var running = spares.Where(spare => spare.IsRunning).Select(spare => spare.Name).ToArray();
-            if (
-                running.FirstOrDefault(name => successor?.Equals(name, StringComparison.OrdinalIgnoreCase) ?? true) is
-                { } found
-            )
+            var running = spares.Where(spare => spare.IsRunning).ToArray();
+            var named = Array.FindAll(running, spare =>
+                successor?.Equals(spare.Name, StringComparison.OrdinalIgnoreCase) ?? true
+            );
+            if (Array.Find(named, spare => address is null || AreSame(address, spare.Address)) is { } found)
             {
-                return found;
+                return found.Name;
             }
 
             if (!await deadline.TryPauseAsync(SpareDelay / 10, call.Aborted))
             {
-                throw await RefuseAsync(call, voter, successor, running);
+                throw named is []
+                    ? await RefuseAsync(call, voter, successor, [.. running.Select(spare => spare.Name)])
+                    : new AdminException(
+                        409,
+                        $"The successor's address is not {address}: {string.Join(", ", named.Select(spare => $"{spare.Name} has {spare.Address}"))}. "
+                            + "Nothing was changed. Give no address, or correct the spare's own Voters setting and restart it."
+                    );
             }
         }
     }
@@ -73,6 +80,12 @@ internal sealed class VoterRoutes : IAdminRoutes
         job.Conclude($"Waiting for {successor} to run as a voter and to take the vote of {name}.");
         return admin.Voters!.ReplaceVoterAsync(name, successor, address, job.Token);
     }
+
+    private static bool AreSame(string address, string other) =>
+        VoterAddress.TryParse(address, out var host, out var port)
+        && VoterAddress.TryParse(other, out var otherHost, out var otherPort)
+        && port == otherPort
+        && host.Equals(otherHost, StringComparison.OrdinalIgnoreCase);
 
     private static AdminException Silent() =>
         new(

@@ -14,7 +14,7 @@ internal sealed class SiloCommand : IRemoteCommand
     );
     private readonly Option<string> _address = Text(
         "--address",
-        "The successor's HOST:PORT for clustering. Only silos of release 0.2.0 use it; later ones know it."
+        "If the silo is a voter: its vote goes only to the spare that has this HOST:PORT for clustering."
     );
 
     public int Order => 10;

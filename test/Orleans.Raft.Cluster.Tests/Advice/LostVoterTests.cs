@@ -43,6 +43,8 @@ public sealed class LostVoterTests(ITestOutputHelper output)
         silos.Voters = [1, 2, 3, 4];
         silos.Launch(4);
         await first.FindAsync("silo-down");
+        var spare = Assert.Single((await first.RunAsync("voter list --json")).Json.Items("spares")).Text("address");
+        await first.ExpectAsync("silo remove s3 --address 127.0.0.1:1", 1, $"s4 has {spare}");
         await first.FollowAsync(problem, "silo remove");
         await ExpectListsAsync(first, "s1 s2 s4");
 
