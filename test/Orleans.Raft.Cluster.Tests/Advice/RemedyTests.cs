@@ -160,6 +160,16 @@ public sealed partial class RemedyTests
     }
 
     [Fact]
+    public void No_recovery_is_advised_when_all_voters_run_without_a_catalog()
+    {
+        var voters = new VoterSurvey(
+            IsFirstStart: false,
+            [.. Enumerable.Range(1, 3).Select(one => new SurveyedSilo($"s{one}", true, true) { IsEmpty = true })]
+        );
+        Assert.Equal("catalog-gone", Outages.OfControl(ReplicaFindings.None, voters)!.Kind);
+    }
+
+    [Fact]
     public void No_recovery_is_advised_while_a_silo_with_the_data_is_known_to_run()
     {
         var down = HealthInput.Of(CatalogDown with { Silos = CatalogDown.Silos.Add("s2", "").Add("s3", "") }, null, []);

@@ -11,6 +11,22 @@ internal static class ClusterHealthScenarios
 {
     private const int Groups = 6;
 
+    [Scenario(Seeds = 1)]
+    public static async Task A_silo_that_gets_no_catalog_names_the_remedy_until_it_has_one(World world)
+    {
+        using var silos = new Scene(world, 4, static orleans => orleans.AddNotes(groups: 1));
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync(SiloServices.Storage);
+        silos.Cluster.Network.Lagging.Add((silos.Cluster.Machines[3], CatalogGroups.MetaId));
+        await silos.StartAsync(3);
+        await silos.UntilAsync(NamesRemedy);
+        silos.Cluster.Network.Lagging.Clear();
+        await silos.UntilAsync(() => !NamesRemedy());
+
+        bool NamesRemedy() =>
+            silos[3].Local.Opened.Progress.WaitsFor.Contains(Remedies.LastResort().Clause, StringComparison.Ordinal);
+    }
+
     [Scenario(Seeds = 2)]
     public static async Task All_silos_name_a_cut_link_and_storage_heals_while_it_lasts(World world)
     {

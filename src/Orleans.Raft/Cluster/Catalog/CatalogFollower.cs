@@ -35,9 +35,13 @@ internal sealed partial class CatalogFollower(
     SiloJoinProgress progress
 )
 {
+    // So many rounds outlast the first election of a new cluster.
+    private const int RoundsUntilAdvice = 5;
+
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private int _rounds;
+    private int _roundsWithoutCatalog;
 
     /// <summary>Follows the catalog until the silo stops.</summary>
     public async Task RunAsync(CancellationToken stopping)
@@ -77,9 +81,20 @@ internal sealed partial class CatalogFollower(
 
         if (catalog.Current is not { } known)
         {
+            if (++_roundsWithoutCatalog >= RoundsUntilAdvice)
+            {
+                ReportNoCatalog();
+            }
+
             return;
         }
 
+        if (_roundsWithoutCatalog >= RoundsUntilAdvice)
+        {
+            progress.WaitsFor = "it has only just got the catalog";
+        }
+
+        _roundsWithoutCatalog = 0;
         introduction.Check(known);
         var live = await keeper.FollowAsync(known, stopping);
         introduction.OnFollowed();
@@ -92,6 +107,18 @@ internal sealed partial class CatalogFollower(
             await restored.ReplaceAsync(known, stopping);
             await (upkeep?.RunAsync(known, stopping) ?? Task.CompletedTask);
             await creator.RunAsync(known, stopping);
+        }
+    }
+
+    // Keeps what the last fetch has found, such as a silo that does not answer.
+    private void ReportNoCatalog()
+    {
+        const string Cause = "no silo that answers has the catalog";
+        if (!progress.WaitsFor.StartsWith(Cause, StringComparison.Ordinal))
+        {
+            progress.WaitsFor =
+                $"{Cause} ({progress.WaitsFor}). Start the silos that are down, and bring lost directories back; only "
+                + $"if a majority of them is gone for good, {settings.LastResort}";
         }
     }
 

@@ -76,7 +76,12 @@ internal static class Outages
                     .Select(static one => (Silo: one.Name, one.Directory))
             )
             .ToArray();
-        return isKnown && !copies.Any(copy => survivors.Any(one => IsSame(one.Silo, copy.Silo)))
+
+        // A recovery needs a survivor, and a silo without a catalog knows that there is none only if all run empty.
+        var isGone = isKnown
+            ? !copies.Any(copy => survivors.Any(one => IsSame(one.Silo, copy.Silo)))
+            : voters!.Candidates.All(static one => one.IsEmpty || one is { IsVoter: false, IsRunning: false });
+        return isGone
             ? Remedies.CatalogGone(string.Join(", ", copies.Select(static copy => copy.Silo)))
             : Remedies.CatalogLost(
                 Name(survivors) + (survivors.Length == 1 && findings.HasVanishedGroups ? " --allow-missing-groups" : "")

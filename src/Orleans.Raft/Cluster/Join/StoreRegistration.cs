@@ -272,7 +272,8 @@ internal sealed partial class StoreRegistration(
     }
 
     private string? FindReasonToWait(SiloBinding? binding) =>
-        binding is not null && members.WhyDuplicateUnknown is { } reason ? reason
+        binding is not null && members.WhyDuplicateUnknown is { } reason
+            ? $"{reason}; only if they are gone for good, {settings.LastResort}"
         : members.Duplicate is { } other
             ? $"another silo is called {settings.Silo} and lives at {other}. A name has one store: stop one of the two, "
                 + $"or give this one another name (SiloOptions.SiloName)"

@@ -346,6 +346,9 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
             "s1 waits for the majority that is lost"
         );
         Assert.Null(_cluster["s1"].Voter!.Table);
+        await Until.TrueAsync(() =>
+            _cluster["s1"].Voter!.Finding.Contains("empty the clustering directories", StringComparison.Ordinal)
+        );
 
         // Whoever knows that the others won't come back empties all directories.
         foreach (var name in _cluster.Names)
