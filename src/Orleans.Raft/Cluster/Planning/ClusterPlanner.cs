@@ -50,6 +50,7 @@ internal static partial class ClusterPlanner
             }
 
             RecordStuck(draft);
+            RecordLacking(draft);
             RecordVotes(draft);
         }
 
@@ -133,6 +134,44 @@ internal static partial class ClusterPlanner
                 );
             }
         }
+    }
+
+    // The status refers to the plan for each group that lacks a working copy, so the plan must explain each of them.
+    private static void RecordLacking(PlanDraft draft)
+    {
+        var unexplained = draft.Groups.Where(group =>
+            group is { HasStep: false, IsMoving: false } && !draft.IsHindered(group.Id)
+        );
+        foreach (var group in unexplained.ToArray())
+        {
+            foreach (var reason in group.Replicas.Select(one => WhyLacking(draft, one)).OfType<string>())
+            {
+                draft.Hinder(reason, group.Id);
+            }
+        }
+    }
+
+    // A silo that is down and not lost yet has an obstacle of its own.
+    private static string? WhyLacking(PlanDraft draft, PlannedReplica replica)
+    {
+        var silo = replica.Silo;
+        var disk = ReplicaFindings.WhyNotWriting(silo.Facts);
+        return silo.Seen switch
+        {
+            _ when silo.IsDead && draft.Settings.Mode is AutopilotMode.Off =>
+                $"{silo.Name} is lost, and its replica is not replaced while RaftOptions.Autopilot is Off",
+            _ when silo.IsDead => $"{silo.Name} is lost, and its replica waits until other moves have ended",
+            { IsDown: true } => null,
+            _ when disk is not null => $"the replica on {silo.Name} can't write, because its disk {disk}",
+            _ when replica.Works => null,
+            { Report.Waits: { Length: > 0 } waits } => $"the replica on {silo.Name} waits for that silo: {waits}",
+            _ => $"the replica on {silo.Name} does not work: "
+                + (
+                    replica.Report is not { } report ? "that silo does not run it"
+                    : report.Fault.Length > 0 ? report.Fault.Split('\n')[0]
+                    : "it is catching up, or knows no leader"
+                ),
+        };
     }
 
     private static PlanEvent DescribeMove(Catalog catalog, PlannedGroup group)

@@ -14,6 +14,7 @@ internal sealed class PlanDraft(ObservedCluster picture)
     public const int MaxSteps = 16;
 
     private readonly List<PlannedStep> _steps = [];
+    private readonly HashSet<RaftGroupId> _hindered = [];
     private readonly OrderedDictionary<string, List<RaftGroupId>> _obstacles = new(StringComparer.Ordinal);
     private readonly Dictionary<string, FamilyTarget> _targets = picture.Catalog.Families.ToDictionary(
         static family => family.Name,
@@ -137,8 +138,12 @@ internal sealed class PlanDraft(ObservedCluster picture)
         if (group is { } id && _obstacles[reason] is var groups && (groups.Count == 0 || groups[^1] != id))
         {
             groups.Add(id);
+            _hindered.Add(id);
         }
     }
+
+    /// <summary>Whether an obstacle names a group.</summary>
+    public bool IsHindered(RaftGroupId group) => _hindered.Contains(group);
 
     /// <summary>The finished plan.</summary>
     public ClusterPlan Finish(ImmutableArray<PlanEvent> underWay) =>

@@ -235,6 +235,39 @@ public sealed class PlannerScheduleTests
     }
 
     [Fact]
+    public void The_plan_explains_each_group_that_lacks_a_working_copy()
+    {
+        var cluster = Resting(3);
+        Assert.Contains(
+            "waits for that silo: the directory is new",
+            Explain(report =>
+            {
+                report.Replicas.Clear();
+                report.Waits = "the directory is new";
+            }),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "that silo does not run it",
+            Explain(report => report.Replicas.Clear()),
+            StringComparison.Ordinal
+        );
+        Assert.Contains("its disk hangs", Explain(report => report.Facts.IsHanging = true), StringComparison.Ordinal);
+
+        cluster.Silos.ToList().ForEach(silo => silo.Mode = AutopilotMode.Off);
+        cluster.Stop("s2");
+        cluster.Run(2 * ModelCluster.DeadAfter);
+        Assert.Contains("s2 is lost, and its replica is not replaced", cluster.Obstacles, StringComparison.Ordinal);
+
+        string Explain(Action<SiloReport> change)
+        {
+            var seen = cluster.Observe();
+            change(seen["s2"].Report!);
+            return string.Join('\n', ClusterPlanner.Plan(cluster.Catalog, seen).Obstacles);
+        }
+    }
+
+    [Fact]
     public void A_move_whose_target_dies_is_called_off_if_no_other_silo_can_take_the_copy()
     {
         var cluster = Resting(3);
