@@ -254,8 +254,8 @@ public sealed class RaftTestCluster : IAsyncDisposable
         _silos.WaitUntilHealedAsync(cancellationToken);
 
     /// <summary>
-    /// Runs a story without faults, and then once for each of its writes, deliveries and answers with each fault. Every
-    /// run begins with <see cref="ResetAsync"/> and ends with the check.
+    /// Runs a story without faults, and then once with each fault for each of its writes, deliveries, answers, and grains'
+    /// requests for reminders, durable jobs and events. Every run begins with <see cref="ResetAsync"/> and ends with the check.
     /// </summary>
     /// <param name="story">What the application's callers do. If it throws an <see cref="OrleansException"/> after a fault,
     /// they have given up, and the check still runs.</param>

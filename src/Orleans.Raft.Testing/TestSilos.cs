@@ -275,6 +275,8 @@ internal sealed class TestSilos
         services.AddSingleton<IOutgoingGrainCallFilter>(new DeliveryFaults(faults, this));
         services.AddSingleton<IIncomingGrainCallFilter>(Subscriptions);
         services.AddSingleton<IJobObserver>(Jobs);
+        services.AddSingleton<IRequestInterceptor>(one => new RequestFaults(faults, this, one));
+        services.AddSingleton<IOutgoingGrainCallFilter>(one => new RequestFaults(faults, this, one));
 
         // Last on the way out, so that a held delivery does not count as a call. First on the way in, to see every call.
         var watch = new CallMonitor(faults, this);

@@ -38,6 +38,13 @@ public sealed class ResetTests
             await Until.AsyncTrue(ledger.DescribeAsync, found => found == $"{name};{name};{name}");
             await test.ResetAsync();
         }
+
+        var scheduled = true;
+        await test.ReplayAsync(
+            "scheduling/a job 1: Unavailable",
+            async () => scheduled = await test.Client.GetGrain<ISchedulingGrain>("a").TryScheduleAsync(),
+            () => Task.Run(() => Assert.False(scheduled))
+        );
     }
 
     [Fact]
@@ -61,4 +68,23 @@ public sealed class ResetTests
             JobName = name,
             DueTime = TimeProvider.System.GetUtcNow() + delay,
         };
+}
+
+public interface ISchedulingGrain : IGrainWithStringKey
+{
+    Task<bool> TryScheduleAsync();
+}
+
+public sealed class SchedulingGrain(ILocalDurableJobManager jobs) : Grain, ISchedulingGrain
+{
+    public async Task<bool> TryScheduleAsync()
+    {
+        var request = new ScheduleJobRequest
+        {
+            Target = this.GetGrainId(),
+            JobName = "later",
+            DueTime = TimeProvider.System.GetUtcNow().AddDays(1),
+        };
+        return (await Task.WhenAny(jobs.ScheduleJobAsync(request, CancellationToken.None))).Exception is null;
+    }
 }

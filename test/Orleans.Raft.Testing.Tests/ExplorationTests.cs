@@ -44,6 +44,40 @@ public sealed class ExplorationTests(SharedCluster shared)
         Assert.Contains("after the crash of plain/p; q", found.Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("register", "reminder", 1)]
+    [InlineData("unregister", "reminder", 0)]
+    [InlineData("publish", "publish", 0)]
+    public async Task A_grain_that_swallows_the_failure_of_a_request_is_found(
+        string request,
+        string kind,
+        int reminders
+    )
+    {
+        var grain = _test.Client.GetGrain<IRequestingGrain>("r");
+        var found = await Assert.ThrowsAsync<RaftExplorationException>(() => ExploreAsync(swallows: true));
+        Assert.Equal($"requesting/r {kind} 1: Unavailable", found.Plan);
+        await _test.ReplayAsync(found.Plan, () => TellAsync(swallows: false), CheckAsync, ArrangeAsync);
+        Assert.Equal(
+            6,
+            (await ExploreAsync(swallows: false)).Count(plan => plan.Contains($" {kind} 1: ", StringComparison.Ordinal))
+        );
+
+        Task<IReadOnlyList<string>> ExploreAsync(bool swallows) =>
+            _test.ExploreAsync(() => TellAsync(swallows), CheckAsync, ArrangeAsync);
+
+        Task ArrangeAsync() =>
+            request is "unregister" ? grain.RequestAsync("register", swallows: false) : Task.CompletedTask;
+
+        Task TellAsync(bool swallows) => RaftTestCluster.RetryAsync(() => grain.RequestAsync(request, swallows));
+
+        async Task CheckAsync()
+        {
+            Assert.Equal(reminders, await grain.CountRemindersAsync());
+            await (request is "publish" ? CheckTallyAsync() : Task.CompletedTask);
+        }
+    }
+
     [Fact]
     public async Task Grains_with_random_keys_are_counted_by_type_and_a_story_may_give_up()
     {

@@ -133,3 +133,31 @@ public sealed class AccountGrain([TransactionalState("account", "raft")] ITransa
 
     public Task<int> GetBalanceAsync() => account.PerformRead(state => state.Balance);
 }
+
+public interface IRequestingGrain : IGrainWithStringKey
+{
+    Task RequestAsync(string request, bool swallows);
+
+    Task<int> CountRemindersAsync();
+}
+
+/// <summary>Stores things outside of a state, and may ignore that this has failed.</summary>
+public sealed class RequestingGrain : Grain, IRequestingGrain, IRemindable
+{
+    public async Task RequestAsync(string request, bool swallows)
+    {
+        var requesting = request switch
+        {
+            "register" => this.RegisterOrUpdateReminder("daily", TimeSpan.FromDays(1), TimeSpan.FromDays(1)),
+            "unregister" => await this.GetReminder("daily") is { } daily
+                ? this.UnregisterReminder(daily)
+                : Task.CompletedTask,
+            _ => this.GetStreamProvider("events").GetStream<string>("unique", "all").OnNextAsync("a"),
+        };
+        await (swallows ? Task.WhenAny(requesting) : requesting);
+    }
+
+    public async Task<int> CountRemindersAsync() => (await this.GetReminders()).Count;
+
+    public Task ReceiveReminder(string reminderName, TickStatus status) => Task.CompletedTask;
+}

@@ -37,6 +37,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
     private readonly IClusterMembershipService _membership;
     private readonly TimeProvider _time;
     private readonly IJobObserver? _observer;
+    private readonly IRequestInterceptor? _interceptor;
     private long _checkedAt;
 
     public AdoptingJobManager(IServiceProvider services)
@@ -52,6 +53,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         Far = new FutureJobShards(services, _inner);
         Continued = new ContinuedShards(services, _inner, Far);
         _observer = services.GetService<IJobObserver>();
+        _interceptor = services.GetService<IRequestInterceptor>();
     }
 
     /// <summary>Puts this class in front of Orleans' manager, once.</summary>
@@ -99,7 +101,24 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
     private bool IsAdopting => _time.GetElapsedTime(Volatile.Read(ref _checkedAt)) < CheckInterval + OpeningTime;
 
     /// <inheritdoc/>
-    public async Task<DurableJob> ScheduleJobAsync(ScheduleJobRequest request, CancellationToken cancellationToken)
+    public Task<DurableJob> ScheduleJobAsync(ScheduleJobRequest request, CancellationToken cancellationToken) =>
+        InterceptAsync(() => ScheduleDirectlyAsync(request, cancellationToken));
+
+    /// <inheritdoc/>
+    public Task<bool> CancelAsync(DurableJob job, CancellationToken cancellationToken) =>
+        InterceptAsync(() => CancelDirectlyAsync(job, cancellationToken));
+
+    private async Task<T> InterceptAsync<T>(Func<Task<T>> change)
+    {
+        Task<T>? changing = null;
+        await (_interceptor?.ChangeJobAsync(() => changing = change()) ?? Task.CompletedTask);
+        return await (changing ?? change());
+    }
+
+    private async Task<DurableJob> ScheduleDirectlyAsync(
+        ScheduleJobRequest request,
+        CancellationToken cancellationToken
+    )
     {
         if (_storage is not null)
         {
@@ -113,8 +132,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         return job;
     }
 
-    /// <inheritdoc/>
-    public async Task<bool> CancelAsync(DurableJob job, CancellationToken cancellationToken)
+    private async Task<bool> CancelDirectlyAsync(DurableJob job, CancellationToken cancellationToken)
     {
         var deadline = Deadline.After(AdoptionLimit, _time);
 

@@ -31,8 +31,8 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
         if (first.All(static one => one.ByKey.Kind is OperationKind.Answer))
         {
             throw new InvalidOperationException(
-                "The story has no write to a Raft grain storage and no delivery of a Raft stream to a grain, so there "
-                    + "is nothing to explore."
+                "The story has no write to a Raft grain storage, no delivery of a Raft stream to a grain, and no grain "
+                    + "that changes a reminder or a job or publishes an event, so there is nothing to explore."
             );
         }
 

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Testing;
 
 /// <summary>Names an operation in a way that holds in every run of a story.</summary>
 /// <param name="Grain">The grain's id; or its type and <see cref="AnyKey"/>, for grains whose keys differ between runs.</param>
-/// <param name="Kind">A write or an answer of that grain, or a delivery to it.</param>
+/// <param name="Kind">A write, a request or an answer of that grain, or a delivery to it.</param>
 /// <param name="Number">Counts those, from 1.</param>
 internal sealed record StoryOperationId(string Grain, OperationKind Kind, int Number)
 {
@@ -32,15 +32,19 @@ internal sealed record PlannedFault(StoryOperationId Point, FaultKind Kind, bool
         where
             deactivates
                 ? point.IsWrite && kind is FaultKind.UnknownApplied or FaultKind.UnknownLost or FaultKind.Late
-                : point.Kind == TargetOf(kind)
+                : CanHit(kind, point.Kind)
         select new PlannedFault(point, kind, deactivates);
 
     public override string ToString() => $"{Point}: {Kind}{(Deactivates ? ", then deactivated" : "")}";
 
-    private static OperationKind TargetOf(FaultKind fault) =>
-        fault is FaultKind.Lost ? OperationKind.Answer
-        : fault is FaultKind.Repeated or FaultKind.Held ? OperationKind.Delivery
-        : OperationKind.Write;
+    private static bool CanHit(FaultKind fault, OperationKind operation) =>
+        fault switch
+        {
+            FaultKind.Lost => operation is OperationKind.Answer,
+            FaultKind.Repeated or FaultKind.Held => operation is OperationKind.Delivery,
+            FaultKind.Conflict or FaultKind.Late => operation is OperationKind.Write,
+            _ => operation is not (OperationKind.Answer or OperationKind.Delivery),
+        };
 }
 
 /// <summary>The faults of one run.</summary>
@@ -79,7 +83,7 @@ internal sealed partial record FaultPlan(IReadOnlyList<PlannedFault> Faults)
     }
 
     [GeneratedRegex(
-        "(.+?) (write|delivery|answer) ([1-9][0-9]{0,8}): ([A-Za-z]+)(, then deactivated)?(?:; |$)",
+        "(.+?) (write|delivery|answer|reminder|job|publish) ([1-9][0-9]{0,8}): ([A-Za-z]+)(, then deactivated)?(?:; |$)",
         RegexOptions.Singleline
     )]
     private static partial Regex Step();

@@ -11,6 +11,9 @@ namespace Orleans.Raft.Testing;
 /// </remarks>
 internal static class Crashes
 {
+    /// <summary>A call that does not wait for its write answers within this, and so before a crash.</summary>
+    public static readonly TimeSpan AnswerTime = TimeSpan.FromMilliseconds(100);
+
     // An event-sourced state would wait at its deactivation for the write that never returns.
     private static readonly TimeSpan DeactivationTime = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan LongestEnd = TimeSpan.FromSeconds(5);

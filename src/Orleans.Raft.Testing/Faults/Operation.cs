@@ -22,17 +22,23 @@ internal enum OperationKind
     Write,
     Delivery,
     Answer,
+    Reminder,
+    Job,
+    Publish,
 }
 
-/// <summary>A write, a delivery or the answer to a call, which is about to happen.</summary>
-/// <param name="Grain">The writer, the subscriber, or the grain that answers.</param>
+/// <summary>A write, a delivery, a request or the answer to a call, which is about to happen.</summary>
+/// <param name="Grain">The writer, the subscriber, or the grain that requests or answers.</param>
 /// <param name="StateName">The state that is written; null unless it is a write.</param>
 /// <param name="Stream">The stream whose events are delivered; null unless it is a delivery.</param>
 internal sealed record Operation(GrainId Grain, string? StateName, StreamId? Stream)
 {
+    /// <summary>What the grain stores outside of its state; null unless it is such a request.</summary>
+    public OperationKind? Request { get; init; }
+
     public OperationKind Kind =>
         IsWrite ? OperationKind.Write
-        : Stream is null ? OperationKind.Answer
+        : Stream is null ? Request ?? OperationKind.Answer
         : OperationKind.Delivery;
 
     public bool IsWrite => StateName is not null;

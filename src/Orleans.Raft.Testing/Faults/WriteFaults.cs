@@ -12,9 +12,6 @@ internal sealed class WriteFaults(RaftFaults faults, TestSilos silos, IGrainCont
 {
     private static readonly AsyncLocal<bool> Seeding = new();
 
-    // A call that does not wait for its write answers within this, and so before the crash.
-    private static readonly TimeSpan AnswerTime = TimeSpan.FromMilliseconds(100);
-
     private volatile bool _isKilled;
 
     /// <summary>Exempts the writes of the calling async method from faults.</summary>
@@ -64,7 +61,7 @@ internal sealed class WriteFaults(RaftFaults faults, TestSilos silos, IGrainCont
         var injection = Seeding.Value ? null : await faults.DecideAsync(new(write.Grain, write.StateName, null));
         if (injection is not var (fault, deactivates))
         {
-            return await write.Group.ProposeAsync(write.Command, cancellationToken);
+            return await write.ProposeAsync(cancellationToken);
         }
 
         if (deactivates)
@@ -84,15 +81,15 @@ internal sealed class WriteFaults(RaftFaults faults, TestSilos silos, IGrainCont
                 throw new RaftBusyException($"{cause} It was not done.");
             case FaultKind.Conflict:
                 await RewriteAsync(write, cancellationToken);
-                return await write.Group.ProposeAsync(write.Command, cancellationToken);
+                return await write.ProposeAsync(cancellationToken);
             case FaultKind.UnknownApplied:
-                await write.Group.ProposeAsync(write.Command, cancellationToken);
+                await write.ProposeAsync(cancellationToken);
                 break;
             case FaultKind.Crash or FaultKind.CrashBefore:
                 await (
                     fault.Kind is FaultKind.Crash
-                        ? write.Group.ProposeAsync(write.Command, cancellationToken).AsTask()
-                        : Task.Delay(AnswerTime, Waits.Time, cancellationToken)
+                        ? write.ProposeAsync(cancellationToken).AsTask()
+                        : Task.Delay(Crashes.AnswerTime, Waits.Time, cancellationToken)
                 );
                 if (contexts.GrainContext is { } writer)
                 {

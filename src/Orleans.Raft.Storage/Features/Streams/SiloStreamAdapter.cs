@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Serialization;
 using Orleans.Streaming.Diagnostics;
 using Orleans.Streams;
@@ -26,6 +27,7 @@ internal sealed partial class SiloStreamAdapter
     private readonly IServiceProvider _services;
     private readonly StreamQueues _queues;
     private readonly Serializer _serializer;
+    private readonly IRequestInterceptor? _interceptor;
     private readonly ILogger _logger;
     private readonly SubscriptionMonitor _watch;
     private readonly ConcurrentDictionary<int, PullingAgentContext> _agents = new();
@@ -38,6 +40,7 @@ internal sealed partial class SiloStreamAdapter
         _services = services;
         _queues = queues;
         _serializer = services.GetRequiredService<Serializer>();
+        _interceptor = services.GetService<IRequestInterceptor>();
         _logger = services.GetSummarizedLog<SiloStreamAdapter>();
         var silo = services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
         _forgotten = new StaleProducerRemover(
@@ -79,7 +82,10 @@ internal sealed partial class SiloStreamAdapter
         if (all.Length > 0)
         {
             var payload = EventPayload.Encode(_serializer, all, requestContext);
-            await _queues.PublishAsync(streamId, payload, CancellationToken.None);
+            await (
+                _interceptor?.PublishAsync(() => _queues.PublishAsync(streamId, payload, CancellationToken.None))
+                ?? _queues.PublishAsync(streamId, payload, CancellationToken.None)
+            );
         }
     }
 
