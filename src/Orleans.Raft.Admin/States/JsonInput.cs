@@ -106,10 +106,7 @@ internal static partial class JsonInput
         var changed = owner.Root.DeepClone();
         Locate(owner, changed)![name] = owner[name]?.GetValueKind() is JsonValueKind.False ? (JsonNode)true : 1;
         return roundTrip(changed) is not { } kept
-            || (
-                Locate(owner, kept) is JsonObject members
-                && members.Any(one => one.Key.Equals(name, StringComparison.OrdinalIgnoreCase))
-            );
+            || (Locate(owner, kept) is JsonObject members && members.ContainsKey(name));
     }
 
     /// <summary>A path without the positions in arrays, so that it is the same for all their items.</summary>

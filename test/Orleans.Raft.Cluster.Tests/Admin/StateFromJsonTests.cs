@@ -105,6 +105,7 @@ public sealed class StateFromJsonTests : IDisposable
     [InlineData("{\"Cahce\": 0}", "$.Cahce")]
     [InlineData("{\"IsOpne\": false}", "$.IsOpne")]
     [InlineData("{\"Nmae\": null}", "$.Nmae")]
+    [InlineData("{\"name\": null}", "$.name")]
     [InlineData("{\"Places\": [{\"Row\": 0}, {\"Rwo\": 0.0}]}", "$.Places[1].Rwo")]
     [InlineData("{\"Places\": {\"$values\": [{\"Row\": 0, \"Lable\": null}]}}", "$.Places[0].Lable")]
     public void A_default_value_may_be_left_out_only_if_its_member_exists(string text, string? misspelled)
