@@ -9,7 +9,12 @@ namespace Orleans.Raft.Migration;
 /// Pages through the table of Orleans' ADO.NET provider by the hash of the keys, with which its only index begins. No
 /// connection stays open between two pages.
 /// </summary>
-internal sealed class AdoNetListing(AdoNetGrainStorage storage, AdoNetGrainStorageOptions options, string service)
+internal sealed class AdoNetListing(
+    AdoNetGrainStorage storage,
+    AdoNetGrainStorageOptions options,
+    string service,
+    string provider
+)
 {
     private const int PageSize = 250;
 
@@ -36,12 +41,18 @@ internal sealed class AdoNetListing(AdoNetGrainStorage storage, AdoNetGrainStora
                 size = page.Count == 0 ? 2 * size : PageSize;
             }
 
-            foreach (var id in page.SelectMany(owners.OfRow))
+            foreach (var row in page)
             {
-                yield return id;
+                foreach (var id in await owners.OfRowAsync(row, HasherOf))
+                {
+                    yield return id;
+                }
             }
         }
     }
+
+    private IHasher HasherOf(RaftStateId id) =>
+        storage.HashPicker.PickHasher(service, provider, id.StateName, id.GrainId, new GrainState<object>())!;
 
     private async Task<List<AdoNetRow>> ReadAsync(int first, int size, CancellationToken cancellationToken)
     {

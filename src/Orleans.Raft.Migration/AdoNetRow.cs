@@ -16,8 +16,6 @@ namespace Orleans.Raft.Migration;
 /// <param name="Head">The beginning of the payload.</param>
 internal sealed partial record AdoNetRow(int Hash, long High, long Low, string? Text, string StateName, string Head)
 {
-    private static readonly OrleansDefaultHasher Hasher = new();
-
     /// <summary>
     /// The state's class, with which Orleans' JSON of an object begins; empty if the payload names none.
     /// </summary>
@@ -27,28 +25,51 @@ internal sealed partial record AdoNetRow(int Hash, long High, long Low, string? 
     public bool IsScalar => Scalar().IsMatch(Head);
 
     /// <summary>
-    /// The keys that lead to this row. Zeros can mean several kinds, between which the hash decides. With a custom
-    /// hasher all remain, and the provider finds no state under the wrong ones.
+    /// The ids of a grain type that lead to this row, the likeliest first. Zeros can mean several kinds of key, between
+    /// which the hash decides. That of Orleans 3 is the same for <c>a</c> and <c>0+a</c>.
     /// </summary>
-    public IEnumerable<(KeyKind Kind, string Number, string Suffix)> ReadKeys()
+    /// <param name="type">The grain type.</param>
+    /// <param name="kind">The kind of its keys.</param>
+    /// <param name="hasherOf">The hasher that the provider uses for a state; null to ignore the hash.</param>
+    public IEnumerable<RaftStateId> IdsOf(GrainType type, KeyKind kind, Func<RaftStateId, IHasher>? hasherOf)
     {
         byte[] guid = [.. BitConverter.GetBytes(High), .. BitConverter.GetBytes(Low)];
         var extension = Text is null ? "" : $"+{Text}";
-        (bool IsPossible, byte[] Bytes, (KeyKind, string, string) Key)[] all =
+        var number = kind is KeyKind.String ? $"{Low:x}" : $"{Low:X}";
+        (bool IsPossible, KeyKind Kind, byte[] Bytes, string Key)[] all =
         [
-            ((High, Low) == (0, 0) && Text is { Length: > 0 }, [], (KeyKind.String, "", Text ?? "")),
-            (High == 0, BitConverter.GetBytes(Low), (KeyKind.Integer, $"{Low:x}", extension)),
-            (true, guid, (KeyKind.Guid, $"{new Guid(guid):N}", extension)),
+            ((High, Low) == (0, 0) && IsStoredAsText(type, Text), KeyKind.String, [], Text ?? ""),
+            (High == 0, KeyKind.Integer, BitConverter.GetBytes(Low), number + extension),
+            (true, KeyKind.Guid, guid, $"{new Guid(guid):N}{extension}"),
         ];
-        var possible = Array.FindAll(all, static one => one.IsPossible);
-        var hashed = Array.FindAll(possible, one =>
-            Hasher.Hash([.. one.Bytes.Concat(Encoding.UTF8.GetBytes(Text ?? "")).Reverse()]) == Hash
-        );
-        return (hashed is [] ? possible : hashed).Select(static one => one.Key);
+        return from one in all
+            where one.IsPossible && (kind == one.Kind || kind is KeyKind.String or KeyKind.Unknown)
+            let id = new RaftStateId(GrainId.Create(type, one.Key), StateName)
+            where
+                hasherOf is null
+                || hasherOf(id).Hash([.. one.Bytes.Concat(Encoding.UTF8.GetBytes(Text ?? "")).Reverse()]) == Hash
+            select id;
     }
+
+    /// <summary>
+    /// Whether the row's name stands for a generic class, of whose type arguments the provider drops the assemblies'
+    /// versions. An event-sourced grain names its state after its class.
+    /// </summary>
+    public bool IsNamedAfter(Type grain) =>
+        grain is { IsConstructedGenericType: true, FullName: { } name }
+        && AssembliesAndBrackets().Replace(name, "") == AssembliesAndBrackets().Replace(StateName, "");
+
+    private static bool IsStoredAsText(GrainType type, string? key) =>
+        !string.IsNullOrWhiteSpace(key)
+        && GrainId.Create(type, key) is var grain
+        && !grain.TryGetGuidKey(out _, out _)
+        && !grain.TryGetIntegerKey(out _, out _);
 
     [GeneratedRegex("""^\{\s*(?:"\$id":\s*"\d+",\s*)?"\$type":\s*"([^"]+)["]""")]
     private static partial Regex NamedClass();
+
+    [GeneratedRegex(@", [^\[\]]*|[\[\],]")]
+    private static partial Regex AssembliesAndBrackets();
 
     [GeneratedRegex("""^(-?\d[\d.eE+-]*|true|false|"[^\p{C}]*")$""")]
     private static partial Regex Scalar();

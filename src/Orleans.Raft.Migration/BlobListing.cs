@@ -33,16 +33,19 @@ internal static class BlobListing
                 from blob in page.Values
                 where blob.Properties.ContentLength != 0 && blob.Name.EndsWith(Ending, StringComparison.Ordinal)
                 select blob.Name[..^Ending.Length];
-            foreach (var id in states.SelectMany(Parse))
+            foreach (var state in states)
             {
-                yield return id;
+                foreach (var id in await ParseAsync(state))
+                {
+                    yield return id;
+                }
             }
         }
 
-        IEnumerable<RaftStateId> Parse(string text) =>
-            owners.OfText(
+        ValueTask<RaftStateId[]> ParseAsync(string text) =>
+            owners.OfTextAsync(
                 name => text.StartsWith($"{name}-", StringComparison.Ordinal) ? text[(name.Length + 1)..] : null,
-                likelyName: text.Split('-')[0]
+                names: Enumerable.Range(0, text.Length).Where(at => text[at] == '-').Select(at => text[..at])
             );
     }
 }

@@ -49,7 +49,7 @@ public static class RaftMigrationExtensions
         ArgumentNullException.ThrowIfNull(context);
         ArgumentException.ThrowIfNullOrEmpty(provider);
         var services = context.Services;
-        var owners = new RowOwners(context);
+        var owners = new RowOwners(context, cancellationToken);
         var service = services.GetProviderClusterOptions(provider).Value.ServiceId;
         return services.GetRequiredKeyedService<IGrainStorage>(provider) switch
         {
@@ -63,7 +63,8 @@ public static class RaftMigrationExtensions
             AdoNetGrainStorage storage => new AdoNetListing(
                 storage,
                 Get<AdoNetGrainStorageOptions>(),
-                service
+                service,
+                provider
             ).ListAsync(owners, cancellationToken),
             AzureBlobGrainStorage => BlobListing.ListAsync(Get<AzureBlobStorageOptions>(), owners, cancellationToken),
             AzureTableGrainStorage => TableListing.ListAsync(

@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Orleans.Persistence;
-using StackExchange.Redis;
 
 namespace Orleans.Raft.Migration;
 
@@ -29,30 +28,29 @@ internal static class RedisListing
         var prefix = $"{service}/state/";
         var pattern = string.Concat(prefix.Select(static one => char.IsAscii(one) ? $"\\{one}" : $"{one}")) + "*";
 
-        // In a Redis cluster, each primary has a part of the keys. One that is down fails the listing.
-        foreach (
-            var server in redis
-                .GetServers()
-                .Where(static one => one is { IsReplica: false, ServerType: not ServerType.Sentinel })
-        )
+        var primaries = await RedisPrimaries.FindAsync(redis, isOutdated: isShared);
+        foreach (var server in primaries.Servers)
         {
             var pages = server.KeysAsync(database.Database, pattern, PageSize).Chunk(PageSize);
             await foreach (var page in pages.WithCancellation(cancellationToken))
             {
                 var sizes = await Task.WhenAll(page.Select(key => database.HashStringLengthAsync(key, "data")));
-                foreach (
-                    var id in page.Where((_, at) => sizes[at] > 0).SelectMany(key => Parse($"{key}"[prefix.Length..]))
-                )
+                foreach (var key in page.Where((_, at) => sizes[at] > 0))
                 {
-                    yield return id;
+                    foreach (var id in await ParseAsync($"{key}"[prefix.Length..]))
+                    {
+                        yield return id;
+                    }
                 }
             }
         }
 
-        IEnumerable<RaftStateId> Parse(string text) =>
-            owners.OfText(
+        await primaries.RequireUnchangedAsync();
+
+        ValueTask<RaftStateId[]> ParseAsync(string text) =>
+            owners.OfTextAsync(
                 name => text.EndsWith($"/{name}", StringComparison.Ordinal) ? text[..^(name.Length + 1)] : null,
-                likelyName: text[(text.LastIndexOf('/') + 1)..]
+                names: [text[(text.LastIndexOf('/') + 1)..]]
             );
     }
 }

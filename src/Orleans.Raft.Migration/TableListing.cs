@@ -35,9 +35,9 @@ internal static class TableListing
             );
         await foreach (var row in rows.Where(static row => Has(row, "Data") || Has(row, "StringData")))
         {
-            var ids = owners.OfText(
+            var ids = await owners.OfTextAsync(
                 name => KeyCollisionKinds.WithoutSigns(name) == row.RowKey ? row.PartitionKey[first.Length..] : null,
-                likelyName: row.RowKey,
+                names: [row.RowKey],
                 hasLostSigns: true
             );
             foreach (var id in ids)

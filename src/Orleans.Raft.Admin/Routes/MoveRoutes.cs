@@ -75,13 +75,19 @@ internal sealed class MoveRoutes : IAdminRoutes
             status.Pending,
             status.Unlisted,
             Summary = SummaryOf(status.Phase, status.IsSettled, status.IsOutward, status.OtherProvider)
+                + OutlookOf(status)
                 + (status.HasCopies ? KeepsCopies : ""),
             Effects = new
             {
                 Start = StartEffect(status),
                 Back = BackEffect(status, copies),
                 Finish = FinishEffect(status, copies),
-                Repair = $"Each state that differs will be overwritten in '{status.OtherProvider}' with Raft's version.",
+                Repair = $"Each state that differs will be overwritten in '{status.OtherProvider}' with Raft's version."
+                    + (
+                        status.IsOutward
+                            ? " With --force, the states that only that storage has will be cleared there."
+                            : ""
+                    ),
                 Fetch = $"Raft will get the listed states of '{status.OtherProvider}' of which it has no record. If a state is "
                     + "named, it will get only that one, in place of its own version.",
                 Resume = "Calls will wait for about three seconds, and Raft will then serve the copies that it has kept. Warning: "
@@ -101,7 +107,7 @@ internal sealed class MoveRoutes : IAdminRoutes
         {
             (RaftMovePhase.Starting, _, _) => "Calls wait, while Raft takes over.",
             (RaftMovePhase.Returning, _, var other) => $"Calls wait, while {other} gets the last changes.",
-            (RaftMovePhase.Moving, true, var other) => $"Raft serves, and {other} follows. The move can be finished.",
+            (RaftMovePhase.Moving, true, var other) => $"Raft serves, and {other} follows.",
             (RaftMovePhase.Moving, _, var other) => $"Raft serves, and {other} follows. The states are being copied.",
             (RaftMovePhase.InOther, false, var other) => $"{other} takes over, or Raft's copies are being deleted.",
             (RaftMovePhase.InOther, _, var other) => isOutward
@@ -109,6 +115,15 @@ internal sealed class MoveRoutes : IAdminRoutes
                 : $"{other} serves. The move can be started.",
             (_, false, _) => "Raft serves, and the records of the move are being deleted.",
             _ => isOutward ? "Raft serves. The move can be started." : "Raft serves. The move is finished.",
+        };
+
+    private static string OutlookOf(RaftMoveStatus status) =>
+        status switch
+        {
+            not { Phase: RaftMovePhase.Moving, IsSettled: true } => "",
+            { Problems: [_, ..] } => " Solve the problems before you finish.",
+            { Unlisted: > 0 } => " Grains have read states that the listing lacked. Correct it, and then finish.",
+            _ => " The move can be finished.",
         };
 
     private static string StartEffect(RaftMoveStatus status) =>

@@ -51,6 +51,7 @@ public sealed class MoveListingTests
                 (await host.Move.ListAsync(default).Select(static id => $"{id}").ToHashSetAsync()).Order()
             );
             await (kind is "mariadb" ? CheckAdoNetAsync(silo, host.Move) : Task.CompletedTask);
+            await (kind is "blob" ? CheckHyphenAsync(move, host.Move) : Task.CompletedTask);
             await FinishAsync(move);
             await VisitAsync(storage, silo, writes: false);
 
@@ -151,6 +152,15 @@ public sealed class MoveListingTests
             serializer.Deserialize<Exception>(serializer.SerializeToArray<Exception>(failure))!.Message,
             StringComparison.Ordinal
         );
+    }
+
+    // A blob's name does not tell where the name of an undeclared state ends.
+    private static async Task CheckHyphenAsync(IRaftMoveManagement management, ProviderMove move)
+    {
+        await move.Other.Storage.WriteStateAsync("by-factory", GrainId.Parse("twin/a"), new GrainState<Tag>(new()));
+        var problem = Assert.Single((await RehearseAsync(management, 1)).Problems);
+        Assert.Contains("WithState<TState>(\"twin\", \"by-factory\")", problem.Reason, StringComparison.Ordinal);
+        move.Declared.WithOwners("twin", "by-factory", static _ => false);
     }
 
     private static string RowOf(string key) => KeyCollisionKinds.All.RowOf(new(GrainId.Create("any", key), Name));

@@ -48,6 +48,31 @@ internal sealed partial class CollidingRows(ProviderMove move, StorageProbe prob
         }
     }
 
+    /// <summary>Requires that the listing of a move in does not name a state's row under two ids.</summary>
+    /// <exception cref="RaftException">It does. Both would get a copy, and each write would then outdate the other.</exception>
+    public async Task RequireDistinctAsync(CancellationToken cancellationToken)
+    {
+        var folding = await move.FindFoldingAsync(cancellationToken);
+        if (folding == default)
+        {
+            return;
+        }
+
+        var providers = new OtherProviders(move);
+        await foreach (var id in move.ListAsync(cancellationToken).Where(move.Classes.IsKnown))
+        {
+            if (
+                await providers.LeadsHereAsync(id, cancellationToken)
+                && probe.IsSecondOfRow(id, folding)
+                && (await move.Classes.Find(id).Class.ReadAsync(move.Other, id, cancellationToken)).Exists
+            )
+            {
+                // Every viewer sees the refusal, so it names no key.
+                throw MoveManagement.Refused($"A listed state {probe.SharedRow(id)} A rehearsal names the states.");
+            }
+        }
+    }
+
     /// <summary>Finds the aliases of a move in. On the way back only phantoms count: a grain would lose any other.</summary>
     public async Task FindAliasesAsync(MoveState moveState, bool goesBack, CancellationToken cancellationToken)
     {
@@ -117,9 +142,14 @@ internal sealed partial class CollidingRows(ProviderMove move, StorageProbe prob
                 .Where(id => mayBeOwn && move.Classes.MayBeInexact(id))
                 .ToLookup(KeyCollisionKinds.All.HashOf);
             var own = new HashSet<RaftStateId>();
-            await foreach (var record in RecordsAsync(cancellationToken).TakeWhile(_ => inexact.Count > 0))
+            var records = move.Groups.ListAsync(MoveRows.Records, cancellationToken);
+            await foreach (var record in records.TakeWhile(_ => inexact.Count > 0))
             {
-                foreach (var id in inexact[KeyCollisionKinds.All.HashOf(record)].Where(id => id != record))
+                // A record that is left out has not written the row of a known state.
+                foreach (
+                    var id in inexact[KeyCollisionKinds.All.HashOf(record)]
+                        .Where(id => id != record && !(move.Classes.IsKnown(id) && move.Classes.IsLeftOut(record)))
+                )
                 {
                     var folding = await probe.FindFoldingAsync(cancellationToken);
                     own.UnionWith(folding.RowOf(id) == folding.RowOf(record) ? [id] : []);
@@ -136,7 +166,7 @@ internal sealed partial class CollidingRows(ProviderMove move, StorageProbe prob
     private static bool IsCopy(MovedRecord found) => found.Record is { } record && MoveETags.IsCopy(record.Operation);
 
     private IAsyncEnumerable<RaftStateId> RecordsAsync(CancellationToken cancellationToken) =>
-        move.Groups.ListAsync(MoveRows.Records, cancellationToken);
+        move.Groups.ListAsync(MoveRows.Records, cancellationToken).Where(id => !move.Classes.IsLeftOut(id));
 
     [LoggerMessage(
         10,

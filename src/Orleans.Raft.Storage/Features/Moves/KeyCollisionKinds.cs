@@ -9,14 +9,18 @@ namespace Orleans.Raft.Storage.Moves;
 /// <param name="ParsesNumbers">It stores hexadecimal digits as a number, without case or leading zeros, as ADO.NET does.</param>
 /// <param name="ReplacesSigns">It stores some characters as an underscore, as Azure Table Storage does.</param>
 /// <param name="ReplacesBackslashes">It stores a backslash as a slash, as Azure Blob Storage does.</param>
+/// <param name="DropsZero">It stores <c>0+a</c> as <c>a</c>, as ADO.NET does with the hashes of Orleans 3.</param>
+/// <param name="IgnoresCase">It does not tell capital letters from small ones.</param>
 internal readonly record struct KeyCollisionKinds(
     bool DropsType,
     bool ParsesNumbers,
     bool ReplacesSigns,
-    bool ReplacesBackslashes = false
+    bool ReplacesBackslashes = false,
+    bool DropsZero = false,
+    bool IgnoresCase = false
 )
 {
-    public static KeyCollisionKinds All => new(true, true, true, true);
+    public static KeyCollisionKinds All => new(true, true, true, true, true, true);
 
     public static string WithoutSigns(string text) => string.Join('_', text.Split('/', '\\', '#', '?'));
 
@@ -24,8 +28,10 @@ internal readonly record struct KeyCollisionKinds(
     public string RowOf(RaftStateId id)
     {
         var key = $"{id.GrainId.Key}";
-        var row =
-            $"{(DropsType ? "" : $"{id.GrainId.Type}")}\0{(ParsesNumbers ? AsNumber(key) ?? key : key)}\0{id.StateName}";
+        key = ParsesNumbers ? AsNumber(key) ?? key : key;
+        key = DropsZero && key is ['0', '+', _, ..] && AsNumber(key[2..]) is null ? key[2..] : key;
+        var row = $"{(DropsType ? "" : $"{id.GrainId.Type}")}\0{key}\0{id.StateName}";
+        row = IgnoresCase ? row.ToUpperInvariant() : row;
         return ReplacesSigns ? WithoutSigns(row)
             : ReplacesBackslashes ? row.Replace('\\', '/')
             : row;

@@ -1,5 +1,7 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Metadata;
 
 namespace Orleans.Raft.Storage.Moves;
@@ -10,9 +12,9 @@ namespace Orleans.Raft.Storage.Moves;
 /// </summary>
 internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, IProgress<RaftMoveReport>? progress)
 {
-    private readonly MovePass _pass = new(move, progress);
+    private readonly MovePass _pass = new(move, progress) { RemembersFailures = true };
     private readonly StorageProbe _probe = new(move);
-    private long _guesses;
+    private readonly ConcurrentDictionary<UInt128, bool> _guesses = new();
     private bool _isListed;
 
     public CollidingRows Shared => field ??= new(move, _probe);
@@ -54,17 +56,33 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
             );
         }
 
-        return _pass.Report;
+        return moveState is { IsOutward: true, KeepsCopies: false }
+            ? await RepairUnknownAsync(force, cancellationToken)
+            : _pass.Report;
 
         // Without expected versions, a repair also writes the records that follow the state.
         string? ObjectionTo(RaftStateId id) =>
             sharesRow is not null && (!moveState.IsWatched || sharesRow(id))
                 ? $"States with similar ids share a row in '{move.Other.Name}', so a repair could replace the "
-                    + "good one. Let Raft keep the states, or end the move with --accept-loss."
+                    + "good one. Let Raft keep the states with "
+                    + (moveState.IsOutward ? "'orleans-raft move back'" : "'orleans-raft move finish'")
+                    + ", or end the move with --accept-loss."
             : moveState.IsResumed && !force
                 ? $"'{move.Other.Name}' has served since Raft kept this copy, and may have the newer version. "
-                    + "Take that with 'orleans-raft move fetch', or add --force to overwrite it."
+                    + $"Take that with '{StateTransfer.FetchOne}', or add --force to overwrite it."
             : null;
+    }
+
+    /// <summary>On the way out, clears the listed states of which Raft has no record if forced, or else names them.</summary>
+    public async Task<RaftMoveReport> RepairUnknownAsync(bool force, CancellationToken cancellationToken)
+    {
+        move.MetadataStore.RequireOpen();
+        await move.RequireNotMovedOutAsync(cancellationToken);
+        await _pass.VisitListedAsync(
+            (id, type, token) => move.Transfer.SettleUnknownAsync(id, type, clears: force, token),
+            cancellationToken
+        );
+        return await ConcludeAsync(cancellationToken);
     }
 
     public async Task<RaftMoveReport> FetchAsync(RaftStateId? state, bool force, CancellationToken cancellationToken)
@@ -88,7 +106,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
         {
             throw MoveManagement.Refused(
                 "With DeleteStateOnClear, a cleared state looks like one that was never copied, and would come back. "
-                    + "Name each state that is to be fetched."
+                    + $"Name each state that is to be fetched, as in '{StateTransfer.FetchOne}'."
             );
         }
 
@@ -168,20 +186,18 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
         // The changes that the mirror holds back would keep the switch from ending.
         if (report.Failed > 0 && !keepsRaft)
         {
-            await new MovePass(move).VisitAsync(
-                move.Groups.ListAsync(MoveRows.Pending, cancellationToken),
-                (id, type, token) => move.Transfer.RepairAsync(id, type, objection: null, token),
-                cancellationToken
-            );
+            await SettlePendingAsync(cancellationToken);
         }
 
-        await (_guesses > 0 ? CopyGuessesAsync(report.Failed - _guesses, cancellationToken) : Task.CompletedTask);
+        await (
+            !_guesses.IsEmpty ? CopyGuessesAsync(report.Failed - _guesses.Count, cancellationToken) : Task.CompletedTask
+        );
         return remark is null ? report : report with { Problems = [.. report.Problems, new(null, remark)] };
     }
 
     private RaftException Guessed() =>
         MoveManagement.Refused(
-            $"The keys of {MessageText.Count(_guesses, "listed state")} may not be those of the grains, which would then start "
+            $"The keys of {MessageText.Count(_guesses.Count, "listed state")} may not be those of the grains, which would then start "
                 + $"empty. Give a rule with {nameof(RaftMove.WithKeys)}. To copy them under the listed keys instead, "
                 + $"add --accept-loss {_pass.Report.Failed}."
         );
@@ -229,10 +245,41 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
             : $"'{move.Other.Name}' also has {MessageText.Count(count, "listed state")} that Raft may not have copied.";
     }
 
+    // Each pending state whose loss is accepted replaces its row. If it or the row cannot even be read, it is given up.
+    private async Task SettlePendingAsync(CancellationToken cancellationToken)
+    {
+        var pass = new MovePass(move) { RemembersFailures = true };
+        var unneeded = new UnneededRecords(move);
+        await pass.VisitAsync(Pending(), RepairOneAsync, cancellationToken);
+        await ImportRun.RunAsync(
+            Pending().Where(id => _pass.HasFailed(id) && pass.HasFailed(id)),
+            async (id, token) =>
+            {
+                await unneeded.ReleaseAsync(await move.Groups.ReadAsync(id, token), otherETag: null, token);
+                return ImportOutcome.Kept;
+            },
+            progress: null,
+            cancellationToken
+        );
+
+        IAsyncEnumerable<RaftStateId> Pending() => move.Groups.ListAsync(MoveRows.Pending, cancellationToken);
+
+        async Task<StateMoveOutcome> RepairOneAsync(RaftStateId id, StateClass type, CancellationToken token)
+        {
+            if (_pass.HasFailed(id))
+            {
+                await move.Transfer.ReadOwnAsync(id, type, token);
+                await type.ReadAsync(move.Other, id, token);
+            }
+
+            return await move.Transfer.RepairAsync(id, type, objection: null, token);
+        }
+    }
+
     // The operator has accepted their loss, which does not happen if the listed keys are the grains' own.
     private async Task CopyGuessesAsync(long otherLosses, CancellationToken cancellationToken)
     {
-        var pass = new MovePass(move);
+        var pass = new MovePass(move) { RemembersFailures = true };
         await pass.VisitListedAsync(move.Transfer.CopyListedAsync, cancellationToken);
         if (pass.Report.Failed > otherLosses)
         {
@@ -282,7 +329,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
             Doubt($"The listing has failed with {exception.GetType().Name}");
         }
 
-        if (_guesses > end.AcceptedLosses)
+        if (_guesses.Count > end.AcceptedLosses)
         {
             throw Guessed();
         }
@@ -310,7 +357,7 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
             if (!isDown && await _probe.IsGuessAsync(id, type, token))
             {
                 await move.Transfer.CountAsListedAsync(await move.Groups.ReadAsync(id, token), token);
-                Interlocked.Increment(ref _guesses);
+                _guesses[default(KeyCollisionKinds).HashOf(id)] = true;
                 throw _probe.Inexact(id);
             }
 

@@ -184,7 +184,12 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
             moveState.IsOutward ? move.Transfer.RequireKnownAsync : CopyExactAsync,
             cancellationToken
         );
-        if (pass.Report is { Failed: > 0 } or { Pending: > 0 })
+        // On the way out the pass only looks, and the finish repeats it. The operator needs the commands that follow it.
+        if (moveState.IsOutward && move.MetadataStore.HasLevel(FeatureLevels.WatchedMoves))
+        {
+            skipped = pass.Report.Failed;
+        }
+        else if (pass.Report is { Failed: > 0 } or { Pending: > 0 })
         {
             _failedCopy = pass.Report;
             throw new RaftException($"{pass.Report.Failed + pass.Report.Pending} listed states have failed.");

@@ -116,12 +116,25 @@ internal sealed class MoveGroups(GroupRouter router)
             .SelectMany(StatesIn);
 
     /// <summary>Counts the rows of a table, up to a limit.</summary>
-    public async Task<int> CountAsync(byte table, int most, CancellationToken cancellationToken)
+    public Task<int> CountAsync(byte table, int most, CancellationToken cancellationToken) =>
+        CountAsync(table, most, onPage: null, cancellationToken);
+
+    /// <summary>The same, for a caller that also looks at the pages, of which several may come at once.</summary>
+    public async Task<int> CountAsync(
+        byte table,
+        int most,
+        Action<MoveAnswer>? onPage,
+        CancellationToken cancellationToken
+    )
     {
         var count = 0;
         await WalkAtOnceAsync(
             new(MoveMessageKind.Keys, 0, default, (byte[])[table]),
-            page => Interlocked.Add(ref count, page.Parts.Count - 1) < most,
+            page =>
+            {
+                onPage?.Invoke(page);
+                return Interlocked.Add(ref count, page.Parts.Count - 1) < most;
+            },
             cancellationToken
         );
         return Math.Min(count, most);

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Provider;
@@ -17,6 +18,10 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         "The copy has skipped keys that the other storage may have changed. 'orleans-raft move rehearse' names those "
         + "that still need a rule, and 'orleans-raft move finish' copies the others.";
 
+    private const string UnknownStates =
+        "The other storage has had states that Raft lacks, or that could not be checked. 'orleans-raft move compare' "
+        + "names those that remain, and what to do.";
+
     // What the estimate assumes for the read and the command with which a busy group takes a copy.
     private static readonly TimeSpan WriteTime = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan CatchUpLimit = TimeSpan.FromSeconds(30);
@@ -32,6 +37,10 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         var copy = silos.Select(static one => one.Activity?.Copy).FirstOrDefault(static one => one is not null);
         var hasRows = moveState.Phase is RaftMovePhase.Moving or RaftMovePhase.Returning;
         var skipped = hasRows ? moveState.Skipped : 0;
+        var classless = new ConcurrentDictionary<(GrainType, string), RaftStateId>();
+        var pending = hasRows
+            ? await move.Groups.CountAsync(MoveRows.Pending, RaftMoveStatus.MaxCount, FindClassless, cancellationToken)
+            : 0;
         return new()
         {
             Provider = move.Provider,
@@ -44,19 +53,37 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             Absent = moveState.Copied is null ? copy?.Absent ?? 0 : moveState.Absent,
             Skipped = skipped,
             Failed = copy?.Failed ?? 0,
-            Pending = hasRows ? await CountAsync(MoveRows.Pending, cancellationToken) : 0,
+            Pending = pending,
             Unlisted = hasRows ? await CountAsync(MoveRows.Unlisted, cancellationToken) : 0,
             Problems =
             [
-                .. silos
-                    .SelectMany(static one => one.Activity?.Problems ?? [new(null, $"At present, {one.Failure}.")])
+                .. classless
+                    .Values.Select(static id => new RaftMoveProblem($"{id}", StateTypeResolver.Unknown(id).Message))
+                    .Concat(
+                        silos.SelectMany(static one =>
+                            one.Activity?.Problems ?? [new(null, $"At present, {one.Failure}.")]
+                        )
+                    )
                     .Concat(copy?.Problems ?? [])
                     .Concat(AwaitsInserts(silos) ? [new(null, AwaitedInserts)] : [])
-                    .Concat(skipped > 0 ? [new(null, SkippedKeys)] : [])
+                    .Concat(skipped > 0 ? [new(null, moveState.IsOutward ? UnknownStates : SkippedKeys)] : [])
                     .Distinct()
                     .Take(MovePass.MaxProblems),
             ],
         };
+
+        // The mirror may not have come to them yet.
+        void FindClassless(MoveAnswer page)
+        {
+            foreach (
+                var id in MoveGroups
+                    .StatesIn(page)
+                    .Where(id => !move.Classes.IsKnown(id) && !move.Classes.IsLeftOut(id))
+            )
+            {
+                classless.TryAdd((id.GrainId.Type, id.StateName), id);
+            }
+        }
     }
 
     /// <inheritdoc/>
@@ -67,7 +94,11 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     {
         await (move.Declared.IsOutward ? RequireLevelAsync(cancellationToken) : Task.CompletedTask);
         var began = move.Time.GetTimestamp();
-        var report = await new MoveRehearsal(move, progress).RunAsync(cancellationToken);
+        var report = await RecheckAsync(
+            move.State,
+            new MoveRehearsal(move, progress).RunAsync(cancellationToken),
+            cancellationToken
+        );
         var writing = WriteTime * report.States / MovePass.DefaultParallelism;
         return report with { ExpectedTime = (move.Time.GetElapsedTime(began) + writing) / Pacer.LeastShare };
     }
@@ -80,9 +111,8 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     {
         var moveState = await move.ReadMoveStateAsync(cancellationToken);
         var isMovedIn = moveState.Phase is RaftMovePhase.InRaft && !move.Declared.IsOutward;
-        return await new MoveCheck(move, isMovedIn ? moveState : RequireComparable(moveState), progress).CompareAsync(
-            cancellationToken
-        );
+        var check = new MoveCheck(move, isMovedIn ? moveState : RequireComparable(moveState), progress);
+        return await RecheckAsync(moveState, check.CompareAsync(cancellationToken), cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -93,8 +123,19 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     )
     {
         await peers.CheckAsync().WaitAsync(cancellationToken);
-        var moveState = RequireComparable(await move.ReadMoveStateAsync(cancellationToken));
-        return await new MoveCheck(move, moveState, progress).RepairAsync(force, cancellationToken);
+        var moveState = await move.ReadMoveStateAsync(cancellationToken);
+        if (force && move.Declared.IsOutward && moveState.Phase is RaftMovePhase.InRaft)
+        {
+            await RequireLevelAsync(cancellationToken);
+            return await new MoveCheck(move, moveState, progress).RepairUnknownAsync(force, cancellationToken);
+        }
+
+        var repair = new MoveCheck(move, RequireComparable(moveState), progress).RepairAsync(force, cancellationToken);
+        return await (
+            moveState is { IsOutward: true, KeepsCopies: false }
+                ? RecheckAsync(moveState, repair, cancellationToken)
+                : repair
+        );
     }
 
     /// <inheritdoc/>
@@ -140,6 +181,9 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             );
         }
 
+        await (
+            isOutward ? Task.CompletedTask : new CollidingRows(move, new(move)).RequireDistinctAsync(cancellationToken)
+        );
         var begun = Begin(isOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting, moveState, marker);
         if (isOutward && !await move.Other.WriteMarkerAsync(begun.Epoch, isMoved: true, cancellationToken))
         {
@@ -270,6 +314,25 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
 
     private Task<int> CountAsync(byte table, CancellationToken cancellationToken) =>
         move.Groups.CountAsync(table, RaftMoveStatus.MaxCount, cancellationToken);
+
+    // A command that has gone through the listing without a failure ends the report of the states that the copy has left.
+    private async Task<RaftMoveReport> RecheckAsync(
+        MoveState moveState,
+        Task<RaftMoveReport> command,
+        CancellationToken cancellationToken
+    )
+    {
+        var report = await command;
+        if (report.Failed == 0 && moveState is { Phase: RaftMovePhase.Moving, Skipped: > 0 })
+        {
+            await move.UpdateAsync(
+                now => now.Epoch == moveState.Epoch ? now with { Skipped = 0 } : now,
+                cancellationToken
+            );
+        }
+
+        return report;
+    }
 
     private async Task RequireLevelAsync(CancellationToken cancellationToken)
     {

@@ -66,6 +66,7 @@ internal sealed partial class MoveMirror(ProviderMove move)
         var pass = new MovePass(move)
         {
             Parallelism = isReturning ? ReturningParallelism : MovePass.DefaultParallelism,
+            ReleasesUnneeded = true,
         };
         try
         {

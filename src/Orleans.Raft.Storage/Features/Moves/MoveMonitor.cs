@@ -28,7 +28,7 @@ internal sealed partial class MoveMonitor(ProviderMove move)
             ({ Phase: RaftMovePhase.Moving, IsResumed: true }, var other) => (
                 $"Raft serves kept copies, and {other} may have newer versions",
                 false,
-                "'orleans-raft move compare' names the states. Take each newer one with 'orleans-raft move fetch'. "
+                $"'orleans-raft move compare' names the states. Take each newer one with '{StateTransfer.FetchOne}'. "
                     + "'orleans-raft move repair' then ends this report, and overwrites nothing without --force."
             ),
             ({ Phase: RaftMovePhase.Moving, Setback: not null }, var other) => (

@@ -15,6 +15,9 @@ internal readonly record struct StateMoveOutcome(int States, int Bytes = 0, int 
     /// <summary>Whether the copy has found the state in Raft already.</summary>
     public bool HadRecord { get; init; }
 
+    /// <summary>1 for a listed state that another provider serves.</summary>
+    public int SkippedStates { get; init; }
+
     public static StateMoveOutcome Present(int bytes) => new(1, bytes);
 }
 
@@ -33,6 +36,8 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
 
     private readonly Lock _gate = new();
     private readonly Dictionary<string, long> _causes = [];
+    private readonly HashSet<UInt128> _failed = [];
+    private readonly OtherProviders _providers = new(move);
     private volatile RaftMoveReport _report = new();
 
     public delegate Task<StateMoveOutcome> Visitor(
@@ -47,6 +52,12 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
 
     /// <summary>Gets every failure, one at a time, also those for which the report has no room.</summary>
     public Action<RaftMoveProblem>? OnFailed { get; set; }
+
+    /// <summary>Whether the records that need no class stop being pending; see <see cref="UnneededRecords"/>.</summary>
+    public bool ReleasesUnneeded { get; init; }
+
+    /// <summary>Whether a state that fails several visits counts once, and <see cref="HasFailed"/> knows it.</summary>
+    public bool RemembersFailures { get; init; }
 
     /// <summary>How many states of one cause the report names, so that a frequent cause does not hide the others.</summary>
     public int ExamplesPerCause { get; init; } = MaxProblems;
@@ -66,11 +77,19 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
         IAsyncEnumerable<RaftStateId> states,
         Visitor visit,
         CancellationToken cancellationToken
-    ) => RunAsync(states, visit, skipsForeign: true, cancellationToken);
+    ) => RunAsync(states, visit, isListed: true, cancellationToken);
 
     /// <summary>Visits states that the groups have.</summary>
     public Task VisitAsync(IAsyncEnumerable<RaftStateId> states, Visitor visit, CancellationToken cancellationToken) =>
-        RunAsync(states, visit, skipsForeign: false, cancellationToken);
+        RunAsync(states, visit, isListed: false, cancellationToken);
+
+    public bool HasFailed(RaftStateId id)
+    {
+        lock (_gate)
+        {
+            return _failed.Contains(default(KeyCollisionKinds).HashOf(id));
+        }
+    }
 
     public void Fail(RaftMoveProblem problem) =>
         Update(all =>
@@ -96,7 +115,7 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
     private async Task RunAsync(
         IAsyncEnumerable<RaftStateId> states,
         Visitor visit,
-        bool skipsForeign,
+        bool isListed,
         CancellationToken cancellationToken
     )
     {
@@ -107,37 +126,40 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
         {
             try
             {
-                var (type, isOfProvider) = move.Classes.Find(id);
-                if (isOfProvider || !skipsForeign)
-                {
-                    Add(await RetryAsync(id, type, visit, token));
-                }
-                else
-                {
-                    Update(static all => all with { Skipped = all.Skipped + 1 });
-                }
+                Add(await RetryAsync(() => ChooseAsync(id, token), token));
             }
             catch (Exception exception) when (exception is not RaftBusyException && !token.IsCancellationRequested)
             {
-                Fail(new($"{id}", exception.Message));
+                if (IsNewFailure(id))
+                {
+                    Fail(new($"{id}", exception.Message));
+                }
             }
 
             return ImportOutcome.Kept;
         }
+
+        async Task<StateMoveOutcome> ChooseAsync(RaftStateId id, CancellationToken token) =>
+            isListed && !await _providers.IsOwnAsync(id, token) ? new(0) { SkippedStates = 1 }
+            : move.Classes.IsKnown(id) ? await visit(id, move.Classes.Find(id).Class, token)
+            : await new UnneededRecords(move).RequireAsync(id, ReleasesUnneeded, token);
     }
 
-    private async Task<StateMoveOutcome> RetryAsync(
-        RaftStateId id,
-        StateClass type,
-        Visitor visit,
-        CancellationToken token
-    )
+    private bool IsNewFailure(RaftStateId id)
+    {
+        lock (_gate)
+        {
+            return !RemembersFailures || _failed.Add(default(KeyCollisionKinds).HashOf(id));
+        }
+    }
+
+    private async Task<StateMoveOutcome> RetryAsync(Func<Task<StateMoveOutcome>> visit, CancellationToken token)
     {
         for (var attempt = 1; ; attempt++)
         {
             try
             {
-                return await visit(id, type, token);
+                return await visit();
             }
             catch (Exception exception)
                 when (exception is RaftUnavailableException or OutcomeUnknownException
@@ -156,6 +178,7 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
             {
                 States = all.States + visit.States,
                 Absent = all.Absent + visit.AbsentStates,
+                Skipped = all.Skipped + visit.SkippedStates,
                 Pending = all.Pending + visit.PendingStates,
                 Bytes = all.Bytes + visit.Bytes,
                 LargestBytes = Math.Max(all.LargestBytes, visit.Bytes),

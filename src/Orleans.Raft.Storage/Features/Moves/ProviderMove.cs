@@ -38,7 +38,6 @@ internal sealed class ProviderMove
 
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromMilliseconds(250);
 
-    private readonly IServiceProvider _services;
     private readonly IFeatureHost _host;
     private Task _refresh = Task.CompletedTask;
     private volatile bool _isKnownEmpty;
@@ -55,7 +54,7 @@ internal sealed class ProviderMove
         Provider = provider;
         Options = options;
         Declared = options.Move!;
-        _services = services;
+        Services = services;
         (Router, Serializers, Foreign) = parts;
         _host = services.GetRequiredService<IFeatureHost>();
         MetadataStore = services.GetRequiredService<ClusterMetadataStore>();
@@ -64,6 +63,7 @@ internal sealed class ProviderMove
         Other = new(Declared.OtherProvider, other, provider, Time);
         Groups = new(Router);
         Classes = new(provider, Declared, services);
+        Traces = new(provider);
         Inserts = new(this);
         Watch = new(this);
         Held = new(this, services.GetService<IGrainContextAccessor>());
@@ -75,6 +75,8 @@ internal sealed class ProviderMove
     public IMoveOptions Options { get; }
 
     public RaftMove Declared { get; }
+
+    public IServiceProvider Services { get; }
 
     public GroupRouter Router { get; }
 
@@ -91,6 +93,8 @@ internal sealed class ProviderMove
     public MoveGroups Groups { get; }
 
     public StateTypeResolver Classes { get; }
+
+    public ReadTraces Traces { get; }
 
     public MirrorInsertGate Inserts { get; }
 
@@ -127,7 +131,13 @@ internal sealed class ProviderMove
     /// <summary>Whether this silo has calls of the other storage under way, for grains or for the mirror.</summary>
     public bool HasOpenCalls => Volatile.Read(ref _openCalls) > 0;
 
-    private GrainIdParseRepair Texts => field ??= new(_services.GetService<IClusterManifestProvider>());
+    /// <summary>Which ids the other storage gives one row. This silo finds that out once.</summary>
+    public Task<KeyCollisionKinds> FindFoldingAsync(CancellationToken cancellationToken) =>
+        LazyInitializer
+            .EnsureInitialized(ref _probe, () => new(this, $"rules-{Silo}"))
+            .FindFoldingAsync(cancellationToken);
+
+    private GrainIdParseRepair Texts => field ??= new(Services.GetService<IClusterManifestProvider>());
 
     /// <summary>Yields to callers after the work on one state, which began at a timestamp.</summary>
     public Task RestAsync(long began, Func<bool>? isUrgent, CancellationToken cancellationToken) =>
@@ -213,9 +223,9 @@ internal sealed class ProviderMove
     /// <summary>The states that the application lists for the other storage.</summary>
     public IAsyncEnumerable<RaftStateId> ListAsync(CancellationToken cancellationToken)
     {
-        var serviceId = _services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
+        var serviceId = Services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
         var listing = Declared
-            .List(new RaftMoveContext(_services, serviceId, this), cancellationToken)
+            .List(new RaftMoveContext(Services, serviceId, this), cancellationToken)
             .Where(static id => id.StateName != NonRaftStorage.MarkerName)
             .Select(Resolve)
             .Select(RestoreCheckedAsync)
@@ -279,8 +289,7 @@ internal sealed class ProviderMove
             return listed;
         }
 
-        var probe = LazyInitializer.EnsureInitialized(ref _probe, () => new(this, $"rules-{Silo}"));
-        var folding = await probe.FindFoldingAsync(cancellationToken);
+        var folding = await FindFoldingAsync(cancellationToken);
         return folding.RowOf(id) == folding.RowOf(listed)
             ? id
             : throw new RaftException(

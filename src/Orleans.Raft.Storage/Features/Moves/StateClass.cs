@@ -15,6 +15,8 @@ internal sealed record NonRaftState(object? State, string? ETag, bool Exists)
 /// <summary>The generic calls that a move makes for the states of one class, for code that knows only their ids.</summary>
 internal abstract class StateClass
 {
+    public abstract Type Type { get; }
+
     public static StateClass Of<T>() => Typed<T>.Instance;
 
     public static StateClass Of(Type type) =>
@@ -53,6 +55,8 @@ internal abstract class StateClass
     private sealed class Typed<T> : StateClass
     {
         public static Typed<T> Instance { get; } = new();
+
+        public override Type Type => typeof(T);
 
         public override async Task<NonRaftState> ReadAsync(
             NonRaftStorage other,

@@ -1,11 +1,16 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization.Serializers;
 
 namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>Copies, mirrors and compares single states (docs/internals/safety.md#move-copies).</summary>
-internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activators)
+internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvider activators)
 {
+    /// <summary>The command that replaces Raft's version of one state.</summary>
+    public const string FetchOne = "orleans-raft move fetch --grain GRAIN --name NAME";
+
     private readonly StateRecords _records = new(move.Router, move.Serializers);
 
     private string ForeignRow =>
@@ -96,18 +101,55 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
     }
 
     /// <summary>Checks that Raft has a record of a listed state, on the way out or after a move in.</summary>
-    public async Task<StateMoveOutcome> RequireKnownAsync(
+    public Task<StateMoveOutcome> RequireKnownAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
-    ) =>
-        (await type.ReadAsync(move.Other, id, cancellationToken)).Exists
-        && (await move.Groups.ReadAsync(id, cancellationToken)).Record is null
-            ? throw new RaftException(
-                $"Only '{move.Other.Name}' has this state. It was never copied into Raft, or was deleted there. "
-                    + "If it is needed, bring it in with 'orleans-raft move fetch'."
-            )
-            : StateMoveOutcome.Uncounted;
+    ) => SettleUnknownAsync(id, type, clears: false, cancellationToken);
+
+    /// <summary>
+    /// The same, but can clear the state in the other storage instead, and then counts it. That is allowed only on the
+    /// way back to a storage, which may have states that Raft has cleared and forgotten. A storage that has never been
+    /// part of a move may rather have the only copy, and the wrong direction be declared.
+    /// </summary>
+    public async Task<StateMoveOutcome> SettleUnknownAsync(
+        RaftStateId id,
+        StateClass type,
+        bool clears,
+        CancellationToken cancellationToken
+    )
+    {
+        // The gate is read after the row, so it shows that the other storage has not served since.
+        if (
+            await type.ReadAsync(move.Other, id, cancellationToken) is not { Exists: true } row
+            || await move.Groups.ReadAsync(id, cancellationToken) is not { Record: null } found
+        )
+        {
+            return StateMoveOutcome.Uncounted;
+        }
+
+        var isWayBack = await IsWayBackAsync(cancellationToken);
+        if (!clears || !isWayBack || found.Gate.Stage is not (MoveStage.Open or MoveStage.Mirroring))
+        {
+            throw new RaftException(
+                $"Only '{move.Other.Name}' has this state. It was never copied into Raft, or was cleared there. "
+                    + (
+                        isWayBack
+                            ? "If it was cleared, 'orleans-raft move repair --force' clears all such states there too. "
+                            : ""
+                    )
+                    + $"If it is needed, {(isWayBack ? "first " : "")}bring it in with '{FetchOne}'."
+            );
+        }
+
+        if (await type.TryReplaceAsync(move.Other, id, row, (row.State, false), cancellationToken) is null)
+        {
+            throw new RaftUnavailableException($"It has changed in '{move.Other.Name}' meanwhile. Try again.");
+        }
+
+        LogCleared(move.Logger, move.Provider, id, move.Other.Name);
+        return StateMoveOutcome.Present(0);
+    }
 
     /// <summary>Writes a pending state to the other storage. It stays pending if either storage changes meanwhile.</summary>
     public async Task<StateMoveOutcome> MirrorAsync(
@@ -268,7 +310,7 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
         if (answer.Result is GrainResult.Fenced)
         {
             throw new RaftException(
-                "The state may have been cleared and purged in Raft, so it is fetched only by name."
+                $"The state may have been cleared and purged in Raft, so it is fetched only by name, with '{FetchOne}'."
             );
         }
 
@@ -297,9 +339,23 @@ internal sealed class StateTransfer(ProviderMove move, IActivatorProvider activa
 
     private static RaftException Disagreement(string difference) =>
         new(
-            $"The storages disagree: {difference}. 'orleans-raft move fetch' takes that storage's version, and "
+            $"The storages disagree: {difference}. '{FetchOne}' takes that storage's version, and "
                 + "'orleans-raft move repair' keeps Raft's."
         );
+
+    [LoggerMessage(11, LogLevel.Warning, "A repair of the move of '{Name}' has cleared {State} in '{Other}'")]
+    private static partial void LogCleared(ILogger logger, string name, RaftStateId state, string other);
+
+    // A move begins with an epoch above those of the provider's last move, and of the marker that it finds. One that
+    // has kept copies may have been resumed, and the other storage then has the only copy of each state created there.
+    private async Task<bool> IsWayBackAsync(CancellationToken cancellationToken) =>
+        move.Declared.IsOutward
+        && move.State switch
+        {
+            { Phase: RaftMovePhase.Moving } now => now is { IsOutward: true, KeepsCopies: false }
+                && now.FirstEpoch > MoveState.InRaft.GateEpoch + 1,
+            var now => now.Epoch > 0 || (await move.Other.ReadMarkerAsync(cancellationToken)).Turn > 0,
+        };
 
     private async Task<NonRaftState?> TryWriteAsync(
         RaftStateId id,

@@ -39,19 +39,23 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
                 // A storage that rejects the character does not replace it. In an outage, the clear fails too.
                 await TryFindAsync(move.Other.RowOf($"0ab+a/{user}"), cancellationToken) is true
             );
-            var replaces = !folding.ReplacesSigns && await TryAsync(ReplacesBackslashAsync, cancellationToken) is true;
+            var ignoresCase = await ExistsAsync(move.Other.RowOf($"0ab+a_{user.ToUpperInvariant()}"));
+            var replaces =
+                !folding.ReplacesSigns
+                && await TryAsync(() => SharesRowAsync($"slash\\{user}", $"slash/{user}"), cancellationToken) is true;
+            var dropsZero = folding.ParsesNumbers && await SharesRowAsync($"zero-{user}", $"0+zero-{user}");
             await ClearAsync(id, type, stored, cancellationToken);
-            return folding with { ReplacesBackslashes = replaces };
+            return folding with { ReplacesBackslashes = replaces, DropsZero = dropsZero, IgnoresCase = ignoresCase };
         }
 
-        async Task<bool> ReplacesBackslashAsync()
+        async Task<bool> SharesRowAsync(string written, string read)
         {
-            var id = move.Other.RowOf($"slash\\{user}");
+            var id = move.Other.RowOf(written);
             var type = StateClass.Of<MoveMarker>();
             var stored = await StoreAsync(id, type, new MoveMarker(), cancellationToken);
-            var replaces = await TryFindAsync(move.Other.RowOf($"slash/{user}"), cancellationToken) is true;
+            var shares = await TryFindAsync(move.Other.RowOf(read), cancellationToken) is true;
             await ClearAsync(id, type, stored, cancellationToken);
-            return replaces;
+            return shares;
         }
 
         async Task<bool> ExistsAsync(RaftStateId id) =>
@@ -80,29 +84,37 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
 
     public RaftException Inexact(RaftStateId id) =>
         new(
-            $"'{move.Other.Name}' does not store such keys exactly. The grain's own key may differ in case, leading zeros "
-                + "or the characters / \\ # ?, and the grain would then start empty. Say how its key follows from the "
-                + $"listed one, with {nameof(RaftMove.WithKeys)}(\"{id.GrainId.Type}\", key => …)."
+            $"'{move.Other.Name}' does not store such keys exactly. The grain's own key may differ in case, leading zeros, "
+                + "a leading 0+ or the characters / \\ # ?, and the grain would then start empty. Say how its key follows "
+                + $"from the listed one, with {nameof(RaftMove.WithKeys)}(\"{id.GrainId.Type}\", key => …)."
         );
 
     /// <summary>Requires that no state so far would have the same row. A cleared one counts, since it clears the row.</summary>
     public async Task RequireOwnRowAsync(RaftStateId id, CancellationToken cancellationToken)
     {
-        var folding = await FindFoldingAsync(cancellationToken);
-        var own = default(KeyCollisionKinds).HashOf(id);
-        if (folding != default && _owners.GetOrAdd(folding.HashOf(id), own) != own)
+        if (IsSecondOfRow(id, await FindFoldingAsync(cancellationToken)))
         {
-            throw new RaftException(
-                $"It would share its row in '{move.Other.Name}' with a state of the same name, whose grain has another type "
-                    + "or a similar key. "
-                    + (
-                        move.Declared.IsOutward
-                            ? "Wrap that storage in one that adds the grain's id to each state's name."
-                            : $"Give the row one owner with {nameof(RaftMove.WithOwners)}."
-                    )
-            );
+            throw new RaftException($"It {SharedRow(id)}");
         }
     }
+
+    /// <summary>Whether a state that was passed earlier has another id, and the same row.</summary>
+    public bool IsSecondOfRow(RaftStateId id, KeyCollisionKinds folding)
+    {
+        var own = default(KeyCollisionKinds).HashOf(id);
+        return folding != default && _owners.GetOrAdd(folding.HashOf(id), own) != own;
+    }
+
+    /// <summary>What is wrong with such a state, as the rest of a sentence, and the remedy.</summary>
+    public string SharedRow(RaftStateId id) =>
+        $"would share its row in '{move.Other.Name}' with a state of the same name, whose grain has another type or a "
+        + "similar key. "
+        + (
+            move.Declared.IsOutward
+                ? "Wrap that storage in one that adds the grain's id to each state's name."
+                : $"Give the row one owner with {nameof(RaftMove.WithOwners)}(\"{id.GrainId.Type}\", "
+                    + $"\"{id.StateName}\", grain => …)."
+        );
 
     /// <summary>Requires that the storage takes a state and returns it.</summary>
     public async Task RequireRoomAsync(StateClass type, object state, CancellationToken cancellationToken)

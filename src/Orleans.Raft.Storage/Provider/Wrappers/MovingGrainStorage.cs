@@ -78,6 +78,12 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
 
     private async Task RunAsync<T>(Call<T> call, CancellationToken cancellationToken)
     {
+        if (call.Operation is Operation.Read && move.Traces.OnRead<T>(call.Id))
+        {
+            call.State.RecordExists = false;
+            return;
+        }
+
         call = call.Operation is Operation.Write ? call with { Snapshot = TakeSnapshot(call) } : call;
         RequireWhole(call);
         var deadline = Deadline.After(PauseLimit, move.Time);

@@ -35,7 +35,10 @@ internal sealed record MoveState(
     /// <summary>How many states of that pass did not exist.</summary>
     public long Absent { get; init; }
 
-    /// <summary>How many states that pass has left out, because their keys may not be exact.</summary>
+    /// <summary>
+    /// How many states that pass has left to the finish: on the way in those whose keys may not be exact, and on the way
+    /// out those that have failed. 0 again once a check has found none.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long Skipped { get; init; }
 

@@ -32,24 +32,27 @@ internal sealed class DatabaseServer : IAsyncDisposable
             _ => throw new ArgumentException($"There is no server of kind '{kind}'.", nameof(kind)),
         };
 
+    /// <summary>Kills the server, if it runs.</summary>
+    public async Task StopAsync()
+    {
+        await (_process?.DisposeAsync() ?? ValueTask.CompletedTask);
+        _process = null;
+    }
+
     /// <summary>Kills Redis, and starts it from its last snapshot.</summary>
     public async Task CrashAsync()
     {
-        await _process!.DisposeAsync();
+        await StopAsync();
         _process = await _start!();
     }
 
     public async ValueTask DisposeAsync()
     {
-        if (_process is not null)
-        {
-            await _process.DisposeAsync();
-        }
-
+        await StopAsync();
         Directory.Delete(_data, recursive: true);
     }
 
-    private static async Task<DatabaseServer> StartRedisAsync()
+    public static async Task<DatabaseServer> StartRedisAsync(string settings = "")
     {
         var command = Requires.Command("redis-server", "redis-server");
         var data = Directory.CreateTempSubdirectory("redis-").FullName;
@@ -58,7 +61,10 @@ internal sealed class DatabaseServer : IAsyncDisposable
 
         async Task<Child> LaunchAsync()
         {
-            var process = Start(command, $"--port {port} --bind 127.0.0.1 --dir {data} --save \"\" --appendonly no");
+            var process = Start(
+                command,
+                $"--port {port} --bind 127.0.0.1 --dir {data} --save \"\" --appendonly no {settings}"
+            );
             await ReachedAsync(async () =>
             {
                 using var client = new System.Net.Sockets.TcpClient();

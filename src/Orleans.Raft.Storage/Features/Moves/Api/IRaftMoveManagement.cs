@@ -28,7 +28,7 @@ public interface IRaftMoveManagement
     /// The states are then copied in the background.
     /// </summary>
     /// <exception cref="RaftException">A silo does not declare the move, the provider has states of its own or
-    /// copies from an earlier move, or the switch was given up.</exception>
+    /// copies from an earlier move, the listing names one row under two ids, or the switch was given up.</exception>
     Task StartAsync(CancellationToken cancellationToken = default);
 
     /// <summary>
@@ -45,7 +45,9 @@ public interface IRaftMoveManagement
 
     /// <summary>Lets the other storage get Raft's version of each state that differs, in the background.</summary>
     /// <param name="progress">Gets the counts after each state.</param>
-    /// <param name="force">Whether to overwrite after <see cref="ResumeAsync"/>, when Raft may be outdated.</param>
+    /// <param name="force">Whether to overwrite after <see cref="ResumeAsync"/>, when Raft may be outdated.
+    /// Otherwise, on the way back to a storage with <c>MoveTo</c>, whether to clear the states that only that storage
+    /// has, which is also possible before the start.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>A report that counts only those states.</returns>
     /// <exception cref="RaftException">No move is under way.</exception>

@@ -34,6 +34,7 @@ public sealed class RaftMove
     /// <summary>
     /// Declares which grains of a type own the listed rows of a state. The others are left out of the move. This
     /// decides between grain types where a row does not tell, as in ADO.NET, and leaves obsolete states behind.
+    /// It leaves out a state that Raft has only if the state's class is not known.
     /// </summary>
     /// <param name="grainType">The grain type, as in a <see cref="GrainId"/>.</param>
     /// <param name="stateName">The state's name.</param>

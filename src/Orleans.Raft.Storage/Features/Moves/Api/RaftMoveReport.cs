@@ -9,7 +9,7 @@ public sealed record RaftMoveReport
     /// <summary>The states that were cleared, or that were listed and do not exist.</summary>
     public long Absent { get; init; }
 
-    /// <summary>The listed states that their grain classes keep in another provider.</summary>
+    /// <summary>The listed states that another provider was seen to serve.</summary>
     public long Skipped { get; init; }
 
     /// <summary>The states that were not compared, because they have yet to be copied or mirrored.</summary>

@@ -34,7 +34,8 @@ public sealed record RaftMoveStatus
 
     /// <summary>
     /// The listed states that the completed copy has left out, because they lacked a rule of
-    /// <see cref="RaftMove.WithKeys"/>.
+    /// <see cref="RaftMove.WithKeys"/>. On the way out, those that Raft lacks or that could not be checked. A rehearsal
+    /// or a comparison that finds none resets it.
     /// </summary>
     public long Skipped { get; init; }
 
