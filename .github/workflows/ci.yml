@@ -115,20 +115,36 @@ jobs:
       - run: bash test/run --part quick --part storage
         shell: bash
 
-  # Shows early whether the next Orleans has changed the internals that the silos rely on.
+  # Shows early whether the next Orleans has changed what the silos rely on.
   newest-orleans:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        prerelease: [false, true]
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - *checkout
       - *dotnet
-      - name: Use the newest release of Orleans
+      - name: Find the newest version of Orleans that the packages accept
+        env:
+          PRERELEASE: ${{ matrix.prerelease && '--prerelease' || '' }}
         run: |
-          newest=$(dotnet package search Microsoft.Orleans.Server --exact-match --format json |
-            jq -r '.searchResult[].packages[].version' | sort -V | tail -n 1)
-          sed -i "s|<OrleansVersion>.*<|<OrleansVersion>$newest<|; s|<OrleansLimit>.*<|<OrleansLimit>999.0.0<|" Directory.Packages.props
-          # The pins are those of the supported release, and a newer one may need later versions.
+          # With a tilde, a prerelease sorts before its release.
+          newest=$(dotnet package search Microsoft.Orleans.Server --exact-match ${PRERELEASE:+"$PRERELEASE"} --format json |
+            jq -r '.searchResult[].packages[].version' | grep '^10\.' | sed 's/-/~/' | sort -V | tail -n 1 | sed 's/~/-/')
+          test -n "$newest"
+          echo "ORLEANS_RAFT_NEWEST_ORLEANS=$newest" >>"$GITHUB_ENV"
+      - name: Run the packages on it, with a kill and a rolling upgrade
+        run: bash test/run OrleansVersionTests --filter OrleansVersionTests.Nothing_is_lost
+      - name: Move the tests to it
+        if: ${{ !cancelled() }}
+        run: |
+          sed -i "s|<OrleansVersion>.*<|<OrleansVersion>$ORLEANS_RAFT_NEWEST_ORLEANS<|; s|<JournalingLimit>.*<|<JournalingLimit>11.0.0<|" Directory.Packages.props
+          # The pins are those of the tested release, and a newer one may need later versions.
           printf '%s\n' CentralPackageTransitivePinningEnabled=false 'NoWarn=NU1605' >>"$GITHUB_ENV"
       - run: bash test/run
-      - run: bash test/run --filter OrleansInternals
+        if: ${{ !cancelled() }}
+      - run: bash test/run --filter "OrleansInternals|ClusterTests.A_migration"
+        if: ${{ !cancelled() }}

@@ -113,6 +113,9 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
     private bool IsUnnamedBesideOneVoter =>
         _voter is null && _settings is { IsSilo: true, Name: RaftOptions.UnnamedSilo, Voters.Count: 1 };
 
+    /// <summary>Cancels the start of the silo.</summary>
+    public CancellationToken Starting { get; private set; }
+
     /// <summary>Opens the voter, listens, and begins to dial. Does not wait for other voters.</summary>
     public async Task StartAsync(CancellationToken cancellationToken)
     {
@@ -125,6 +128,7 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
             }
 
             _isStarted = true;
+            Starting = cancellationToken;
             if (_opener is not null && _settings.Voters.ContainsKey(Name))
             {
                 await OpenVoterAsync(_opener, cancellationToken).ConfigureAwait(false);

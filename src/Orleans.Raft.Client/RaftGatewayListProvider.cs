@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Clustering;
 /// gateways also without a majority of voters.
 /// </summary>
 internal sealed class RaftGatewayListProvider(ClusteringNode node, OrleansConnections? connections = null)
-    : IGatewayListProvider,
+    : ICancellableGatewayListProvider,
         IAsyncDisposable
 {
     private readonly GatewayHistory _history = new(node.Time);

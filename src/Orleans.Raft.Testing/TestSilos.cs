@@ -19,9 +19,6 @@ namespace Orleans.Raft.Testing;
 internal sealed class TestSilos
 {
     private static readonly TimeSpan StreamPace = TimeSpan.FromMilliseconds(25);
-    private static readonly MethodInfo? RemoveTarget = typeof(Silo)
-        .Assembly.GetType(LocalActivations.TypeName)
-        ?.GetMethod(nameof(RemoveTarget), [typeof(IGrainContext)]);
 
     private readonly string[] _names;
     private readonly Waits _waits;
@@ -224,29 +221,25 @@ internal sealed class TestSilos
     private static string? ProductOf(Assembly assembly) =>
         assembly.GetCustomAttribute<AssemblyProductAttribute>()?.Product;
 
-    private static IEnumerable<string> FindDifferences(IServiceProvider services) =>
-        FindActivations(services) is null ? [$"{LocalActivations.TypeName} does not list the activations"]
-        : RemoveTarget is null ? [$"{LocalActivations.TypeName} lacks {nameof(RemoveTarget)}(IGrainContext)"]
-        : [];
-
-    private static IEnumerable<KeyValuePair<GrainId, IGrainContext>>? FindActivations(IServiceProvider services) =>
-        typeof(Silo).Assembly.GetType(LocalActivations.TypeName) is { } type
-            ? services.GetService(type) as IEnumerable<KeyValuePair<GrainId, IGrainContext>>
-            : null;
-
     private static IEnumerable<IGrainContext> ActivationsOf(InProcessSiloHandle silo) =>
-        FindActivations(silo.ServiceProvider)!.Select(static one => one.Value);
+        silo.ServiceProvider.GetRequiredService<LocalActivations>().All;
 
-    // Orleans starts an activation before it lists it, or joins it to the pool of a stateless worker. One whose
-    // constructor throws can end in between. It, or its pool, then stays listed, and answers calls with that exception.
     private bool TryUnlist(IGrainContext ended) =>
-        Running.Any(silo => RemoveTarget!.Invoke(FindActivations(silo.ServiceProvider), [ended]) is true);
+        Running.Any(silo => EndedActivations.TryUnlist(silo.ServiceProvider, ended));
 
     private void Configure(IServiceCollection services, RaftFaults faults)
     {
         services.AddRaft();
-        services.RelyOnOrleans(nameof(RaftTestCluster), static one =>
-            FindDifferences(one).Concat(SubscriptionLog.FindDifferences()).Concat(Crashes.FindDifferences())
+        LocalActivations.AddTo(services);
+        services.RelyOnOrleans(
+            nameof(RaftTestCluster),
+            static _ => EndedActivations.FindDifferences().Concat(SubscriptionLog.FindDifferences()),
+            "A reset may leave subscriptions, stateless workers, and grains whose constructor has failed."
+        );
+        services.RelyOnOrleans(
+            nameof(RaftTestCluster),
+            static _ => Crashes.FindDifferences(),
+            "A grain that a test crashes still runs OnDeactivateAsync."
         );
         services.PostConfigure<RaftOptions>(raft =>
         {

@@ -1,3 +1,4 @@
+using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 using Orleans.DurableJobs;
@@ -271,6 +272,45 @@ public sealed class JobTests
         {
             await silo.DisposeAsync();
         }
+    }
+
+    [Fact]
+    [Trait("Suite", "Quick")]
+    public async Task Orleans_gives_its_shards_the_names_and_properties_and_its_errors_the_text_that_are_assumed()
+    {
+        var silo = NewSilo();
+        await silo.InitializeAsync();
+        try
+        {
+            var day = new DateTimeOffset(TimeProvider.System.GetUtcNow().Date, TimeSpan.Zero).AddDays(3);
+            var job = await JobsOf(silo).ScheduleJobAsync(RequestOf("owned", day.AddHours(1)), None);
+            var id = (await silo.Services.GetRequiredService<IJournalStorageCatalog>().ListAsync().SingleAsync()).Id;
+            Assert.Equal((JobShards.IdOf(job.ShardId), job.ShardId), (id, JobShards.NameOf(id.Value)));
+            Assert.StartsWith(JobShards.PrefixOf(day), id.Value, StringComparison.Ordinal);
+
+            var shard = (await silo.Open(id.Value).GetMetadataAsync(None))!;
+            var own = silo.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+            Assert.Equal((own, day), (JobShards.OwnerOf(shard.Properties), JobShards.StartOf(shard)));
+            Assert.True(JobShards.RunsUntil(shard.Properties, day.AddDays(1)));
+            Assert.Contains(JobShards.VersionProperty, shard.Properties.Keys);
+            Assert.False(JobShards.IsClosed(shard));
+
+            var left = await LeaveAsync(silo, RequestOf("left", day.AddDays(10)), hours: 24);
+            Assert.True(
+                JobShards.IsClosed((await silo.Open(JobShards.IdOf(left.ShardId).Value).GetMetadataAsync(None))!)
+            );
+        }
+        finally
+        {
+            await silo.DisposeAsync();
+        }
+
+        // These appear only after a hundred adoptions, or after a response timeout.
+        Assert.True(HasText(typeof(DurableJob), JobShards.PoisonedProperty));
+        Assert.True(HasText(typeof(Silo), JobShards.Unplaced));
+
+        static bool HasText(Type type, string text) =>
+            File.ReadAllBytes(type.Assembly.Location).AsSpan().IndexOf(Encoding.Unicode.GetBytes(text)) >= 0;
     }
 
     [Fact]

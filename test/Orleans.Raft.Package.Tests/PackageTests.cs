@@ -48,7 +48,7 @@ public sealed partial class PackageTests
         Assert.Contains("ConfigurationSchema.json", client);
         Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Storage.xml").ToHashSet(), storage);
         Assert.True(File.Exists(Path.Combine(workshop.Home, "made", "Orleans.Raft.Storage.0.6.0.snupkg")));
-        Assert.EndsWith(")", raftNeeds["Microsoft.Orleans.Server"], StringComparison.Ordinal);
+        Assert.Equal("[10.3.1, 11.0.0)", raftNeeds["Microsoft.Orleans.Server"]);
         Assert.EndsWith(")", storageNeeds["RocksDB"], StringComparison.Ordinal);
 
         Assert.Equal(

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Hosting;
 using Orleans.Providers.Streams.Common;
@@ -141,6 +142,43 @@ public sealed class DeliveryTests(StreamSilo silo) : IClassFixture<StreamSilo>
         await silo.PublishAsync("implicit-skipping", Numbers(0, 3), "skipping");
         await inbox.ExpectAsync("0", "2");
         Assert.NotEmpty(inbox.Errors);
+    }
+
+    /// <summary>The checkpoints rest on this order (<see cref="QueueCache.OnLookedUp"/> and the methods after it).</summary>
+    [Fact]
+    [Trait("Suite", "Quick")]
+    public async Task Orleans_raises_the_events_of_a_subscription_in_order_in_the_agents_turns_and_before_it_delivers()
+    {
+        var (stream, inbox) = (silo.Stream("ordered"), new Inbox());
+        var contexts = silo.Services.GetRequiredService<IGrainContextAccessor>();
+        var seen = new ConcurrentQueue<(string Name, GrainId Context, int? Turn, int Delivered)>();
+        using var watch = new SubscriptionMonitor(Events, silo.Address, happened =>
+        {
+            if (stream.StreamId.Equals(happened.GetType().GetField("StreamId")?.GetValue(happened)))
+            {
+                var delivered = inbox.Events.Count;
+                seen.Enqueue((happened.GetType().Name, contexts.GrainContext.GrainId, Task.CurrentId, delivered));
+            }
+        });
+        var handle = await stream.SubscribeAsync(inbox);
+        await stream.OnNextAsync("0");
+        await inbox.ExpectAsync("0");
+        await handle.UnsubscribeAsync();
+
+        var all = seen.ToArray();
+        Assert.Equal(
+            [
+                (nameof(StreamingEvents.SubscriptionRegistered), 0),
+                (nameof(StreamingEvents.PullingAgentStreamRegistered), 0),
+                (nameof(StreamingEvents.SubscriptionAdded), 0),
+                (nameof(StreamingEvents.SubscriptionAttached), 0),
+                (nameof(StreamingEvents.SubscriptionRemoved), 1),
+            ],
+            all.Select(static one => (one.Name, one.Delivered))
+        );
+        Assert.True(Assert.Single(all[1..].Select(static one => one.Context).Distinct()).IsSystemTarget());
+        Assert.NotNull(all[1].Turn);
+        Assert.Equal(all[1].Turn, all[2].Turn);
     }
 
     [Fact]

@@ -8,9 +8,11 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
-using Orleans.Journaling.Json;
 using Orleans.Raft;
 using Orleans.Storage;
+#if !NO_JOURNALS
+using Orleans.Journaling.Json;
+#endif
 
 namespace ReleaseSilo;
 
@@ -49,9 +51,12 @@ internal static class Application
                 .UseRaftReminderService(static options => options.Groups = 1)
                 .AddRaftStreams(Chain.Provider, static options =>
                     (options.Groups, options.MaxQueueBytes) = (2, QueueBytes)
-                )
+                );
+#if !NO_JOURNALS
+            orleans
                 .AddRaftJournalStorage(static options => options.Groups = 1)
                 .UseJsonJournalFormat(new DefaultJsonTypeInfoResolver());
+#endif
 #if HOLDS
             orleans.Configure<RaftOptions>(raft => raft.HoldUpgrade = builder.Configuration["HOLD"] is not null);
 #endif

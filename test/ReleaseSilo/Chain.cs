@@ -1,8 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Journaling;
 using Orleans.Raft;
 using Orleans.Streams;
 using Orleans.Streams.Core;
+#if !NO_JOURNALS
+using Orleans.Journaling;
+#endif
 
 namespace ReleaseSilo;
 
@@ -124,6 +126,22 @@ internal sealed class Receiver([PersistentState("received", "raft")] IPersistent
     }
 }
 
+#if NO_JOURNALS
+// Journaling needs the newest Orleans.
+[GrainType("journal")]
+internal sealed class NumberJournal([PersistentState("numbers", "raft")] IPersistentState<Tally> numbers)
+    : Grain,
+        INumberJournal
+{
+    public Task AppendAsync(int number)
+    {
+        numbers.State.Count += numbers.State.Count + 1 == number ? 1 : 0;
+        return numbers.WriteStateAsync();
+    }
+
+    public Task<int> CountAsync() => Task.FromResult(numbers.State.Count);
+}
+#else
 [GrainType("journal")]
 internal sealed class NumberJournal([FromKeyedServices("numbers")] IDurableList<int> numbers)
     : DurableGrain,
@@ -142,3 +160,4 @@ internal sealed class NumberJournal([FromKeyedServices("numbers")] IDurableList<
     public Task<int> CountAsync() =>
         Task.FromResult(numbers.Where(static (number, index) => number == index + 1).Count());
 }
+#endif

@@ -10,6 +10,14 @@ if (args[0] == "events")
     return;
 }
 
+#if PACKAGED
+if (args[0] == "features")
+{
+    await Features.TryAsync(args[1], [.. args[2..5].Select(int.Parse)], args[5..]);
+    return;
+}
+#endif
+
 Action<ISiloBuilder>? configure = null;
 #if VOUCHERS
 if (args[0] == "vouchers")

@@ -4,7 +4,10 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Orleans.Raft.Tidy;
 
-/// <summary>Finds uses of what the compiler does not check, in classes that the silo's OrleansInternalsCheck does not ask.</summary>
+/// <summary>
+/// Finds uses of what the compiler does not check, outside the folders named Internals, or in classes that the silo's
+/// OrleansInternalsCheck does not ask.
+/// </summary>
 internal static partial class Internals
 {
     private const string Method = "FindDifferences";
@@ -13,7 +16,9 @@ internal static partial class Internals
     {
         var asked = files.SelectMany(AskedIn).ToHashSet(StringComparer.Ordinal);
         return from file in files
-            where !asked.Contains(Path.GetFileNameWithoutExtension(file.Path))
+            where
+                !asked.Contains(Path.GetFileNameWithoutExtension(file.Path))
+                || !file.Path.Contains("/Internals/", StringComparison.Ordinal)
             from node in file.Nodes.Where(IsByName)
             select new Finding(file.Path, file.LineOf(node), Rules.NameOfMember(node), $"has {node}");
     }

@@ -17,7 +17,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
 {
     private const string Hosts = "Microsoft.Extensions Microsoft.AspNetCore Orleans";
     private const string OnHosting = $"Core Abstractions Wire Replication Cluster Hosting Google.Protobuf {Hosts}";
-    private const string OnRows = $"{OnHosting} Client Metadata Records Backup Rows";
+    private const string OnRows = $"{OnHosting} Client Metadata Records Internals Backup Rows";
     private const string Storage = "Orleans.Raft.Storage";
 
     /// <summary>Each layer comes after those that it may use.</summary>
@@ -59,19 +59,20 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         new("EngineHosting", $"{Storage}/Engine/Hosting", "Orleans.Hosting", $"Abstractions Hosting Engine {Hosts}"),
         new("Metadata", $"{Storage}/Rows/Metadata", $"{Storage}.Metadata", OnHosting),
         new("Records", $"{Storage}/Provider/Records", $"{Storage}.Records", $"Abstractions {Hosts}"),
+        new("Internals", $"{Storage}/Internals", "Orleans.Raft", $"Abstractions Hosting Records {Hosts}"),
         new("Backup", $"{Storage}/Features/Backup", $"{Storage}.Backup", $"{OnHosting} Metadata Records Engine"),
         new("Rows", $"{Storage}/Rows", $"{Storage}.Rows", $"{OnHosting} Metadata Records Backup EngineHosting"),
         new(
             "Reminders",
             $"{Storage}/Features/Reminders",
             $"{Storage}.Reminders",
-            $"Abstractions Cluster Hosting.Api Metadata Records Backup Rows {Hosts}"
+            $"Abstractions Cluster Hosting.Api Metadata Records Internals Backup Rows {Hosts}"
         ),
         new(
             "Streams",
             $"{Storage}/Features/Streams",
             $"{Storage}.Streams",
-            $"Abstractions Wire Replication Cluster Hosting Client Metadata Records Backup Rows {Hosts}"
+            $"Abstractions Wire Replication Cluster Hosting Client Metadata Records Internals Backup Rows {Hosts}"
         ),
         new("States", $"{Storage}/Provider/States", $"{Storage}.States", $"{OnHosting} Client Metadata Records Rows"),
         new("Indexes", $"{Storage}/Features/Indexes", $"{Storage}.Indexes", $"{OnRows} States"),
@@ -102,27 +103,27 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Clustering",
             $"{Storage}/Clustering",
             $"{Storage}.Clustering",
-            $"Core Abstractions Wire Replication Cluster Hosting.Api Client EngineHosting Google.Protobuf {Hosts}"
+            $"Core Abstractions Wire Replication Cluster Hosting.Api Client Internals EngineHosting Google.Protobuf {Hosts}"
         ),
         new(
             "SingleActivation",
             $"{Storage}/Clustering/SingleActivation",
             $"{Storage}.SingleActivation",
-            $"Core Abstractions Replication Hosting Client Clustering {Hosts}"
+            $"Core Abstractions Replication Hosting Client Internals Clustering {Hosts}"
         ),
         new(
             "Admin",
             "Orleans.Raft.Admin",
             "Orleans.Raft.Admin",
             $"Abstractions Wire Replication Cluster Hosting Client Metadata Records Backup Rows Reminders Streams States Indexes Expiry "
-                + $"Moves Provider Clustering Engine.Api SingleActivation.Api {Hosts}"
+                + $"Internals Moves Provider Clustering Engine.Api SingleActivation.Api {Hosts}"
         ),
         new(
             "Testing",
             "Orleans.Raft.Testing",
             "Orleans.Raft.Testing",
             $"Abstractions Wire Hosting Client Metadata Records Backup Rows Reminders Streams States Indexes Outbox Samples Provider "
-                + $"SingleActivation {Hosts}"
+                + $"Internals SingleActivation {Hosts}"
         ),
         new("Aspire", "Orleans.Raft.Aspire", "Aspire.Hosting Aspire.Hosting.ApplicationModel", "Microsoft.Extensions"),
         new(

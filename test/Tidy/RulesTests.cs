@@ -43,8 +43,15 @@ public sealed class RulesTests
     [InlineData("object M() => json.GetProperty(\"format\").GetType();", 0)]
     [InlineData("object M() => silo.GetField(Name); void N() => all.RelyOnOrleans(Feature, FindDifferences);", 0)]
     [InlineData("object M() => silo.GetField(Name); void N() => all.RelyOnOrleans(Feature, Other.FindDifferences);", 1)]
-    public void Unchecked_internals_are_found(string code, int count) =>
-        Assert.Equal(count, Internals.Unchecked([File($"class C {{ {code} }}")]).Count());
+    public void Unchecked_internals_are_found(string code, int count)
+    {
+        var inFolder = Repository.Parse("src/Internals/Planted.cs", $"class C {{ {code} }}");
+        Assert.Equal(count, Internals.Unchecked([inFolder]).Count());
+        Assert.Equal(
+            code.Contains("RelyOnOrleans", StringComparison.Ordinal) ? 1 : count,
+            Internals.Unchecked([File($"class C {{ {code} }}")]).Count()
+        );
+    }
 
     [Theory]
     [InlineData("class C { // ", " one word more", 1)]

@@ -94,7 +94,8 @@ public sealed class TidyTests
     public void The_internals_of_Orleans_that_a_class_uses_are_checked_at_the_start() =>
         Allowed.Check(
             "internals",
-            "The next Orleans may change what is looked up by name: pass the class's FindDifferences to RelyOnOrleans.",
+            "The next Orleans may change what is looked up by name: put it into the package's folder Internals, and "
+                + "pass the class's FindDifferences to RelyOnOrleans.",
             Internals.Unchecked(Repository.Source)
         );
 

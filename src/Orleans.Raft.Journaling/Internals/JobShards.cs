@@ -29,10 +29,12 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
 {
     public const string Prefix = "jobs/shards/";
     public const string PoisonedProperty = "DurableJobsPoisoned";
+    public const string OwnerProperty = "DurableJobsOwner";
+    public const string ClosedProperty = "DurableJobsClosed";
+    public const string VersionProperty = "DurableJobsMembershipVersion";
 
-    private const string OwnerProperty = "DurableJobsOwner";
-    private const string ClosedProperty = "DurableJobsClosed";
-    private const string VersionProperty = "DurableJobsMembershipVersion";
+    /// <summary>How Orleans' error begins for a call that has timed out before its grain was placed.</summary>
+    public const string Unplaced = "Message expired before placement";
 
     // A creation that has failed leaves a shard that only a listing can find and clean up.
     private static readonly TimeSpan CreationLimit = TimeSpan.FromMinutes(5);
@@ -199,8 +201,7 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
 
     // Only Orleans' words tell this from a job's own cancellation, which must not be repeated without end.
     private static bool IsUnplaced(Exception? exception) =>
-        exception is OperationCanceledException
-        && exception.Message.StartsWith("Message expired before placement", StringComparison.Ordinal);
+        exception is OperationCanceledException && exception.Message.StartsWith(Unplaced, StringComparison.Ordinal);
 
     private static bool IsOutage(Exception? exception) =>
         exception is RaftUnavailableException or RaftBusyException or OutcomeUnknownException

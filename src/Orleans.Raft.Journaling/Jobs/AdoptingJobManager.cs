@@ -1,4 +1,3 @@
-using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.DurableJobs;
@@ -20,7 +19,6 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
     public const string InnerKey = "orleans-raft-inner";
 
     private const string Feature = "UseRaftDurableJobs";
-    private const string CheckField = "_shardCheckSignal";
 
     // Below Orleans' response timeout, so that a grain that cancels a job can still answer its caller.
     private static readonly TimeSpan AdoptionLimit = TimeSpan.FromSeconds(20);
@@ -43,9 +41,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
     public AdoptingJobManager(IServiceProvider services)
     {
         _inner = services.GetRequiredKeyedService<ILocalDurableJobManager>(InnerKey);
-        _check =
-            _inner.GetType().GetField(CheckField, BindingFlags.Instance | BindingFlags.NonPublic)?.GetValue(_inner)
-            as SemaphoreSlim;
+        _check = JobManagerMembers.CheckSignalOf(_inner);
         var storage = services.GetRequiredService<IOptions<DurableJobsOptions>>().Value.ActiveProviderName;
         _storage = services.GetKeyedService<RaftJournalStorage>(storage);
         _membership = services.GetRequiredService<IClusterMembershipService>();
@@ -70,9 +66,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         var create = inner.ImplementationFactory
             ?? throw OrleansInternalsCheck.Unsupported((Feature, "the job manager is not registered with a factory"));
         services.RelyOnOrleans(Feature, static one =>
-            FindDifferences(one)
-                .Concat(JobManagerAddress.FindDifferences(one))
-                .Concat(FutureJobShards.FindDifferences(one))
+            JobManagerMembers.FindDifferences(one).Concat(JobManagerAddress.FindDifferences(one))
         );
         services.RelyOnOrleans(Feature, ContinuedShards.FindDifferences, ContinuedShards.Loss);
         services.Remove(inner);
@@ -83,12 +77,6 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
             provider.GetRequiredService<AdoptingJobManager>()
         );
     }
-
-    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
-    public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
-        services.GetRequiredService<AdoptingJobManager>()._check is null
-            ? [$"the job manager lacks the field {CheckField}"]
-            : [];
 
     /// <summary>Orleans' own manager.</summary>
     public ILocalDurableJobManager Inner => _inner;

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -36,7 +35,7 @@ internal sealed partial class ContinuedShards(
     private readonly IHostApplicationLifetime _host = services.GetRequiredService<IHostApplicationLifetime>();
     private readonly IClusterMembershipService _membership = services.GetRequiredService<IClusterMembershipService>();
     private readonly ILogger _logger = services.GetRequiredService<ILogger<ContinuedShards>>();
-    private readonly Action<DateTimeOffset, IJobShard, int>? _makeWritable = FindMakeWritable(manager);
+    private readonly Action<DateTimeOffset, IJobShard, int>? _makeWritable = JobManagerMembers.MakeWritableOf(manager);
     private readonly ConcurrentDictionary<DateTimeOffset, Lazy<Task>> _days = [];
 
     /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
@@ -54,14 +53,6 @@ internal sealed partial class ContinuedShards(
                 ? Task.CompletedTask
             : _days.GetOrAdd(start, new Lazy<Task>(() => Task.Run(() => ContinueAsync(storage, start)))).Value;
     }
-
-    private static Action<DateTimeOffset, IJobShard, int>? FindMakeWritable(ILocalDurableJobManager manager) =>
-        manager.GetType().GetNestedType("TestAccessor", BindingFlags.NonPublic) is { } type
-        && type.GetConstructor([manager.GetType()]) is { } create
-        && type.GetMethod("AddWritableShard", [typeof(DateTimeOffset), typeof(IJobShard), typeof(int)]) is { } add
-        && add.ReturnType == typeof(void)
-            ? add.CreateDelegate<Action<DateTimeOffset, IJobShard, int>>(create.Invoke([manager]))
-            : null;
 
     private async Task ContinueAsync(RaftJournalStorage storage, DateTimeOffset start)
     {

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.DurableJobs;
@@ -16,8 +15,6 @@ namespace Orleans.Raft.Journaling;
 /// </remarks>
 internal sealed class FutureJobShards(IServiceProvider services, ILocalDurableJobManager manager)
 {
-    private const string CacheField = "_shardCache";
-
     private readonly JobShardManager _shards = services.GetRequiredService<JobShardManager>();
     private readonly DurableJobsOptions _options = services.GetRequiredService<IOptions<DurableJobsOptions>>().Value;
     private readonly TimeProvider _time = services.GetKeyedService<TimeProvider>(
@@ -30,18 +27,10 @@ internal sealed class FutureJobShards(IServiceProvider services, ILocalDurableJo
     private readonly SemaphoreSlim[] _turns = [.. Enumerable.Range(0, 64).Select(static _ => new SemaphoreSlim(1))];
 
     /// <summary>The shards that the job manager serves; null if Orleans differs.</summary>
-    public ConcurrentDictionary<string, IJobShard>? Cache { get; } =
-        manager.GetType().GetField(CacheField, BindingFlags.Instance | BindingFlags.NonPublic)?.GetValue(manager)
-        as ConcurrentDictionary<string, IJobShard>;
+    public ConcurrentDictionary<string, IJobShard>? Cache { get; } = JobManagerMembers.CacheOf(manager);
 
     /// <summary>How many shards stay open.</summary>
     public int Limit { get; set; } = 256;
-
-    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
-    public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
-        services.GetRequiredService<AdoptingJobManager>().Far.Cache is null
-            ? [$"the job manager lacks the field {CacheField}"]
-            : [];
 
     /// <summary>Whether Orleans does not yet adopt a shard that begins at a time.</summary>
     public bool IsFar(DateTimeOffset start) => start - _time.GetUtcNow() > _options.ShardLoadLookaheadPeriod;

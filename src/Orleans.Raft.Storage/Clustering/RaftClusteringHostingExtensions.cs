@@ -146,6 +146,9 @@ public static class RaftClusteringHostingExtensions
                 static (directory, settings, membership) => settings.Configure(directory, membership.Value)
             );
         services.AddSingleton<EvictionGate>();
+        services.Decorate<IClusterMembershipService>(
+            static (services, orleans) => new RequestedKills(orleans, services.GetRequiredService<EvictionGate>())
+        );
         services.RelyOnOrleans(
             "A graceful stop",
             static _ => DirectoryCaches.FindDifferences(),

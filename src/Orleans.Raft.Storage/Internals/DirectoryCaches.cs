@@ -1,7 +1,7 @@
 using System.Reflection;
 using Orleans.Runtime.GrainDirectory;
 
-namespace Orleans.Raft.Storage.Clustering;
+namespace Orleans.Raft;
 
 /// <summary>
 /// Orleans' caches of where grains are. Orleans trusts an entry until its silo is dead, but a stopping silo rejects

@@ -1,11 +1,10 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
-using Orleans.Concurrency;
 using Orleans.Raft.Hosting;
 using Orleans.Runtime;
 using Orleans.Serialization.Invocation;
 
-namespace Orleans.Raft.Storage.SingleActivation;
+namespace Orleans.Raft;
 
 /// <summary>
 /// Everything internal to Orleans that single activation relies on. The call filter recognizes calls of the grain
@@ -33,8 +32,8 @@ internal static class OrleansInternals
     /// <summary>The interface name of the call that is a timer's tick.</summary>
     public const string TimerTick = "IGrainTimerInvoker";
 
-    /// <summary>The name of the placement strategy of stateless workers.</summary>
-    public const string StatelessWorkers = "StatelessWorkerPlacement";
+    /// <summary>The class of the grain directory that keeps a grain's entry through changes of silos.</summary>
+    public const string Directory = "DistributedGrainDirectory";
 
     private const string Activations = LocalActivations.TypeName;
     private const string FindActivation = LocalActivations.MethodName;
@@ -62,11 +61,13 @@ internal static class OrleansInternals
     public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
         Compare(typeof(Silo).Assembly.GetType);
 
-    /// <summary>Finds the activation to which the silo delivers a grain's calls. No public API does.</summary>
-    /// <exception cref="OrleansConfigurationException">This release of Orleans differs.</exception>
+    /// <summary>
+    /// Finds the activation to which the silo delivers a grain's calls. No public API does. If Orleans differs, the check
+    /// ends the start before the first lookup.
+    /// </summary>
     public static Func<GrainId, IGrainContext?> ActivationLookup(IServiceProvider services) =>
         LocalActivations.LookupOf(services)
-        ?? throw OrleansInternalsCheck.Unsupported((Feature, LocalActivations.FindDifferences(services).First()));
+        ?? (_ => throw OrleansInternalsCheck.Unsupported((Feature, $"{Activations} lacks {FindActivation}")));
 
     /// <summary>Compares the names and signatures with the types that a function finds by their full names.</summary>
     public static IEnumerable<string> Compare(Func<string, Type?> find)
@@ -95,9 +96,9 @@ internal static class OrleansInternals
             yield return $"the ticks of {Timer} are not calls of {TimerTick}";
         }
 
-        if (new StatelessWorkerAttribute().PlacementStrategy?.GetType().Name != StatelessWorkers)
+        if (find($"Orleans.Runtime.GrainDirectory.{Directory}") is null)
         {
-            yield return $"the placement of stateless workers is not called {StatelessWorkers}";
+            yield return $"there is no {Directory}";
         }
     }
 

@@ -8,13 +8,14 @@ using Orleans.Serialization.Invocation;
 using Orleans.Streaming.Diagnostics;
 using Orleans.Streams;
 
-namespace Orleans.Raft.Storage.Streams;
+namespace Orleans.Raft;
 
 /// <summary>
 /// Everything internal to Orleans that Raft streams rely on. The call filter recognizes an agent's calls by their names
 /// and reads arguments by their position, and diagnostic events are chosen by name. If a release of Orleans renamed
 /// one, events could count as delivered although a subscriber has not got them, without any error. So a silo compares
-/// these names and signatures with the Orleans that it runs on, and does not start if they differ.
+/// these names and signatures with the Orleans that it runs on, and does not start if they differ. Orleans 10.4
+/// has appended parameters to some methods. Those are known here, and get their default values.
 /// </summary>
 internal static class OrleansStreaming
 {
@@ -27,16 +28,22 @@ internal static class OrleansStreaming
     /// <summary>Registers an agent for a stream, and returns the stream's subscriptions: (stream, …).</summary>
     public const string Register = "RegisterProducer";
 
+    /// <summary>The class of the grain that keeps a stream's subscriptions, and the name of its state.</summary>
+    public const string RendezvousClass = "PubSubRendezvousGrain";
+
+    /// <summary>The class of that state.</summary>
+    public const string State = "Orleans.Streams.PubSubGrainState";
+
     private const string Consumer = "Orleans.Streams.IStreamConsumerExtension";
     private const string Handshake = "Orleans.Streams.StreamHandshakeToken";
     private const string CreateHandshake = "CreateDeliveyToken";
+    private const string HandshakeToken = "Token";
     private const string Marker = "Orleans.Streams.SubscriptionMarker";
     private const string IsImplicitName = "IsImplicitSubscription";
     private const string Runtime = "Orleans.Streams.IStreamProviderRuntime";
     private const string PubSub = "PubSub";
     private const string Invoker = "Orleans.Runtime.OutgoingCallInvoker`1";
     private const string RequestField = "request";
-    private const string State = "Orleans.Streams.PubSubGrainState";
     private const string Publisher = "Orleans.Streams.PubSubPublisherState";
     private const string Agent = "Orleans.Streams.PersistentStreamPullingAgent";
     private const string AgentPubSub = "pubSub";
@@ -50,22 +57,21 @@ internal static class OrleansStreaming
 
     private static readonly (string Type, string Method, string Parameters)[] Methods =
     [
-        (Consumer, Deliver, "GuidId, QualifiedStreamId, IBatchContainer, StreamHandshakeToken, CancellationToken"),
-        (Consumer, AskForToken, "GuidId, CancellationToken"),
-        (
-            "Orleans.Streams.IPubSubRendezvousGrain",
-            Register,
-            "QualifiedStreamId, GrainId, MembershipVersion, CancellationToken"
-        ),
+        (Consumer, Deliver, "GuidId, QualifiedStreamId, IBatchContainer, StreamHandshakeToken"),
+        (Consumer, AskForToken, "GuidId"),
+        ("Orleans.Streams.IPubSubRendezvousGrain", Register, "QualifiedStreamId, GrainId"),
         (Handshake, CreateHandshake, "StreamSequenceToken"),
         (Marker, IsImplicitName, "Guid"),
         (Runtime, PubSub, "StreamPubSubType"),
-        (Agent, AddSubscriberName, "GuidId, QualifiedStreamId, GrainId, String, CancellationToken"),
+        (Agent, AddSubscriberName, "GuidId, QualifiedStreamId, GrainId, String"),
         (ImplicitTable, MakeSubscription, "GrainType, QualifiedStreamId"),
     ];
 
+    private static readonly string[] Appended = ["", ", CancellationToken", ", MembershipVersion, CancellationToken"];
+
     private static readonly (string Type, string Member)[] Members =
     [
+        (Handshake, HandshakeToken),
         (State, "Producers"),
         (State, "Consumers"),
         (Publisher, "Stream"),
@@ -105,11 +111,20 @@ internal static class OrleansStreaming
     /// <summary>The answer to a delivery with which an agent continues after an event.</summary>
     public static object ContinueAfter(StreamSequenceToken token) => Call(Handshake, CreateHandshake, null, token);
 
+    /// <summary>
+    /// The token in a subscriber's answer, and whether the subscriber has that event already. It has if the event was
+    /// delivered, or if an implicit subscriber resumes from it. An explicit subscriber asks for that event too.
+    /// </summary>
+    public static (StreamSequenceToken? Token, bool HasEvent) ReadAnswer(object answer, Guid subscription) =>
+        Get<StreamSequenceToken?>(answer, HandshakeToken) is { } token
+            ? (token, IsImplicit(subscription) || answer.GetType() == ContinueAfter(token).GetType())
+            : (null, false);
+
     public static bool IsImplicit(Guid subscription) => (bool)Call(Marker, IsImplicitName, null, subscription);
 
     /// <summary>Makes a call that a subscriber answers in its turn, and that changes nothing.</summary>
     public static Task AskAsync(object subscriber, GuidId subscription) =>
-        (Task)Call(Consumer, AskForToken, subscriber, subscription, CancellationToken.None);
+        (Task)Call(Consumer, AskForToken, subscriber, subscription);
 
     /// <summary>Where the agents of a provider register, and look up subscriptions.</summary>
     public static IStreamPubSub PubSubOf(IServiceProvider services, string provider)
@@ -134,16 +149,7 @@ internal static class OrleansStreaming
 
     /// <summary>Tells an agent of a new subscription, which begins with the next entry that the agent reads.</summary>
     public static void AddSubscriber(IGrainContext agent, PubSubSubscriptionState one) =>
-        Call(
-            Agent,
-            AddSubscriberName,
-            agent,
-            one.SubscriptionId,
-            one.Stream,
-            one.Consumer,
-            null,
-            CancellationToken.None
-        );
+        Call(Agent, AddSubscriberName, agent, one.SubscriptionId, one.Stream, one.Consumer, null);
 
     /// <summary>Lets a delivery that has not been sent yet send another request.</summary>
     public static void Replace(IOutgoingGrainCallContext delivery, IInvokable request) =>
@@ -171,8 +177,16 @@ internal static class OrleansStreaming
     private static T Get<T>(object target, string name) =>
         (T)(target.GetType().GetField(name)?.GetValue(target) ?? target.GetType().GetProperty(name)!.GetValue(target))!;
 
-    private static object Call(string type, string method, object? target, params object?[] arguments) =>
-        Find(type)!.GetMethod(method, Any)!.Invoke(target, BindingFlags.DoNotWrapExceptions, null, arguments, null)!;
+    // Reflection passes the default of a value type for null.
+    private static object Call(string type, string name, object? target, params object?[] arguments)
+    {
+        var method = Find(type)!.GetMethod(name, Any)!;
+        Array.Resize(ref arguments, method.GetParameters().Length);
+        return method.Invoke(target, BindingFlags.DoNotWrapExceptions, null, arguments, null)!;
+    }
+
+    private static string ParametersOf(MethodInfo method) =>
+        string.Join(", ", method.GetParameters().Select(static one => one.ParameterType.Name));
 
     /// <summary>Compares the names and signatures with the types that a function finds by their full names.</summary>
     public static IEnumerable<string> Compare(Func<string, Type?> find)
@@ -180,10 +194,7 @@ internal static class OrleansStreaming
         foreach (var (type, name, parameters) in Methods)
         {
             var found = find(type)?.GetMethods(Any).Where(method => method.Name == name).ToArray();
-            if (
-                found is not [var only]
-                || string.Join(", ", only.GetParameters().Select(static one => one.ParameterType.Name)) != parameters
-            )
+            if (found is not [var only] || !Appended.Any(more => ParametersOf(only) == parameters + more))
             {
                 yield return $"{type} lacks {name}({parameters}), or has overloads of it";
             }

@@ -37,12 +37,12 @@ internal static class Crashes
         using var limit = new CancellationTokenSource(DeactivationTime, Waits.Time);
         var token = limit.Token;
         var reason = new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The test crashes it.");
-        if (SetInstance!.DeclaringType!.IsInstanceOfType(activation))
+        if (SetInstance?.DeclaringType!.IsInstanceOfType(activation) ?? activation.GrainInstance is not null)
         {
             // In one turn, and before the running calls end, so that no further call meets the replaced instance.
             activation.Scheduler.QueueAction(() =>
             {
-                SetInstance.Invoke(activation, [new object()]);
+                SetInstance?.Invoke(activation, [new object()]);
                 activation.Deactivate(reason, token);
             });
             SignalOf(activation).TrySetResult();

@@ -15,21 +15,21 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     /// Before the endpoint answers (8000) and after the silo's services are there. The stores of a damaged directory open
     /// only in <see cref="PeerCheckStage"/>.
     /// </summary>
-    private const int OpenStage = ServiceLifecycleStage.RuntimeGrainServices - 500;
+    internal const int OpenStage = ServiceLifecycleStage.RuntimeGrainServices - 500;
 
     /// <summary>
     /// Membership has been read, and the silo is not in it yet: no other silo has seen one that has to go.
     /// </summary>
-    private const int PeerCheckStage = ServiceLifecycleStage.RuntimeGrainServices + 50;
+    internal const int PeerCheckStage = ServiceLifecycleStage.RuntimeGrainServices + 50;
 
     /// <summary>
     /// Starting: the silo's row is there, so others show, and it is not active yet, so it can still refuse. Stopping:
     /// its last grain is gone.
     /// </summary>
-    private const int CheckStage = ServiceLifecycleStage.BecomeActive - 10;
+    internal const int CheckStage = ServiceLifecycleStage.BecomeActive - 10;
 
     /// <summary>The last stage in which the silo is still active when it stops.</summary>
-    private const int HandOverStage = ServiceLifecycleStage.Active + 1;
+    internal const int HandOverStage = ServiceLifecycleStage.Active + 1;
 
     private readonly IServiceProvider _services;
     private volatile ReplicaGrainScheduling? _adoption;

@@ -143,6 +143,12 @@ internal sealed class ProviderCluster : IAsyncDisposable
             Directory.Delete(DirectoryOf(silo.Name), recursive: true);
         }
 
+        await ReturnAsync(silo, build);
+    }
+
+    /// <summary>The same for a founder that does not run.</summary>
+    public async Task ReturnAsync(ProviderSilo silo, string build)
+    {
         (silo.Assembly, silo.IsTooOld) = (build, false);
         await silo.StartAsync();
         await IsDoneAsync(silo, "votes");

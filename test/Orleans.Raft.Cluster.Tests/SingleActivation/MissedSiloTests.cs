@@ -20,7 +20,7 @@ public sealed class MissedSiloTests : IDisposable
     private readonly int[] _ports = SiloSet.FreePorts((2 * Names.Length) + 1);
     private readonly Dictionary<string, SkippingTable> _tables = Names.ToDictionary(
         static name => name,
-        static _ => (SkippingTable)DispatchProxy.Create<IMembershipTable, SkippingTable>()
+        static _ => (SkippingTable)DispatchProxy.Create<ICancellableMembershipTable, SkippingTable>()
     );
 
     private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);

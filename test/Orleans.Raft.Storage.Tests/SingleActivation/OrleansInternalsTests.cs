@@ -2,7 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Hosting;
-using Orleans.Raft.Storage.SingleActivation;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Tests.Clustering;
 using Orleans.Runtime;
 using Xunit;
@@ -32,20 +32,34 @@ public sealed class OrleansInternalsTests
             .Build();
         var all = host.Services.GetServices<OrleansInternalsDependency>().ToArray();
         Assert.Equal(
-            [
-                "AddRaftStreams",
-                "DeactivateOnFailedWrite",
-                "Expiry",
-                "Overload control",
-                "Raft",
-                "The outbox",
-                "The reminder service",
-            ],
+            ["AddRaftStreams", "Expiry", "Overload control", "Raft", "The outbox", "The reminder service"],
             all.Select(static one => one.Feature).Order(StringComparer.Ordinal)
         );
         Assert.Empty(all.SelectMany(one => one.FindDifferences(host.Services)));
         Assert.Empty(OrleansInternals.FindDifferences(host.Services));
-        Assert.Empty(Storage.Clustering.DirectoryCaches.FindDifferences());
+        Assert.Empty(DirectoryCaches.FindDifferences());
+        Assert.Equal("AddRaftStreams", Assert.Single(all, static one => one.Loss is null).Feature);
+    }
+
+    [Fact]
+    public void Assemblies_of_several_versions_and_an_untested_version_are_named()
+    {
+        var (old, tested) = (new Version(10, 3, 1), OrleansVersions.Tested);
+        Assert.Contains(("Orleans.Runtime", tested), OrleansVersions.Loaded());
+        Assert.Empty(OrleansVersions.Judge([.. OrleansVersions.Loaded()]));
+        Assert.Empty(OrleansVersions.Judge([("Orleans.Runtime", old), ("Orleans.Streaming", old)]));
+        Assert.EndsWith(
+            $"in version {tested}, like the others: Microsoft.Orleans.Streaming (10.3.1).",
+            Assert.Single(OrleansVersions.Judge([("Orleans.Runtime", tested), ("Orleans.Streaming", old)])),
+            StringComparison.Ordinal
+        );
+        Assert.StartsWith(
+            $"Orleans 10.99.0 is newer than {tested}",
+            Assert.Single(
+                OrleansVersions.Judge([("Orleans.Runtime", OrleansVersions.Parse("10.99.0. Commit Hash: a+b"))])
+            ),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]

@@ -16,7 +16,7 @@ internal sealed partial class RaftMembershipTable(
     string ownSilo,
     ClusterMembershipOptions membership,
     ILogger<RaftMembershipTable> logger
-) : IMembershipTable
+) : ICancellableMembershipTable
 {
     private static readonly TimeSpan AloneAfter = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan StillAloneAfter = TimeSpan.FromMilliseconds(250);
@@ -187,9 +187,9 @@ internal sealed partial class RaftMembershipTable(
         await SubmitAsync(command, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
+    /// <summary>Orleans 10.3 calls this, and would wait for the voters even if the start is cancelled.</summary>
     public Task InitializeMembershipTable(bool tryInitTableVersion) =>
-        InitializeMembershipTableAsync(tryInitTableVersion, CancellationToken.None);
+        InitializeMembershipTableAsync(tryInitTableVersion, node.Starting);
 
     /// <inheritdoc/>
     public Task DeleteMembershipTableEntries(string clusterId) =>

@@ -30,6 +30,9 @@ internal sealed partial class EvictionGate(
     // Longer than the time between two probes with Orleans' defaults.
     private static readonly TimeSpan BetweenVotes = TimeSpan.FromSeconds(30);
 
+    // Orleans queues a kill, and does not say when it has written it or given it up.
+    private static readonly TimeSpan KillLifetime = TimeSpan.FromMinutes(1);
+
     // Every silo sends its load to all others once per second.
     private static readonly TimeSpan Overdue = TimeSpan.FromSeconds(2.5);
 
@@ -89,6 +92,17 @@ internal sealed partial class EvictionGate(
         }
     }
 
+    /// <summary>Lets the end of a silo pass for a while, because the application has asked for it.</summary>
+    public void OnKillRequested(SiloAddress silo)
+    {
+        lock (_lock)
+        {
+            var now = node.Time.GetTimestamp();
+            _silos.TryAdd(silo, new Watched { LookedAt = now });
+            _silos[silo].KillRequested = now;
+        }
+    }
+
     /// <summary>For how long this silo has listened to another in vain.</summary>
     public TimeSpan SilenceOf(SiloAddress silo)
     {
@@ -98,13 +112,14 @@ internal sealed partial class EvictionGate(
         }
     }
 
-    /// <summary>Updates the contacts with these silos, and forgets all others.</summary>
+    /// <summary>Updates the contacts with these silos, and forgets all others, unless their kill is under way.</summary>
     public void Look(IReadOnlyCollection<ClusterMember> silos)
     {
         var hearsVoters = node.Table is { } table && HearsVoters(table);
         lock (_lock)
         {
-            foreach (var gone in _silos.Keys.Except(silos.Select(static silo => silo.SiloAddress)).ToList())
+            var kept = silos.Select(static silo => silo.SiloAddress).Concat(_silos.Keys.Where(IsRequested_NeedsLock));
+            foreach (var gone in _silos.Keys.Except(kept).ToList())
             {
                 _silos.Remove(gone);
             }
@@ -134,10 +149,14 @@ internal sealed partial class EvictionGate(
         var row = TableMapping.ToRow(entry);
         lock (_lock)
         {
-            return EvictionRules.IsVote(row)
-                || (!row.IsMarked && _silos.GetValueOrDefault(entry.SiloAddress) is { IsMissed: true });
+            var silo = entry.SiloAddress;
+            return EvictionRules.IsJudged(row, silo.IsPredecessorOf(self.SiloAddress), IsRequested_NeedsLock(silo));
         }
     }
+
+    private bool IsRequested_NeedsLock(SiloAddress silo) =>
+        _silos.GetValueOrDefault(silo) is { IsMissed: false, KillRequested: { } asked }
+        && node.Time.GetElapsedTime(asked) < KillLifetime;
 
     private Watched Look_NeedsLock(SiloAddress silo, string name, bool hearsVoters)
     {
@@ -212,6 +231,8 @@ internal sealed partial class EvictionGate(
         public SiloContact SiloContact { get; set; }
 
         public bool IsMissed { get; set; }
+
+        public long? KillRequested { get; set; }
 
         public long LookedAt { get; set; }
 

@@ -43,12 +43,14 @@ internal static class EvictionRules
     }
 
     /// <summary>
-    /// Whether a write is a vote of Orleans' probes, or the eviction that the last vote causes. That lists its writer
-    /// twice with the same time. <c>TryKill</c> and a silo that ends its predecessor list it once.
+    /// Whether a write of another silo's row has to pass <see cref="Judge"/>. All do, whatever suspicions they list,
+    /// except for the ends that are known not to come from probes.
     /// </summary>
-    public static bool IsVote(SiloRow written) =>
-        !written.IsMarked
-        && (written.Status != SiloRow.Dead || written.Suspicions.Distinct().Count() < written.Suspicions.Length);
+    /// <param name="written">The new row. An eviction flag has been judged before it was set.</param>
+    /// <param name="isPredecessor">The silo had the writer's address before it, so it no longer runs.</param>
+    /// <param name="isRequested">The application has just called <c>TryKill</c> for the silo.</param>
+    public static bool IsJudged(SiloRow written, bool isPredecessor, bool isRequested) =>
+        !written.IsMarked && !(written.Status == SiloRow.Dead && (isPredecessor || isRequested));
 
     /// <summary>
     /// Whether most voters have no active silo, as after a power cut. Only then may a joining silo evict: otherwise a

@@ -101,5 +101,5 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
         response is CompletedResponse
         || (response.GetSimpleResultType() is { } type && (type.IsPrimitive || type == typeof(string)))
             ? response
-            : _copier.Copy(response);
+            : _copier.Copy(response)!;
 }

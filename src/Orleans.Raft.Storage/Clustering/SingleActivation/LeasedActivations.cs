@@ -1,4 +1,5 @@
 using Orleans.Metadata;
+using Orleans.Raft.Hosting;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.SingleActivation;
@@ -15,8 +16,7 @@ internal sealed class LeasedActivations(SiloLease lease) : IConfigureGrainContex
     {
         // The context of a stateless worker has no lifecycle, and Orleans does not configure its workers. Their calls
         // still need the lease, which LeaseFilter checks.
-        var placement = properties.Properties.GetValueOrDefault(WellKnownGrainTypeProperties.PlacementStrategy);
-        configurator = placement == OrleansInternals.StatelessWorkers ? null : this;
+        configurator = ActivationTracker.IsStatelessWorker(properties) ? null : this;
         return configurator is not null;
     }
 

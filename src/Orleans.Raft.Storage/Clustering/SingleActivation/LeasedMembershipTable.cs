@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// surely over. So whatever Orleans frees on that status (directory entries, directory ranges, connections) is really
 /// free, on any silo and at any later time. A silo that stops itself refuses calls before it updates its row.
 /// </summary>
-internal sealed partial class LeasedMembershipTable : IMembershipTable
+internal sealed partial class LeasedMembershipTable : ICancellableMembershipTable
 {
     private static readonly TimeSpan BetweenReads = TimeSpan.FromMilliseconds(250);
 
@@ -155,7 +155,7 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
 
     /// <inheritdoc/>
     public Task InitializeMembershipTable(bool tryInitTableVersion) =>
-        InitializeMembershipTableAsync(tryInitTableVersion, CancellationToken.None);
+        _table.InitializeMembershipTable(tryInitTableVersion);
 
     /// <inheritdoc/>
     public Task DeleteMembershipTableEntries(string clusterId) =>

@@ -114,7 +114,7 @@ public static class RaftSingleActivationHostingExtensions
             services.GetRequiredService<Deactivations>()
         ));
         services.AddSingleton<IConfigureGrainContextProvider, LeasedActivations>();
-        services.Replace<IMembershipTable>(
+        services.Decorate<IMembershipTable>(
             static (services, table) =>
                 new LeasedMembershipTable(
                     table,
@@ -132,7 +132,7 @@ public static class RaftSingleActivationHostingExtensions
         services.AddSingleton<IActivationWorkingSetObserver>(static services =>
             services.GetRequiredService<Deactivations>()
         );
-        services.Replace<ITimerRegistry>(
+        services.Decorate<ITimerRegistry>(
             static (services, timers) =>
                 new LeasedTimerRegistry(
                     timers,
@@ -141,23 +141,5 @@ public static class RaftSingleActivationHostingExtensions
                 )
         );
         return builder.AddIncomingGrainCallFilter<LeaseFilter>();
-    }
-
-    /// <summary>Wraps the registered service in a decorator.</summary>
-    private static void Replace<T>(this IServiceCollection services, Func<IServiceProvider, T, T> around)
-        where T : class
-    {
-        var inner = services.Last(static service => service.ServiceType == typeof(T) && !service.IsKeyedService);
-        services.Remove(inner);
-        services.AddSingleton(provider =>
-            around(
-                provider,
-                (T)(
-                    inner.ImplementationInstance
-                    ?? inner.ImplementationFactory?.Invoke(provider)
-                    ?? ActivatorUtilities.CreateInstance(provider, inner.ImplementationType!)
-                )
-            )
-        );
     }
 }

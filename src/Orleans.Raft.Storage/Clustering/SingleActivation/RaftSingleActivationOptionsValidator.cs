@@ -41,7 +41,7 @@ internal sealed class RaftSingleActivationOptionsValidator(
         }
 
         var directory = services.GetRequiredKeyedService<IGrainDirectory>(DirectoryKey).GetType();
-        if (directory.Name != "DistributedGrainDirectory")
+        if (directory.Name != OrleansInternals.Directory)
         {
             throw new OrleansConfigurationException(
                 $"UseRaftSingleActivation: the default grain directory is {directory.Name}; expected the distributed one, "

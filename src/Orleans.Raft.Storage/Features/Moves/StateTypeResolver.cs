@@ -23,7 +23,7 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
     public const string NoType = "unknown";
 
     private const string Default = ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
-    private const string Subscriptions = "PubSubRendezvousGrain";
+    private const string Subscriptions = OrleansStreaming.RendezvousClass;
 
     private readonly ConcurrentDictionary<(GrainType, string), (StateClass Class, string Provider)[]> _found = new();
     private readonly ConcurrentDictionary<GrainType, KeyKind> _keys = new();
@@ -196,7 +196,7 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
             );
         }
 
-        if (grain.Name == Subscriptions && grain.Assembly.GetType("Orleans.Streams.PubSubGrainState") is { } stored)
+        if (grain.Name == Subscriptions && grain.Assembly.GetType(OrleansStreaming.State) is { } stored)
         {
             yield return (Subscriptions, stored, ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME);
         }

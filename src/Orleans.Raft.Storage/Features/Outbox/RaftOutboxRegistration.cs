@@ -51,7 +51,7 @@ internal static class RaftOutboxRegistration
         {
             services.AddSummarizedLog<OutboxRelay>(["Name", "Lane"]);
             services.AddSingleton<OutboxRelay>();
-            services.RelyOnOrleans("The outbox", OutboxStates.FindDifferences);
+            services.RelyOnOrleans("The outbox", OwnStateField.FindDifferences, OwnStateField.Loss);
             services.AddSingleton<IIncomingGrainCallFilter>(static one => one.GetRequiredService<OutboxCallFilter>());
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider =>
                 provider.GetRequiredService<OutboxRelay>()

@@ -48,7 +48,7 @@ public static class RaftReminderHostingExtensions
         }
 
         services.AddReminders();
-        services.RelyOnOrleans("The reminder service", ReminderBackupFamily.FindDifferences, ReminderBackupFamily.Loss);
+        services.RelyOnOrleans("The reminder service", ReminderRange.FindDifferences, ReminderRange.Loss);
         services.AddRowFamily(RaftReminderTable.Family, new ReminderMachine(), OptionsOf, static provider =>
             ActivatorUtilities.CreateInstance<ReminderBackupFamily>(provider)
         );

@@ -9,7 +9,8 @@ namespace Orleans.Raft.Storage.Reminders;
 /// Orleans' reminder table in the Raft groups of the silos themselves. A reminder is on the disks of a majority when
 /// its upsert returns; a read sees every change acknowledged before it.
 /// </summary>
-internal sealed class RaftReminderTable(RaftReminderOptions options, RowFamily rows, TimeProvider time) : IReminderTable
+internal sealed class RaftReminderTable(RaftReminderOptions options, RowFamily rows, TimeProvider time)
+    : ICancellableReminderTable
 {
     /// <summary>Name of the family of groups. Must never change, since stored data is found by it.</summary>
     public const string Family = FamilySettings.Reminders;

@@ -1,4 +1,3 @@
-using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
@@ -12,21 +11,7 @@ internal sealed class ReminderBackupFamily(
     IServiceProvider services
 ) : RecordBackupFamily(RaftReminderTable.Family, "reminders", time)
 {
-    /// <summary>What a silo loses if <see cref="FindDifferences"/> finds some.</summary>
-    public const string Loss = "After a restore, reminders start only with Orleans' next periodic refresh.";
-
-    private static readonly PropertyInfo? Range = typeof(GrainService).GetProperty(
-        "RingRange",
-        BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic
-    );
-
     private readonly RaftReminderCatalog _catalog = new(rows, time, services);
-
-    private static bool HasRange => Range?.PropertyType == typeof(IRingRange);
-
-    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
-    public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
-        HasRange ? [] : ["GrainService lacks the property RingRange"];
 
     /// <inheritdoc/>
     public override string? MoveCall => (services.GetService<IReminderTable>() as MovingReminderTable)?.Call;
@@ -44,14 +29,16 @@ internal sealed class ReminderBackupFamily(
     /// </summary>
     public Task RefreshAsync()
     {
-        if (!HasRange || services.GetService<IReminderService>() is not GrainService service)
+        if (!ReminderRange.IsKnown || services.GetService<IReminderService>() is not GrainService service)
         {
             return Task.CompletedTask;
         }
 
         var refreshing = new TaskCompletionSource<Task>(TaskCreationOptions.RunContinuationsAsynchronously);
         ((IGrainContext)service).Scheduler.QueueAction(() =>
-            refreshing.SetResult(service.OnRangeChange(RangeOf(service), RangeOf(service), increased: false))
+            refreshing.SetResult(
+                service.OnRangeChange(ReminderRange.Of(service), ReminderRange.Of(service), increased: false)
+            )
         );
         return refreshing.Task.Unwrap();
     }
@@ -97,6 +84,4 @@ internal sealed class ReminderBackupFamily(
             RaftImportMode.RestoreCleared,
             cancellationToken
         );
-
-    private static IRingRange RangeOf(GrainService service) => (IRingRange)Range!.GetValue(service)!;
 }

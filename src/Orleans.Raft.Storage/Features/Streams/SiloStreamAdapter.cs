@@ -118,7 +118,7 @@ internal sealed partial class SiloStreamAdapter
         OrleansStreaming.SetPubSub(context, agent.Subscriptions);
         _services.GetRequiredService<AgentCallFilter>().Add(context, agent);
         _agents[queue.Id.Index] = agent;
-        return cache;
+        return StartPositions.AddTo(cache, cache.OpenEarliest);
     }
 
     /// <summary>An agent calls this right after <see cref="CreateQueueCache"/>.</summary>

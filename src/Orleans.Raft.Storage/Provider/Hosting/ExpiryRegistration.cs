@@ -1,6 +1,5 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Expiry;
@@ -21,12 +20,7 @@ internal static class ExpiryRegistration
             return;
         }
 
-        services.TryAddSingleton<ILocalActivations, LocalActivations>();
-        services.RelyOnOrleans("Expiry", static one =>
-            LocalActivations
-                .FindDifferences(one)
-                .Where(_ => one.GetServices<StateExpiry>().Any(static expiry => expiry.All is not []))
-        );
+        LocalActivations.AddTo(services);
         services.AddSummarizedLog<ExpirySweeper>(["Name"], category: LogCategories.Expiry);
         services.AddSingleton(CreateClock).AddSingleton(CreateShared);
         services.AddSingleton<ExpiryPeers>().AddSingleton<ExpiryPause>().AddSingleton<ExpiryManagement>();

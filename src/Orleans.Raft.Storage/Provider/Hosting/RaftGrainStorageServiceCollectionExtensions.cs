@@ -129,18 +129,13 @@ public static class RaftGrainStorageServiceCollectionExtensions
         {
             services.AddSummarizedLog<RaftGrainStorage>(["Name", "GrainType"]);
             services.AddSummarizedLog<BackedStateMachine>(["Backing", "Group"]);
-            services.RelyOnOrleans(nameof(RaftGrainStorageOptions.DeactivateOnFailedWrite), static provider =>
-                provider
-                    .GetServices<Added>()
-                    .Any(one =>
-                        provider
-                            .GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>()
-                            .Get(one.Name)
-                            .DeactivateOnFailedWrite
-                    )
-                    ? DeactivatingStorage.FindDifferences()
-                    : []
-            );
+            services.AddSingleton<IConfigureGrainContextProvider>(static provider =>
+            {
+                var options = provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>();
+                return new MigrationVeto(
+                    provider.GetServices<Added>().Any(one => options.Get(one.Name).DeactivateOnFailedWrite)
+                );
+            });
             services.AddSingleton<BackingStorageStartGate>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
                 provider.GetRequiredService<BackingStorageStartGate>()

@@ -1,4 +1,3 @@
-using System.Reflection;
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.States;
@@ -13,7 +12,8 @@ namespace Orleans.Raft.Storage.Provider;
 /// A grain changes its state in memory, and then writes it. If the write fails, Orleans leaves the change there, and a
 /// caller's retry makes it a second time. So this ends the activation, which also discards the grain's fields. Until it
 /// has ended, the change could still be stored by an interleaving call, by <c>OnDeactivateAsync</c>, or after a migration,
-/// which Orleans also makes at a silo's stop. So further writes are refused, and a migration takes no state along.
+/// which Orleans also makes at a silo's stop. So further writes are refused, and a migration takes no state along
+/// (<see cref="MigrationVeto"/>).
 /// </remarks>
 internal sealed class DeactivatingStorage(IGrainStorage inner, IGrainContextAccessor contexts)
     : IGrainStorage,
@@ -21,21 +21,11 @@ internal sealed class DeactivatingStorage(IGrainStorage inner, IGrainContextAcce
 {
     private const string Option = nameof(Configuration.RaftGrainStorageOptions.DeactivateOnFailedWrite);
 
-    private static readonly MethodInfo? GetParticipants = typeof(Silo)
-        .Assembly.GetType("Orleans.Runtime.GrainLifecycle")
-        ?.GetMethod("GetMigrationParticipants", Type.EmptyTypes);
-
     // States with a change that was reported as not applied, and the message of that report.
     private readonly ConditionalWeakTable<object, string> _refused = [];
 
     /// <inheritdoc/>
     public ProviderSeams? Seams => (inner as IHasSeams)?.Seams;
-
-    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
-    public static IEnumerable<string> FindDifferences() =>
-        GetParticipants?.ReturnType.IsAssignableTo(typeof(IEnumerable<IGrainMigrationParticipant>)) is true
-            ? []
-            : ["GrainLifecycle does not list the participants of a migration"];
 
     /// <inheritdoc/>
     public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
@@ -85,9 +75,7 @@ internal sealed class DeactivatingStorage(IGrainStorage inner, IGrainContextAcce
 
     private static void End(IGrainContext context, Exception failure)
     {
-        var lifecycle = context.ObservableLifecycle;
-        var participants = (IEnumerable<IGrainMigrationParticipant>)GetParticipants!.Invoke(lifecycle, null)!;
-        participants.ToList().ForEach(lifecycle.RemoveMigrationParticipant);
+        MigrationVeto.Raise(context);
         context.Deactivate(
             new(DeactivationReasonCode.ApplicationError, $"A write has failed: {failure.Message}"),
             CancellationToken.None

@@ -36,8 +36,12 @@ internal static class GrainCallerResolver
     private static readonly object? Deactivating = ValueOf(State, "Deactivating");
     private static readonly object? OneWay = ValueOf(Direction, "OneWay");
 
+    // So it is in Orleans 10.3, which also lacks this public method.
+    private static readonly bool IsItsOwnLock = typeof(IMembershipTable).GetMethod("ReadAllAsync") is null;
+
     private static readonly bool IsSupported =
-        !new object?[] { Gate, IsTimer, Sender, TimeToLive, Deactivating, OneWay }.Contains(null)
+        (Gate is not null || IsItsOwnLock)
+        && !new object?[] { IsTimer, Sender, TimeToLive, Deactivating, OneWay }.Contains(null)
         && Running?.FieldType.GenericTypeArguments.FirstOrDefault() == Message
         && Waiting?.FieldType.GenericTypeArguments is [var entry]
         && entry.IsAssignableTo(typeof(ITuple))
@@ -63,22 +67,33 @@ internal static class GrainCallerResolver
             return default;
         }
 
-        lock ((Lock)Gate!.GetValue(grain)!)
+        if (Gate is null)
         {
-            if (Running!.GetValue(grain) is IDictionary { Count: > 0 } running)
+            lock (grain!)
             {
-                // A call goes on after its caller's timeout, and a rejection would then reach no one.
-                var caller = OfAll(running.Keys);
-                return caller.TimeLeft <= TimeSpan.Zero ? Unawaited : caller;
+                return Of_Locked(grain);
             }
-
-            // Calls that wait for a grain which deactivates go to its next activation.
-            return
-                !Deactivating!.Equals(State!.GetValue(grain))
-                && Waiting!.GetValue(grain) is IList { Count: > 0 } waiting
-                ? OfAll(waiting)
-                : Caller.Unrepeated;
         }
+
+        lock ((Lock)Gate.GetValue(grain)!)
+        {
+            return Of_Locked(grain!);
+        }
+    }
+
+    private static Caller Of_Locked(IGrainContext grain)
+    {
+        if (Running!.GetValue(grain) is IDictionary { Count: > 0 } running)
+        {
+            // A call goes on after its caller's timeout, and a rejection would then reach no one.
+            var caller = OfAll(running.Keys);
+            return caller.TimeLeft <= TimeSpan.Zero ? Unawaited : caller;
+        }
+
+        // Calls that wait for a grain which deactivates go to its next activation.
+        return !Deactivating!.Equals(State!.GetValue(grain)) && Waiting!.GetValue(grain) is IList { Count: > 0 } waiting
+            ? OfAll(waiting)
+            : Caller.Unrepeated;
     }
 
     // Any of the calls may depend on the request, so the one that waits longest decides.

@@ -1,4 +1,3 @@
-using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
@@ -21,6 +20,7 @@ internal sealed record OrleansInternalsDependency(
 /// Compares, before a silo starts, all internals of Orleans that its features rely on with the Orleans that it runs on
 /// (docs/internals/safety.md#orleans-internals). A class that uses some has a method <c>FindDifferences</c>, which its
 /// feature passes to <see cref="OrleansInternalsCheckExtensions.RelyOnOrleans"/>. Tidy finds the classes that don't.
+/// The check also warns of the <see cref="OrleansVersions"/>.
 /// </summary>
 internal sealed partial class OrleansInternalsCheck(
     IEnumerable<OrleansInternalsDependency> reliances,
@@ -28,10 +28,7 @@ internal sealed partial class OrleansInternalsCheck(
     ILogger<RaftHost> logger
 ) : IConfigurationValidator
 {
-    private const string TestedVersion = "10.4.2";
-
-    private static string? Version =>
-        typeof(Silo).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion;
+    private static string Version => $"{OrleansVersions.Running}";
 
     /// <summary>The error for features that can't do without what differs.</summary>
     public static OrleansConfigurationException Unsupported(params IEnumerable<(string Feature, string Text)> found) =>
@@ -42,13 +39,18 @@ internal sealed partial class OrleansInternalsCheck(
                     + $"that it relies on: {one.Text}. "
                 )
             )
-                + $"Use Orleans {TestedVersion} with its own prerelease packages, or a release of Orleans.Raft that "
-                + "supports this version, or do without the feature."
+                + $"Use Orleans {OrleansVersions.Tested}, the last version that is known to work, for all of its packages. "
+                + "Or use a release of Orleans.Raft that supports this version, or do without the feature."
         );
 
     /// <inheritdoc/>
     public void ValidateConfiguration()
     {
+        foreach (var doubt in OrleansVersions.Judge([.. OrleansVersions.Loaded()]))
+        {
+            LogVersions(logger, doubt);
+        }
+
         var refused = new List<(string, string)>();
         foreach (var (feature, findDifferences, loss) in reliances.Distinct())
         {
@@ -68,6 +70,9 @@ internal sealed partial class OrleansInternalsCheck(
             throw Unsupported(refused);
         }
     }
+
+    [LoggerMessage(EventId = (int)RaftEvent.OrleansVersion, Level = LogLevel.Warning, Message = "{Problem}")]
+    private static partial void LogVersions(ILogger logger, string problem);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.OrleansDiffers,

@@ -19,13 +19,9 @@ internal sealed partial class ClientGuard(IServiceProvider services, IOptions<Ra
 {
     private readonly ILogger _logger = services.GetSummarizedLog<RaftHost>();
 
-    // Code that runs in a silo outside any grain calls as the silo's hosted client, whose key is this prefix and the
-    // silo's address. An external client's key is a random number.
-    private static ReadOnlySpan<byte> HostedClientPrefix => "hosted-"u8;
-
     /// <summary>Whether a call comes from outside the silos. Silos always name the sender.</summary>
     public static bool IsExternal(GrainId? sender) =>
-        sender is not { } id || (id.IsClient() && !id.Key.AsSpan().StartsWith(HostedClientPrefix));
+        sender is not { } id || (id.IsClient() && !id.Key.AsSpan().StartsWith(OrleansTexts.HostedClientPrefix));
 
     /// <summary>Runs a call of a silo, and rejects that of an external client.</summary>
     public Task AdmitSilosAsync(IIncomingGrainCallContext call) =>

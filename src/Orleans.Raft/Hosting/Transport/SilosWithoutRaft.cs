@@ -30,11 +30,8 @@ internal sealed class SilosWithoutRaft(SiloDirectory silos)
             await call();
             return true;
         }
-        catch (OrleansMessageRejectionException exception)
-            when (exception.Message.Contains("not active on this silo", StringComparison.Ordinal))
+        catch (OrleansMessageRejectionException exception) when (OrleansTexts.IsMissingService(exception))
         {
-            // Orleans reports a missing grain service by the message's text only. With another text, the silo counts as
-            // one that does not answer.
             if (hasStarted)
             {
                 Remember(address);

@@ -111,8 +111,11 @@ internal enum RaftEvent
     /// <summary>A grain call filter has rejected a call between silos.</summary>
     CallRejected = 181174,
 
-    /// <summary>Orleans' lists of grain call filters were not found.</summary>
+    /// <summary>A feature works less well, because internals of Orleans differ.</summary>
     OrleansDiffers = 181175,
+
+    /// <summary>Orleans' assemblies differ in version, or are newer than those that were tested.</summary>
+    OrleansVersion = 181976,
 
     /// <summary>Membership shows another silo of this name, which does not answer.</summary>
     DoubleSilent = 181059,

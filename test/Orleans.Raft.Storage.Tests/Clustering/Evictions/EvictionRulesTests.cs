@@ -160,13 +160,16 @@ public sealed class EvictionRulesTests
     }
 
     [Fact]
-    public void A_kill_on_request_and_an_eviction_flag_are_no_votes()
+    public void Every_eviction_is_judged_but_a_kill_on_request_the_end_of_a_predecessor_and_an_eviction_flag()
     {
         var (vote, row) = (new Suspicion("s1", 1), new SiloTable(1, 1)[1]);
-        Assert.True(IsVote(row with { Suspicions = [vote] }));
-        Assert.True(IsVote(row with { Status = SiloRow.Dead, Suspicions = [vote, new("s2", 1), vote] }));
-        Assert.False(IsVote(row with { Status = SiloRow.Dead, Suspicions = [vote, vote with { Time = 2 }] }));
-        Assert.False(IsVote(row with { FaultZone = -1 }));
+        var dead = row with { Status = SiloRow.Dead, Suspicions = [vote] };
+        Assert.True(IsJudged(row with { Suspicions = [vote] }, isPredecessor: true, isRequested: true));
+        Assert.True(IsJudged(dead, isPredecessor: false, isRequested: false));
+        Assert.True(IsJudged(dead with { Suspicions = [vote, vote] }, isPredecessor: false, isRequested: false));
+        Assert.False(IsJudged(dead, isPredecessor: true, isRequested: false));
+        Assert.False(IsJudged(dead, isPredecessor: false, isRequested: true));
+        Assert.False(IsJudged(row with { FaultZone = -1 }, isPredecessor: false, isRequested: false));
     }
 
     private static SiloContact Silent(int seconds) => new(seconds * Second, IsOpen: true, WasClosed: false);

@@ -37,6 +37,7 @@ internal sealed partial class GrainOutboxMapper(OutboxCallFilter calls, ILogger<
         return context =>
         {
             ProviderOutbox.RequirePersistent(kind, context.GrainId.Type, metadata.StateName);
+            OutboxStates.RequireReachable(parameter.Member.DeclaringType!, metadata.StateName);
             return Create(context, metadata, interleaves);
         };
     }

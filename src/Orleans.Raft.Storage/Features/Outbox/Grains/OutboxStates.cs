@@ -15,17 +15,19 @@ namespace Orleans.Raft.Storage.Outbox;
 internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttribute> inner)
     : IAttributeToFactoryMapper<PersistentStateAttribute>
 {
-    /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
-    public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
-        StorageOf(typeof(Grain<object>)) is null
-            ? ["Grain<TState> does not have exactly one field of the type IStorage<TState>"]
-            : [];
+    private const string OwnState = "state";
+
+    /// <summary>Refuses an outbox whose state <see cref="Find"/> can't reach on this release of Orleans.</summary>
+    public static void RequireReachable(Type grainClass, string stateName)
+    {
+        _ = stateName == OwnState ? OwnStateField.Of(grainClass) : null;
+    }
 
     /// <summary>A state that the activation has loaded; null if it is no constructor's argument and not the grain's own.</summary>
     public static IOutboxState? Find(IGrainContext context, string provider, string stateName)
     {
         var storage = context.GetComponent<StatesByName>()?.GetValueOrDefault((provider, stateName))
-            ?? (stateName == "state" ? TakeOwnState(context, provider) : null);
+            ?? (stateName == OwnState ? TakeOwnState(context, provider) : null);
         var typed = storage?.GetType().GetInterfaces().FirstOrDefault(static one => Is(one, typeof(IStorage<>)));
         return typed is null
             ? null
@@ -73,30 +75,15 @@ internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttr
             findEvents
         )!;
 
-    // Grain<TState> shows its storage to no other class. It is that class's only field of its type.
-    private static FieldInfo? StorageOf(Type? grain) =>
-        Array.FindAll(grain?.GetFields(BindingFlags.Instance | BindingFlags.NonPublic) ?? [], static field =>
-            Is(field.FieldType, typeof(IStorage<>))
-        )
-            is [var only]
-            ? only
-            : null;
-
     private static object? TakeOwnState(IGrainContext context, string provider)
     {
-        var type = context.GrainInstance?.GetType();
-        while (type is not null && !Is(type, typeof(Grain<>)))
-        {
-            type = type.BaseType;
-        }
-
-        var field = StorageOf(type);
+        var field = OwnStateField.Of(context.GrainInstance?.GetType());
         if (field?.GetValue(context.GrainInstance) is not { } state)
         {
             return null;
         }
 
-        var watched = Watch(field.FieldType, state, () => ProviderOutbox.Of(context, provider, "state"));
+        var watched = Watch(field.FieldType, state, () => ProviderOutbox.Of(context, provider, OwnState));
         field.SetValue(context.GrainInstance, watched);
         return state;
     }

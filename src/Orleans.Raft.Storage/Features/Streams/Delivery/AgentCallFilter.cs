@@ -84,14 +84,18 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch) : IO
             cache.OnUnanswered(subscription);
             call.Result = null;
         }
+
+        cache.Answers.Add(call.Result, subscription, isOfDelivery: false);
     }
 
     // A stream filter would drop the empty batch, so the agent has to wait for the answer, unless it stops.
-    private Task AskPatientlyAsync(IOutgoingGrainCallContext call, QueueCache cache)
+    private async Task AskPatientlyAsync(IOutgoingGrainCallContext call, QueueCache cache)
     {
+        var subscription = SubscriptionOf(call);
         var asking = CallAsync(call, cache);
         asking.Ignore();
-        return asking.WaitAsync(cache.Stopping.Token);
+        await asking.WaitAsync(cache.Stopping.Token);
+        cache.Answers.Add(call.Result, subscription, isOfDelivery: false);
     }
 
     private async Task DeliverAsync(IOutgoingGrainCallContext call, PullingAgentContext agent)
@@ -99,15 +103,17 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch) : IO
         try
         {
             var batch = (StreamBatch)call.Request.GetArgument(2)!;
+            var subscription = SubscriptionOf(call);
             var turns = await agent.Failures.TakeTurnAsync(
                 batch.StreamId,
-                SubscriptionOf(call),
+                subscription,
                 batch.FirstNumber,
                 agent.Cache.Stopping.Token
             );
             var attempt = new DeliveryAttempt(call, agent, watch).RunAsync(() => CallAsync(call, agent.Cache));
             turns?.EndAfterAsync(attempt).Ignore();
             call.Result = await attempt;
+            agent.Cache.Answers.Add(call.Result, subscription, isOfDelivery: true);
         }
         catch (OperationCanceledException) when (agent.Cache.Stopping.IsCancellationRequested)
         {

@@ -59,6 +59,9 @@ internal sealed class QueueCache(
     /// <summary>Subscriptions of clients that are not connected, and the timestamp since when.</summary>
     public Dictionary<Guid, long> Unreachable { get; } = [];
 
+    /// <summary>The tokens with which subscribers have answered, until the agent opens their cursors.</summary>
+    public AnsweredTokens Answers { get; } = new();
+
     /// <summary>Is cancelled when the agent stops.</summary>
     public CancellationTokenSource Stopping { get; } = new();
 
@@ -217,6 +220,9 @@ internal sealed class QueueCache(
     /// <inheritdoc/>
     /// <exception cref="DataNotAvailableException">The queue has never given out the token.</exception>
     public IQueueCacheCursor GetCacheCursor(StreamId streamId, StreamSequenceToken? token) =>
+        Answers.Adapt(OpenAt(streamId, token), token);
+
+    private StreamCursor OpenAt(StreamId streamId, StreamSequenceToken? token) =>
         token switch
         {
             null => Open(streamId, Position, null),
@@ -229,18 +235,8 @@ internal sealed class QueueCache(
             _ => throw Refuse(streamId, token),
         };
 
-    /// <inheritdoc/>
-    public QueueCacheCursorResult<IQueueCacheCursor> TryGetCacheCursorAtPosition(
-        StreamId streamId,
-        StreamSubscriptionStartPosition startPosition
-    ) =>
-        QueueCacheCursorResult<IQueueCacheCursor>.FromCursor(
-            Open(
-                streamId,
-                startPosition is StreamSubscriptionStartPosition.Latest ? Position : StreamCursor.Earliest,
-                null
-            )
-        );
+    /// <summary>Opens a cursor at the oldest entry that is retained.</summary>
+    public IQueueCacheCursor OpenEarliest(StreamId stream) => Open(stream, StreamCursor.Earliest, null);
 
     /// <summary>
     /// The error for a cursor whose entries were deleted. The agent replaces that cursor at once, and the new one

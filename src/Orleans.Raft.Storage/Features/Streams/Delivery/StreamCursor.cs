@@ -41,6 +41,12 @@ internal sealed class StreamCursor(QueueCache cache, ActiveStream stream, long f
     /// <summary>Whether it has entries to deliver, and Orleans will not ask for them by itself.</summary>
     public bool IsStalled => _isRepeating || (_current is null && Oldest is not null);
 
+    /// <summary>Whether it begins after the event that its token names (<see cref="AnsweredTokens"/>).</summary>
+    public bool PassesAsked { get; set; }
+
+    /// <summary>Whether its next move has no effect (<see cref="AnsweredTokens"/>).</summary>
+    public bool IgnoresMove { get; set; }
+
     private LocalQueue Rows => cache.Rows;
 
     /// <summary>Moves on to a new entry of the stream. False if the cursor has earlier ones to hand out.</summary>
@@ -77,9 +83,10 @@ internal sealed class StreamCursor(QueueCache cache, ActiveStream stream, long f
     public bool MoveNext()
     {
         cache.OnChanging(stream);
-        if (_isRepeating)
+        if (_isRepeating || IgnoresMove)
         {
             _isRepeating = false;
+            IgnoresMove = false;
             return true;
         }
 
@@ -152,6 +159,12 @@ internal sealed class StreamCursor(QueueCache cache, ActiveStream stream, long f
         }
 
         _askedPlace = null;
+        if (PassesAsked)
+        {
+            asked = _following;
+            _following = null;
+        }
+
         return asked;
     }
 

@@ -108,7 +108,9 @@ public static class RaftStreamSiloBuilderExtensions
             services.AddSingleton<StreamMetrics>();
             services.AddSingleton<QueueFindings>();
             services.AddSingleton<IHealthFindings>(static one => one.GetRequiredService<QueueFindings>());
-            services.RelyOnOrleans(nameof(AddRaftStreams), OrleansStreaming.FindDifferences);
+            services.RelyOnOrleans(nameof(AddRaftStreams), static one =>
+                OrleansStreaming.FindDifferences(one).Concat(StartPositions.FindDifferences(one))
+            );
             services.TryAddSingleton<OtherTypeEvents>();
             services.AddSingleton<CallMonitor>();
             services.AddSingleton(static one => new AgentCallFilter(

@@ -16,7 +16,7 @@ internal sealed class AgentSubscriptions(
     IStreamPubSub orleans,
     ImplicitSubscribers subscribers,
     QueueCache cache
-) : IStreamPubSub
+) : ICancellableStreamPubSub
 {
     private readonly HashSet<Guid> _added = [];
     private IReadOnlyDictionary<GrainType, SubscriberClass> _classes = new Dictionary<GrainType, SubscriberClass>();
