@@ -34,7 +34,7 @@ find . -name '*.md' -exec sed -i -E \
   -e 's#(LICENSE|Dockerfile)/index\.md#\1#g' {} +
 
 # The sidebar has the sections and the pages of the manual's index.
-sed -n '/^## Start/,$p' docs/index.md | grep -oE '^## .*|\]\((internals/)?[a-z-]+\.md\)' | while read -r found; do
+sed -n '/^## Start/,$p' docs/index.md | grep -oE '^## .*|\]\((internals/|safety/)?[a-z-]+\.md\)' | while read -r found; do
   case $found in
     '## '*) printf -- '- name: %s\n  items:\n' "${found#'## '}" ;;
     *) page=${found:2:-1} && printf '  - name: %s\n    href: %s\n' "$(sed -n '1s/^# //p' "docs/$page")" "$page" ;;

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <content>
-/// Replaces a voter whose directory is damaged (docs/internals/safety.md#renewal). To the other voters that is a
+/// Replaces a voter whose directory is damaged (docs/safety/damage.md#renewal). To the other voters that is a
 /// restart with a new disk. The silo keeps running, and uses the table through them meanwhile.
 /// </content>
 internal sealed partial class ClusteringNode

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <content>
-/// A silo that was taken out of <c>Voters</c> while it had a vote (docs/internals/safety.md#moving-votes). Votes move
+/// A silo that was taken out of <c>Voters</c> while it had a vote (docs/safety/voters.md#moving-votes). Votes move
 /// only when the rolling restart has ended. If each such silo dropped its vote at its restart, the majority would be
 /// lost before that. So it goes on voting until the group has let it go.
 /// </content>

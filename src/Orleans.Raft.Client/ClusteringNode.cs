@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <summary>
 /// The clustering parts of one process: the links to the voters, the table's client and, in a voter, the voter itself.
 /// In a silo the node runs from before the first read of the membership table until after the silo's row is dead
-/// (docs/internals/safety.md#last-silo).
+/// (docs/safety/voters.md#last-silo).
 /// </summary>
 internal sealed partial class ClusteringNode : IAsyncDisposable
 {

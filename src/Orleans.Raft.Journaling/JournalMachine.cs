@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Journaling;
 
-/// <summary>Applies the commands of journals (docs/internals/safety.md#journals).</summary>
+/// <summary>Applies the commands of journals (docs/safety/commands.md#journals).</summary>
 /// <remarks>
 /// <para>
 /// A journal is a sequence of bytes that is appended to or replaced as a whole. It is stored as a <b>head</b> and

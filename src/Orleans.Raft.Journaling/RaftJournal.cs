@@ -8,7 +8,7 @@ namespace Orleans.Raft.Journaling;
 
 /// <summary>
 /// One user's handle of a journal. It remembers the version of the content that it has last read or written, and its writes
-/// apply only to that version, so of two writers one fails (docs/internals/safety.md#journals).
+/// apply only to that version, so of two writers one fails (docs/safety/commands.md#journals).
 /// </summary>
 internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJournalStorage
 {

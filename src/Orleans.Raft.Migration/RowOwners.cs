@@ -10,7 +10,7 @@ namespace Orleans.Raft.Migration;
 /// <summary>
 /// Finds the state that a row belongs to, among those that the silo's grain classes show. No provider stores that
 /// without ambiguity: names and keys may contain the separators, and ADO.NET has no grain type. A row that fits several
-/// states or none gets an id without a class, which the move reports (docs/internals/safety.md#move-keys).
+/// states or none gets an id without a class, which the move reports (docs/safety/moves.md#move-keys).
 /// </summary>
 internal sealed class RowOwners(RaftMoveContext context, CancellationToken cancellationToken)
 {

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Simulation;
 internal sealed record SimSwitches
 {
     /// <summary>
-    /// Messages to an earlier life are delivered to the later one (docs/internals/safety.md#incarnations without its
+    /// Messages to an earlier life are delivered to the later one (docs/safety/history.md#incarnations without its
     /// rule), and pre-vote is off.
     /// </summary>
     public bool IgnoreLives { get; init; }

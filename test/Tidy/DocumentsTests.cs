@@ -136,13 +136,18 @@ public sealed partial class DocumentsTests
     [Fact]
     public void The_table_of_safety_rules_has_every_rule_in_its_order()
     {
-        var page = File.ReadAllLines(Path.Combine(Repository.Current.Root, "docs/internals/safety.md"));
-        var table = page.TakeWhile(line => !line.StartsWith("## ", StringComparison.Ordinal))
-            .Where(line => line.StartsWith('|'));
-        Assert.Equal(
-            page.Where(line => line.StartsWith("### ", StringComparison.Ordinal)).Select(rule => $"#{Anchor(rule)}"),
-            table.SelectMany(line => Link().Matches(line)).Select(link => link.Groups[1].Value)
-        );
+        var folder = Path.Combine(Repository.Current.Root, "docs");
+        var rules =
+            from page in Directory.GetFiles(Path.Combine(folder, "safety")).Order(StringComparer.Ordinal)
+            from line in File.ReadLines(page).SkipWhile(line => line != "## Rules")
+            where line.StartsWith("### ", StringComparison.Ordinal)
+            select $"../safety/{Path.GetFileName(page)}#{Anchor(line)}";
+        var listed =
+            from line in File.ReadLines(Path.Combine(folder, "internals/safety.md"))
+            where line.StartsWith('|')
+            from link in Link().Matches(line).Skip(1)
+            select link.Groups[1].Value;
+        Assert.Equal(rules, listed.OrderBy(link => link.Split('#')[0], StringComparer.Ordinal));
     }
 
     [Fact]
@@ -203,7 +208,7 @@ public sealed partial class DocumentsTests
     private static partial Regex Link();
 
     // A page, or a page and sections: docs/PAGE.md#FIRST, #SECOND.
-    [GeneratedRegex(@"(docs/(?:internals/)?[a-z-]+\.md)((?:#[a-z-]+(?:, #[a-z-]+)*)?)")]
+    [GeneratedRegex(@"(docs/(?:internals/|safety/)?[a-z-]+\.md)((?:#[a-z-]+(?:, #[a-z-]+)*)?)")]
     private static partial Regex Citation();
 
     [GeneratedRegex("\"(orleans-raft-[a-z-]+)\",")]

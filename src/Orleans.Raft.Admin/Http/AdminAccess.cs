@@ -18,7 +18,7 @@ namespace Orleans.Raft.Admin;
 internal sealed record Caller(string Name, AdminRights Rights, bool IsKnown = true);
 
 /// <summary>
-/// Decides what a request may do (docs/internals/safety.md#the-admin-api).
+/// Decides what a request may do (docs/safety/console.md#the-admin-api).
 /// <para>
 /// With tokens or policies, a caller has the rights of its token and of the policies that it meets. Without any, only
 /// this machine has access, and a request must show that in three ways: it comes from a loopback address, no proxy has

@@ -82,7 +82,7 @@ internal sealed class OrphanRoutes : IAdminRoutes
         var began = silo.Time.GetTimestamp();
         await foreach (var step in orphans.ReadAsync(job.Token).Chunk(StepItems))
         {
-            // A rollback may bring the class back (docs/internals/safety.md#orphans).
+            // A rollback may bring the class back (docs/safety/console.md#orphans).
             orphans.RequireUnused(
                 orphans.Classes.Look(),
                 $"The job has stopped after deleting {orphans.Describe(deleted)}."

@@ -5,7 +5,7 @@ using System.Text.Json.Serialization.Metadata;
 namespace Orleans.Raft.Admin;
 
 /// <summary>
-/// Tells whether JSON can hold all of a type's states (docs/internals/safety.md#states-by-hand). It finds the losses that
+/// Tells whether JSON can hold all of a type's states (docs/safety/console.md#states-by-hand). It finds the losses that
 /// follow from the type, such as a member whose class JSON does not name. <see cref="Storage.States.StateComparison"/>
 /// finds those that show only in a value, such as an object that two members share.
 /// </summary>

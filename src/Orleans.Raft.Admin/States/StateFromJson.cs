@@ -12,7 +12,7 @@ namespace Orleans.Raft.Admin;
 /// Turns JSON, in the form that <see cref="StateJson"/> shows, into the bytes of a state. JSON can hold less than
 /// Orleans' serializer does, and a person who edits one value must not lose another unnoticed. So it rejects a type that
 /// JSON cannot hold, a stored state that would not come back from its own JSON, and JSON of which the bytes would not keep
-/// every value (docs/internals/safety.md#states-by-hand).
+/// every value (docs/safety/console.md#states-by-hand).
 /// </summary>
 internal abstract class StateFromJson
 {

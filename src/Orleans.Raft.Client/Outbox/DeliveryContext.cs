@@ -1,7 +1,7 @@
 namespace Orleans.Raft;
 
 /// <summary>
-/// Tells whether the current code runs for the delivery of a Raft stream's event (docs/internals/safety.md#cycles). The
+/// Tells whether the current code runs for the delivery of a Raft stream's event (docs/safety/events.md#cycles). The
 /// flag is in the request context, so it also reaches the grains that a subscriber calls. It is never stored with an
 /// event.
 /// </summary>

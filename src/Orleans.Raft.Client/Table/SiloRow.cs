@@ -61,7 +61,7 @@ internal sealed record SiloRow
 
     /// <summary>
     /// The row after the silo's process has ended. A silo with a lease (its fault zone is not 0) is only marked, not
-    /// declared dead: it may still be serving calls (docs/internals/safety.md#single-activation).
+    /// declared dead: it may still be serving calls (docs/safety/voters.md#single-activation).
     /// </summary>
     public SiloRow Ended(long etag) =>
         FaultZone == 0

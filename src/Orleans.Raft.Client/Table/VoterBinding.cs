@@ -6,7 +6,7 @@ using Schema = Orleans.Raft.Wire.TableSchema;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// The store to which a replica of the group is bound for good (docs/internals/safety.md#bootstrap, #openings), and
+/// The store to which a replica of the group is bound for good (docs/safety/history.md#bootstrap, #openings), and
 /// what the voter announced at its latest start.
 /// </summary>
 internal sealed record VoterBinding
@@ -71,7 +71,7 @@ internal sealed record VoterBinding
     /// <summary>
     /// True if the given opening is neither the recorded one nor a later one: its directory was restored or copied.
     /// Equal counters don't prove the same opening, since a restored directory counts up to the same number
-    /// (docs/internals/safety.md#openings).
+    /// (docs/safety/history.md#openings).
     /// </summary>
     public bool IsAheadOf(long openCounter, Guid incarnation) =>
         openCounter < OpenCounter || (openCounter == OpenCounter && incarnation != Process && Process != Guid.Empty);

@@ -7,7 +7,7 @@ using Schema = Orleans.Raft.Wire.TableSchema;
 
 namespace Orleans.Raft.Storage.Clustering;
 
-/// <summary>Identity of one end of a connection: one run of one process (docs/internals/safety.md#openings,
+/// <summary>Identity of one end of a connection: one run of one process (docs/safety/history.md#openings,
 /// #incarnations).</summary>
 /// <param name="Silo">Name of the silo or client.</param>
 /// <param name="Store">Store of a voter; empty for others.</param>

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
 /// This process's connection to one voter, which is dialed again whenever it ends. Each connection belongs to one run
-/// of both processes: frames that were queued on one connection are not sent on the next (docs/internals/safety.md#incarnations).
+/// of both processes: frames that were queued on one connection are not sent on the next (docs/safety/history.md#incarnations).
 /// </summary>
 /// <param name="name">The voter that must answer.</param>
 /// <param name="handshake">Opens each connection.</param>

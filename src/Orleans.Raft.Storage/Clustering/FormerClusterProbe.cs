@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
 /// Finds out whether the cluster of a stopped silo still runs, before a recovery gives it up
-/// (docs/internals/safety.md#health). The silo's copy of the membership table has the voters' addresses. Only a connection
+/// (docs/safety/liveness.md#health). The silo's copy of the membership table has the voters' addresses. Only a connection
 /// is opened to each, which needs neither the secret nor a certificate, and passes a network that drops large packets.
 /// </summary>
 internal static class FormerClusterProbe

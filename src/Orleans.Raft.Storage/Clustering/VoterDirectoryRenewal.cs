@@ -5,7 +5,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Opens a voter's directory, and renews it when it is damaged (docs/internals/safety.md#renewal). The rule is that of
+/// Opens a voter's directory, and renews it when it is damaged (docs/safety/damage.md#renewal). The rule is that of
 /// a silo's own directory, applied to the voters' group: the files go only once the other voters are an intact
 /// majority.
 /// </summary>

@@ -10,7 +10,7 @@ namespace Orleans.Raft;
 /// Everything internal to Orleans that single activation relies on. The call filter recognizes calls of the grain
 /// directory and of timers by their names, and reads arguments by their position. If a release of Orleans renamed one,
 /// the call would pass unchecked, and grains could be active twice without any error. So a silo compares these names and
-/// signatures with the Orleans that it runs on, and does not start if they differ (docs/internals/safety.md#orleans-internals).
+/// signatures with the Orleans that it runs on, and does not start if they differ (docs/safety/voters.md#orleans-internals).
 /// </summary>
 internal static class OrleansInternals
 {

@@ -125,7 +125,7 @@ internal sealed partial class CommandProposer(
             return await SendAsync(call, command, wait, cancellationToken);
         }
 
-        // The record has the content that the grain knows, in another form (docs/internals/safety.md#rewritten-states).
+        // The record has the content that the grain knows, in another form (docs/safety/states.md#rewritten-states).
         if (
             answer is { Result: GrainResult.Conflict, Record: { } found }
             && command.Precondition.Version is { } expected

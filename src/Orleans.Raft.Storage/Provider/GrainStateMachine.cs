@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>
 /// The grain states of one group, as rows. Each command is decided when it is applied, from the rows as the preceding
 /// commands left them. So all replicas reach the same result, and two conflicting commands in one entry cannot both
-/// win (docs/internals/safety.md#verdicts, #overlay).
+/// win (docs/safety/commands.md#verdicts, #overlay).
 /// </summary>
 /// <param name="origin">The group.</param>
 /// <param name="serviceId">Part of the hash that gives a state's slot, which only splits need.</param>

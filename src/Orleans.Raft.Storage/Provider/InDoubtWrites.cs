@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// Recovers from a write or clear that is <b>in doubt</b>: it was proposed, and no result came. It may have been applied,
-/// and it may still be applied later (docs/internals/safety.md#unknown-outcome).
+/// and it may still be applied later (docs/safety/states.md#unknown-outcome).
 /// </summary>
 /// <remarks>
 /// <para>
@@ -30,7 +30,7 @@ internal sealed class InDoubtWrites(GroupRouter router)
     // has begun to resolve the doubt, and has not ended.
     private readonly ConditionalWeakTable<object, object> _states = [];
 
-    // The fence that the first of a state's commands in doubt with staged data has named (docs/internals/safety.md#purges).
+    // The fence that the first of a state's commands in doubt with staged data has named (docs/safety/states.md#purges).
     private readonly ConditionalWeakTable<object, StrongBox<ulong>> _fences = [];
 
     /// <summary>A command is in doubt. Widens the state's ETag, or the grain would conflict with its own write.</summary>

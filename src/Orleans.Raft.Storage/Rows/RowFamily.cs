@@ -35,7 +35,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
     public async ValueTask<SlotOwners> OwnersAsync(CancellationToken cancellationToken) =>
         (await RingAsync(cancellationToken)).Owners;
 
-    /// <summary>Call this before serving a grain (docs/internals/safety.md#restoring).</summary>
+    /// <summary>Call this before serving a grain (docs/safety/backups.md#restoring).</summary>
     /// <exception cref="RaftUnavailableException">A restore is incomplete.</exception>
     public async ValueTask RequireOpenAsync(CancellationToken cancellationToken)
     {

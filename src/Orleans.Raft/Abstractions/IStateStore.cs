@@ -5,14 +5,14 @@ namespace Orleans.Raft;
 /// <summary>
 /// The applied state of all groups of one silo, as rows in key order. Rows are kept by generation
 /// (<see cref="ILogStore.NewGeneration"/>), not by group name, so a group never sees rows that an earlier incarnation
-/// left behind (docs/internals/safety.md#applied-index).
+/// left behind (docs/safety/disk.md#applied-index).
 /// </summary>
 /// <remarks>
 /// The Raft log serves as this store's write-ahead log: a batch is visible at once, but durable only after a flush. A
 /// crash may lose the latest batches, but never part of a batch or a batch written before the last completed flush. So
 /// the log may be compacted only up to <see cref="GetDurableApplied"/>. A snapshot is received by writing its rows
 /// under a new generation, verifying them, flushing, and making that generation current with
-/// <see cref="WriteBatch.ResetTo"/> (docs/internals/safety.md#snapshots); generations that no log names are deleted.
+/// <see cref="WriteBatch.ResetTo"/> (docs/safety/disk.md#snapshots); generations that no log names are deleted.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public interface IStateStore : IAsyncDisposable
@@ -32,7 +32,7 @@ public interface IStateStore : IAsyncDisposable
     AppliedState GetApplied(long generation);
 
     /// <summary>
-    /// How far the generation is applied on disk; read from the disk, never inferred (docs/internals/safety.md#applied-index).
+    /// How far the generation is applied on disk; read from the disk, never inferred (docs/safety/disk.md#applied-index).
     /// </summary>
     AppliedState GetDurableApplied(long generation);
 
@@ -42,7 +42,7 @@ public interface IStateStore : IAsyncDisposable
 
     /// <summary>
     /// Makes a batch visible atomically; the store writes it to disk in the background. The task completes late while
-    /// the store cannot keep up, which gives the caller back-pressure (docs/internals/safety.md#back-pressure). Batches
+    /// the store cannot keep up, which gives the caller back-pressure (docs/safety/liveness.md#back-pressure). Batches
     /// of one generation take effect in the order of the calls.
     /// </summary>
     /// <param name="batch">Belongs to the store until the task completes; may be reused afterwards.</param>

@@ -19,7 +19,7 @@ internal readonly record struct SlotRange(ushort First, ushort Last)
 /// <summary>
 /// Which group owns a slot when a family is created: the groups own equal ranges of slots, in order. The number of
 /// groups comes from the catalog, never from an option: during a rolling restart with a changed option, two silos would
-/// keep one state in different groups (docs/internals/safety.md#bootstrap).
+/// keep one state in different groups (docs/safety/history.md#bootstrap).
 /// </summary>
 internal static class SlotMap
 {

@@ -4,7 +4,7 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// Rows and applied record of one generation that become visible together. Reads through the batch see what it already
-/// changed, so that the second of two commands on one key meets the first one's result (docs/internals/safety.md#overlay).
+/// changed, so that the second of two commands on one key meets the first one's result (docs/safety/commands.md#overlay).
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StateBatch

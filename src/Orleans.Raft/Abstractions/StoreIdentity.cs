@@ -5,7 +5,7 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// One incarnation of a store: its directory's id and the number of its opening. Messages carry it, so a message for an
-/// earlier incarnation, or for another directory under the same name, is never accepted (docs/internals/safety.md#openings,
+/// earlier incarnation, or for another directory under the same name, is never accepted (docs/safety/history.md#openings,
 /// #incarnations).
 /// </summary>
 /// <param name="StoreId">Random, made once when the directory was made.</param>

@@ -275,7 +275,7 @@ internal sealed partial class RaftSilo
 
     /// <summary>
     /// Recognizes a copy of the directory from the time when this silo was alone, whose replicas would elect themselves
-    /// and serve its grains (docs/internals/safety.md#lone-copies). Call it before <see cref="Start"/>.
+    /// and serve its grains (docs/safety/history.md#lone-copies). Call it before <see cref="Start"/>.
     /// </summary>
     public async Task CheckLoneCopyAsync()
     {

@@ -111,7 +111,7 @@ public sealed record RaftConfig
     /// <summary>
     /// Vote requests leave only when the candidate's own term and vote are durable. Default true; etcd's behaviour is
     /// false. Danger when false together with <see cref="AsyncStorageWrites"/>: a candidate that loses power may
-    /// campaign, and win, a second time in one term, with another log (docs/internals/safety.md#durable-votes);
+    /// campaign, and win, a second time in one term, with another log (docs/safety/history.md#durable-votes);
     /// pre-vote does not prevent it. Without asynchronous writes it makes no difference.
     /// </summary>
     public bool VoteRequestsWaitForDisk { get; init; } = true;

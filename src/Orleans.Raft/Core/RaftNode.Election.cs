@@ -40,7 +40,7 @@ public sealed partial class RaftNode
 
         if (kind is not CampaignKind.Transfer && HasPromised)
         {
-            // A leader's lease relies on this replica's promise (docs/internals/safety.md#leases). A transfer is
+            // A leader's lease relies on this replica's promise (docs/safety/reads.md#leases). A transfer is
             // exempt: the leader gave up its lease before it sent TimeoutNow.
             return Ignore(RefusalReason.LeaderAlive);
         }

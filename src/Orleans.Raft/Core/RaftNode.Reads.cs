@@ -68,7 +68,7 @@ public sealed partial class RaftNode
     }
 
     // Reader and leader were both in this term after the read began. If they are a quorum, no later term had a leader
-    // by then (docs/internals/safety.md#read-quorum).
+    // by then (docs/safety/reads.md#read-quorum).
     private bool IsConfirmedBy(Message request) => request.LogTerm == Term && _tracker.IsQuorum(Id, request.From);
 
     private void PostReadRequest(ReplicaId from, long context)

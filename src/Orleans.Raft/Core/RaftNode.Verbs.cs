@@ -16,7 +16,7 @@ public sealed partial class RaftNode
     /// <remarks>
     /// Etcd: <c>RawNode.Step</c>. Messages may be lost, duplicated, late and out of order. They must come from the
     /// group's other replicas and be meant for this incarnation of this replica. A Raft message does not show the
-    /// incarnation, so the host must drop messages for an earlier one (docs/internals/safety.md#incarnations).
+    /// incarnation, so the host must drop messages for an earlier one (docs/safety/history.md#incarnations).
     /// </remarks>
     /// <param name="message">The message.</param>
     /// <param name="now">Caller's monotonic time, read after the message had arrived: promises not to vote count from
@@ -166,7 +166,7 @@ public sealed partial class RaftNode
     /// anywhere before the read began.
     /// </remarks>
     /// <param name="context">Identifies the read. Must never have been used before, even by an earlier incarnation, so
-    /// start from a random number (docs/internals/safety.md#incarnations).</param>
+    /// start from a random number (docs/safety/history.md#incarnations).</param>
     /// <param name="now">Caller's monotonic time, read after the read had begun: a lease is checked against it.</param>
     public ReadIndexResult ReadIndex(long context, TimeSpan now)
     {
@@ -355,7 +355,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// The replica was not ticked for a while because its group was asleep (docs/internals/safety.md#sleeping-groups).
+    /// The replica was not ticked for a while because its group was asleep (docs/safety/liveness.md#sleeping-groups).
     /// A leader's quorum check starts anew; a follower whose leader is lost no longer sticks to it and campaigns within
     /// one election timeout.
     /// </summary>

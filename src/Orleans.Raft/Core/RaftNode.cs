@@ -63,7 +63,7 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
     private TimeSpan _now;
     private bool _hasStarted;
 
-    // This replica neither votes nor campaigns before this time (docs/internals/safety.md#leases). It has promised that
+    // This replica neither votes nor campaigns before this time (docs/safety/reads.md#leases). It has promised that
     // to a leader, or may have before it restarted.
     private TimeSpan _promisedUntil;
 

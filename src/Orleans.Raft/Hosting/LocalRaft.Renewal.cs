@@ -5,7 +5,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Hosting;
 
 /// <content>
-/// Renews a damaged data directory (docs/internals/safety.md#renewal). A running silo closes its whole Raft, and opens
+/// Renews a damaged data directory (docs/safety/damage.md#renewal). A running silo closes its whole Raft, and opens
 /// a new one on the emptied directory. To the other silos that is a restart with a new disk. Its grains stay active,
 /// and their calls wait for the new groups.
 /// </content>

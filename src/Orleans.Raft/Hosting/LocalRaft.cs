@@ -255,7 +255,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
 
     /// <summary>
     /// Begins to take part in the cluster. A copied directory is detected before its replicas send anything: they lack
-    /// votes and entries that the original has acknowledged (docs/internals/safety.md#openings).
+    /// votes and entries that the original has acknowledged (docs/safety/history.md#openings).
     /// </summary>
     public async Task JoinAsync(CancellationToken cancellationToken)
     {

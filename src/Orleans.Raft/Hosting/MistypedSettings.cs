@@ -10,7 +10,7 @@ using Orleans.Raft.Replication;
 namespace Orleans.Configuration;
 
 /// <summary>
-/// The settings of a silo in which <see cref="AmbiguousSettingValues"/> has found a mistake (docs/internals/safety.md#mistyped-settings).
+/// The settings of a silo in which <see cref="AmbiguousSettingValues"/> has found a mistake (docs/safety/history.md#mistyped-settings).
 /// <para>
 /// Such a value is never corrected, because a cluster may run with it: without its quotes, a path names an empty directory.
 /// Nor is it always refused, because that cluster must still restart, replace a disk and add workers. So validators only

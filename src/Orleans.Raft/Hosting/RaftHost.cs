@@ -7,7 +7,7 @@ namespace Orleans.Raft.Hosting;
 /// <summary>
 /// Ties a silo's <see cref="LocalRaft"/> to Orleans: to the stages of the lifecycle, and to the replica grains. Replicas
 /// do not belong to their grains, since Raft must answer before the silo's first grain and after its last
-/// (docs/internals/safety.md#replicas-before-grains, #stopping).
+/// (docs/safety/liveness.md#replicas-before-grains, #stopping).
 /// </summary>
 internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDisposable
 {

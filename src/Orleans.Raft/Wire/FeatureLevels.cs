@@ -3,14 +3,14 @@ namespace Orleans.Raft.Wire;
 /// <summary>
 /// What binaries can read, as one number. A format or a result that differs from what older binaries know gets the
 /// next number, is read from then on, and is written only where the catalog's level has come to it: when every silo in
-/// service reads it (docs/internals/safety.md#feature-levels).
+/// service reads it (docs/safety/commands.md#feature-levels).
 /// </summary>
 internal static class FeatureLevels
 {
     /// <summary>Format 1 of commands, channels, meta group and snapshots.</summary>
     public const int First = 1;
 
-    /// <summary>Groups pass over commands that the meta group names (docs/internals/safety.md#skipped-commands).</summary>
+    /// <summary>Groups pass over commands that the meta group names (docs/safety/commands.md#skipped-commands).</summary>
     public const int SkippedCommands = 2;
 
     /// <summary>

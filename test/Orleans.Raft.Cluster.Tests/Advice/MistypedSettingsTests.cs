@@ -5,7 +5,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Advice;
 
-/// <summary>Which silos start with a mistyped setting (docs/internals/safety.md#mistyped-settings).</summary>
+/// <summary>Which silos start with a mistyped setting (docs/safety/history.md#mistyped-settings).</summary>
 [Trait("Pace", "Light")]
 public sealed class MistypedSettingsTests : IDisposable
 {

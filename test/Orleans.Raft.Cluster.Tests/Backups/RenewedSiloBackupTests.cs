@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Backups;
 
-/// <summary>A renewal gives a silo new stores, while its backup service stays (docs/internals/safety.md#renewal).</summary>
+/// <summary>A renewal gives a silo new stores, while its backup service stays (docs/safety/damage.md#renewal).</summary>
 [Trait("Suite", "Slow")]
 [Trait("Pace", "Light")]
 [Trait("Verdict", "Safety")]

@@ -3,7 +3,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Failure;
 
-/// <summary>Files of a data directory that are corrupt or gone, with no operator (docs/internals/safety.md#renewal).</summary>
+/// <summary>Files of a data directory that are corrupt or gone, with no operator (docs/safety/damage.md#renewal).</summary>
 [Trait("Suite", "Slow")]
 [Trait("Pace", "Light")]
 [Trait("Verdict", "Safety")]

@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Failure;
 
-/// <summary>Raft answers before Orleans does (docs/internals/safety.md#replicas-before-grains).</summary>
+/// <summary>Raft answers before Orleans does (docs/safety/liveness.md#replicas-before-grains).</summary>
 [Trait("Pace", "Waiting")]
 public sealed class StartTests : IDisposable
 {

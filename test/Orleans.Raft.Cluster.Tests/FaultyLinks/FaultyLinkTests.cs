@@ -8,7 +8,7 @@ namespace Orleans.Raft.Cluster.Tests.FaultyLinks;
 /// <summary>
 /// The links of one of three silos under full write load swallow everything, hang, and trickle, and no connection says
 /// so. Nobody is declared dead, so all go on sending. What they keep for each other is bounded
-/// (docs/internals/safety.md#channels). <c>ORLEANS_RAFT_LINK_FAULT_SECONDS</c> says how long each of it lasts.
+/// (docs/safety/liveness.md#channels). <c>ORLEANS_RAFT_LINK_FAULT_SECONDS</c> says how long each of it lasts.
 /// </summary>
 [Trait("Pace", "Alone")]
 public sealed class FaultyLinkTests(ITestOutputHelper output)

@@ -10,8 +10,8 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Identity;
 
 /// <summary>
-/// Directories that were copied, and put back (docs/internals/safety.md#openings, #replacement); silos that are configured
-/// differently (docs/internals/safety.md#bootstrap).
+/// Directories that were copied, and put back (docs/safety/history.md#openings, #replacement); silos that are configured
+/// differently (docs/safety/history.md#bootstrap).
 /// </summary>
 [Trait("Pace", "Light")]
 [Trait("Verdict", "Safety")]

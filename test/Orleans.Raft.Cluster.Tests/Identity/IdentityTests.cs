@@ -7,7 +7,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 
 /// <summary>
 /// One cluster's life, by silos as processes that are killed (SIGKILL) and whose directories are lost, copied and put
-/// back (docs/internals/safety.md#bootstrap, #one-cluster, #openings, #replica-numbers, #replacement). Each scene
+/// back (docs/safety/history.md#bootstrap, #one-cluster, #openings, #replica-numbers, #replacement). Each scene
 /// begins with a whole cluster and ends with one, and with every acknowledged write in its place under its ETag; or
 /// with words that a person can act on.
 /// </summary>

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 
 /// <summary>
 /// The way to the groups when nobody is left whom the birth, or the configuration, knows
-/// (docs/internals/safety.md#finding-groups).
+/// (docs/safety/liveness.md#finding-groups).
 /// </summary>
 [Trait("Pace", "Light")]
 [Trait("Verdict", "Safety")]

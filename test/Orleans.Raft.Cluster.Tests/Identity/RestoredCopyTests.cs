@@ -13,7 +13,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 
 /// <summary>
 /// The directory of s3 is copied while s3 runs, and the copy is put in its place later
-/// (docs/internals/safety.md#restored-copies).
+/// (docs/safety/history.md#restored-copies).
 /// </summary>
 [Trait("Pace", "Light")]
 [Trait("Verdict", "Safety")]

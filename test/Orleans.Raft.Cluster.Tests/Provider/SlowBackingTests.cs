@@ -7,7 +7,7 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 
 /// <summary>
 /// A backing storage that is slow or fails delays its own replica only: its silo hands leadership over, and reads go
-/// elsewhere (docs/internals/safety.md#verdicts, #backing-rows, #lagging-reads).
+/// elsewhere (docs/safety/commands.md#verdicts, docs/safety/states.md#backing-rows, docs/safety/reads.md#lagging-reads).
 /// </summary>
 [Collection(nameof(BackedCluster))]
 [Trait("Pace", "Light")]

@@ -6,7 +6,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Security;
 
-/// <summary>Which certificates of a company's hierarchy are accepted (docs/internals/safety.md#certificates).</summary>
+/// <summary>Which certificates of a company's hierarchy are accepted (docs/safety/history.md#certificates).</summary>
 [Trait("Suite", "Quick")]
 [Trait("Pace", "Light")]
 public sealed class AnchorTests

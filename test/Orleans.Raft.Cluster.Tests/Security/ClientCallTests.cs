@@ -10,7 +10,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Security;
 
-/// <summary>What a client of a gateway may call (docs/internals/safety.md#external-clients).</summary>
+/// <summary>What a client of a gateway may call (docs/safety/history.md#external-clients).</summary>
 [Trait("Pace", "Light")]
 public sealed class ClientCallTests
 {

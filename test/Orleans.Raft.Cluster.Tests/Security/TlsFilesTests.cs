@@ -13,7 +13,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Security;
 
-/// <summary>Reading, renewing and judging certificates (docs/internals/safety.md#certificates). Needs no silos.</summary>
+/// <summary>Reading, renewing and judging certificates (docs/safety/history.md#certificates). Needs no silos.</summary>
 [Trait("Suite", "Quick")]
 [Trait("Pace", "Light")]
 public sealed class TlsFilesTests : IDisposable

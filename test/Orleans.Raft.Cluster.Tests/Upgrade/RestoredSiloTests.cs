@@ -7,7 +7,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 
 /// <summary>
 /// A silo process that is also a voter is killed, and starts from a copy of its directories, under load
-/// (docs/internals/safety.md#restored-copies). Silos of the release send no sequences and remember none.
+/// (docs/safety/history.md#restored-copies). Silos of the release send no sequences and remember none.
 /// </summary>
 [Trait("Pace", "Alone")]
 [Trait("Suite", "Nightly")]

@@ -4,7 +4,7 @@ namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
 /// Compares each silo's verdict, its advice and its answers to "can-stop" with what is really so
-/// (docs/internals/safety.md#health). A silo learns of a change only with its next survey, so it is held only to facts that
+/// (docs/safety/liveness.md#health). A silo learns of a change only with its next survey, so it is held only to facts that
 /// have lasted for <see cref="Notice"/>. While messages are lost or late, a silo may miss one that runs, but it must not
 /// say healthy in spite of a fault.
 /// </summary>

@@ -4,7 +4,7 @@ using Orleans.Raft.Storage.Rows;
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
-/// Checks the promises of docs/internals/safety.md#increments: the chain of each increment has exactly the records of a
+/// Checks the promises of docs/safety/backups.md#increments: the chain of each increment has exactly the records of a
 /// full backup at its restore point, increments continue after the faults, and no change records are left behind.
 /// </summary>
 internal sealed class IncrementMonitor

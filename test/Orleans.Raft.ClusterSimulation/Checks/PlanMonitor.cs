@@ -2,7 +2,7 @@ namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
 /// Checks each step of the autopilot against what the silos were really doing when it was planned
-/// (docs/internals/safety.md#autopilot). The planner may have asked a silo at any time during its last round, so a step
+/// (docs/safety/history.md#autopilot). The planner may have asked a silo at any time during its last round, so a step
 /// is wrong only if it was wrong during all of that round.
 /// </summary>
 internal sealed class PlanMonitor(SimCluster cluster)

@@ -41,7 +41,7 @@ internal sealed record ModelQuery(
 }
 
 /// <summary>
-/// Judges queries by the promise of docs/internals/safety.md#index-queries. Each key has one writer at a time, so the
+/// Judges queries by the promise of docs/safety/indexes.md#index-queries. Each key has one writer at a time, so the
 /// versions that it may have had during a query are known. An entry that all of them have must be returned, and no
 /// entry that none has.
 /// </summary>

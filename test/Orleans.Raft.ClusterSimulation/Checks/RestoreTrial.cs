@@ -5,7 +5,7 @@ using Orleans.Storage;
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
-/// Restores a backup into a new cluster, with the mishaps of docs/internals/safety.md#restoring: a damaged copy is
+/// Restores a backup into a new cluster, with the mishaps of docs/safety/backups.md#restoring: a damaged copy is
 /// tried first, grains read too early, an import writes a state of the backup, and a silo crashes.
 /// </summary>
 internal sealed class RestoreTrial(SimCluster cluster, RaftBackup backup, List<RaftStateRecord> notes)

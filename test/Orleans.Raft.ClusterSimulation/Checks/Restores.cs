@@ -74,7 +74,7 @@ internal sealed class Restores
             .ToListAsync();
     }
 
-    // A release of a lower level would restore queues that it cannot read (docs/internals/safety.md#tokens).
+    // A release of a lower level would restore queues that it cannot read (docs/safety/events.md#tokens).
     private void CheckLevel(RaftBackup backup)
     {
         if (

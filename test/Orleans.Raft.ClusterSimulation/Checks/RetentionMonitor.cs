@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Backup;
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
-/// Checks each deletion in the object store (docs/internals/safety.md#backup-retention). No operator deletes a backup,
+/// Checks each deletion in the object store (docs/safety/backups.md#backup-retention). No operator deletes a backup,
 /// so it is the work of the schedule, or of the run that writes the backup.
 /// </summary>
 internal sealed class RetentionMonitor

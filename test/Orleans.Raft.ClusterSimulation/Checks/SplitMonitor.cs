@@ -5,7 +5,7 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
-/// Checks the rules of docs/internals/safety.md#splits on the rows that replicas store. Callers would see only few of these
+/// Checks the rules of docs/safety/splits.md#splits on the rows that replicas store. Callers would see only few of these
 /// mistakes, since they soon overwrite a wrong row, and rows that are deleted too early are missed only after a disaster.
 /// </summary>
 internal sealed class SplitMonitor(SimCluster cluster)

@@ -54,7 +54,7 @@ internal sealed class Losses(SimCluster cluster)
 
     /// <summary>
     /// Restores the copy of a volume. Other silos recognize a copy only if they have seen the original since, so there
-    /// must be no other fault meanwhile (docs/internals/safety.md#restored-copies).
+    /// must be no other fault meanwhile (docs/safety/history.md#restored-copies).
     /// </summary>
     public async Task RollBackAsync()
     {

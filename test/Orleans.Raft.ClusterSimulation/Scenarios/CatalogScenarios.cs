@@ -6,7 +6,7 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>A change reaches the catalog when its reasons no longer hold.</summary>
 internal static class CatalogScenarios
 {
-    // docs/internals/safety.md#catalog-changes
+    // docs/safety/commands.md#catalog-changes
     [Scenario(Seeds = 1)]
     public static async Task A_change_that_is_delayed_does_not_undo_that_of_another_silo(World world)
     {
@@ -27,7 +27,7 @@ internal static class CatalogScenarios
         cluster.Destroy();
     }
 
-    // docs/internals/safety.md#autopilot
+    // docs/safety/history.md#autopilot
     [Scenario(Seeds = 1)]
     public static async Task A_move_is_not_called_off_in_favour_of_a_replica_whose_directory_was_lost(World world)
     {

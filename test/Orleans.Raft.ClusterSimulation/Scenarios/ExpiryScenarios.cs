@@ -3,7 +3,7 @@ using Orleans.Storage;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>States that expire (docs/internals/safety.md#expiry).</summary>
+/// <summary>States that expire (docs/safety/expiry.md#expiry).</summary>
 internal static class ExpiryScenarios
 {
     private static readonly Mix Quiet = new() { Groups = 1, Work = Work.Expiry };

@@ -13,7 +13,7 @@ internal static class HandOverScenarios
 
     private static readonly Mix Steady = new() { Groups = 1, DeadAfter = Seconds(600) };
 
-    // docs/internals/safety.md#index-splits
+    // docs/safety/indexes.md#index-splits
     [Scenario(Seeds = 1)]
     public static async Task A_build_that_the_source_finishes_after_giving_slots_up_does_not_count_for_them(World world)
     {

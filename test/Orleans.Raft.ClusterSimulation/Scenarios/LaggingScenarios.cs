@@ -16,7 +16,7 @@ internal static class LaggingScenarios
         ConfigureMore = static silo => silo.AddRaft(static raft => raft.LeaderBalancing = false),
     };
 
-    // docs/internals/safety.md#split-recovery
+    // docs/safety/splits.md#split-recovery
     [Scenario(Seeds = 1)]
     public static async Task The_target_of_a_split_forgets_the_states_and_the_index_that_a_recovery_has_lost(
         World world
@@ -81,7 +81,7 @@ internal static class LaggingScenarios
         }
     }
 
-    // docs/internals/safety.md#replacement
+    // docs/safety/history.md#replacement
     [Scenario(Seeds = 1)]
     public static async Task A_restarted_leader_changes_no_members_by_the_catalog_that_it_has_replayed(World world)
     {
@@ -123,7 +123,7 @@ internal static class LaggingScenarios
         }
     }
 
-    // docs/internals/safety.md#renewal
+    // docs/safety/damage.md#renewal
     [Scenario(Seeds = 1)]
     public static async Task A_damaged_directory_stays_while_a_marked_replica_does_not_know_its_damage_flag(World world)
     {
@@ -141,7 +141,7 @@ internal static class LaggingScenarios
         await RequireKeptAsync(cluster["s2"]);
     }
 
-    // docs/internals/safety.md#renewal
+    // docs/safety/damage.md#renewal
     [Scenario(Seeds = 1)]
     public static async Task A_damaged_directory_stays_while_another_silo_has_yet_to_find_its_own_damage(World world)
     {

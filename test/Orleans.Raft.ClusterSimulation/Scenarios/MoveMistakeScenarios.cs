@@ -7,7 +7,7 @@ namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
 /// Moves with a storage or a listing that can't be trusted. A command that succeeds must have lost nothing that the product
-/// could have known of (docs/internals/safety.md#move-checks).
+/// could have known of (docs/safety/moves.md#move-checks).
 /// </summary>
 internal static class MoveMistakeScenarios
 {

@@ -1,6 +1,6 @@
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>Runs in which most states are packed (docs/internals/safety.md#patches).</summary>
+/// <summary>Runs in which most states are packed (docs/safety/states.md#patches).</summary>
 internal static class PatchScenarios
 {
     /// <summary>Listings, queries, backups and increments of patched states, while groups split and silos crash.</summary>

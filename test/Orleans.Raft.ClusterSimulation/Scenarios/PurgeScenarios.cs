@@ -5,7 +5,7 @@ using Xunit;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>The purge of the records that cleared states leave (docs/internals/safety.md#purges).</summary>
+/// <summary>The purge of the records that cleared states leave (docs/safety/states.md#purges).</summary>
 internal static class PurgeScenarios
 {
     private static readonly TimeSpan Retention = Seconds(1);

@@ -2,7 +2,7 @@ using Xunit;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>Reminders that move from or to another table (docs/internals/safety.md#moving-reminders).</summary>
+/// <summary>Reminders that move from or to another table (docs/safety/moves.md#moving-reminders).</summary>
 internal static class ReminderMoveScenarios
 {
     private const string Name = "alarm";

@@ -6,7 +6,7 @@ using static Orleans.Raft.ClusterSimulation.BackupPlace;
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
-/// Which mark a time means (docs/internals/safety.md#choosing-a-restore-point), in stores that lose, keep and refuse things.
+/// Which mark a time means (docs/safety/backups.md#choosing-a-restore-point), in stores that lose, keep and refuse things.
 /// </summary>
 internal static class RestorePointScenarios
 {

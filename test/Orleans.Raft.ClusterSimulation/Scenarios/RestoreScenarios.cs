@@ -13,7 +13,7 @@ namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
 /// A restore into a cluster that does not wait for it, so that grains, backups and other restores compete with it
-/// (docs/internals/safety.md#restoring). The backup has one state, with the key 0 and the text "old".
+/// (docs/safety/backups.md#restoring). The backup has one state, with the key 0 and the text "old".
 /// </summary>
 internal static class RestoreScenarios
 {

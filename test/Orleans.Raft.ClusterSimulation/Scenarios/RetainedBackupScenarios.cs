@@ -5,7 +5,7 @@ using static Orleans.Raft.ClusterSimulation.BackupPlace;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>The silos' own checks of their backups (docs/internals/safety.md#checking-backups).</summary>
+/// <summary>The silos' own checks of their backups (docs/safety/backups.md#checking-backups).</summary>
 internal static class RetainedBackupScenarios
 {
     private const string Check = "raft-backup";

@@ -7,7 +7,7 @@ using Xunit;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>States that move from or to another grain storage (docs/internals/safety.md#move-authority).</summary>
+/// <summary>States that move from or to another grain storage (docs/safety/moves.md#move-authority).</summary>
 internal static class StateMoveScenarios
 {
     private const string Name = MovingWorkload.Name;

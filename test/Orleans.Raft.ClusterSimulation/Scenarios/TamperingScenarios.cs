@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>Someone can read and change the object store, and has no key (docs/internals/safety.md#backup-encryption).</summary>
+/// <summary>Someone can read and change the object store, and has no key (docs/safety/backups.md#backup-encryption).</summary>
 internal static class TamperingScenarios
 {
     private const string States = "1-states.bak";

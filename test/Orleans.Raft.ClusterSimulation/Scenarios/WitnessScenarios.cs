@@ -4,7 +4,7 @@ using static Orleans.Raft.ClusterSimulation.Pairs;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>The directory of s3 is copied while s3 runs, and is put back later (docs/internals/safety.md#restored-copies).</summary>
+/// <summary>The directory of s3 is copied while s3 runs, and is put back later (docs/safety/history.md#restored-copies).</summary>
 internal static class WitnessScenarios
 {
     [Scenario(Seeds = 1)]

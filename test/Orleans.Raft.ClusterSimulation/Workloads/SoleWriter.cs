@@ -4,7 +4,7 @@ using Orleans.Storage;
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
-/// A grain whose state has no other writer. It must never get a conflict (docs/internals/safety.md#unknown-outcome),
+/// A grain whose state has no other writer. It must never get a conflict (docs/safety/states.md#unknown-outcome),
 /// which a history cannot show. In a healthy cluster its writes must succeed.
 /// </summary>
 internal sealed class SoleWriter(SimCluster cluster, Load load)

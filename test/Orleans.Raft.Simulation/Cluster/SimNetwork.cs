@@ -2,7 +2,7 @@ using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Simulation;
 
-/// <summary>A message on its way, with the lives it was meant to pass between (docs/internals/safety.md#incarnations).</summary>
+/// <summary>A message on its way, with the lives it was meant to pass between (docs/safety/history.md#incarnations).</summary>
 /// <param name="Message">The message; null in the notice by which a channel tells its other end which life answers
 /// there.</param>
 /// <param name="From">Sender.</param>

@@ -7,7 +7,7 @@ using Xunit;
 namespace Orleans.Raft.Storage.Tests.Provider;
 
 /// <summary>Commands that come a second time, with the sessions that a replica asks first
-/// (docs/internals/safety.md#sessions).</summary>
+/// (docs/safety/commands.md#sessions).</summary>
 public sealed class RetryTests
 {
     private const long Session = 1;

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Tests.Provider;
 /// <summary>
 /// A grain that alone writes its state, whose answers are lost in every way and whose lost commands arrive at any time
 /// before a later one is applied, or never: it is never told of a conflict, since there is nobody to have one with, and
-/// what was acknowledged last is what is read (docs/internals/safety.md#unknown-outcome).
+/// what was acknowledged last is what is read (docs/safety/states.md#unknown-outcome).
 /// </summary>
 public sealed class SoleWriterTests
 {

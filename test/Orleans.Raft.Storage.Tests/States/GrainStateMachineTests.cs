@@ -181,7 +181,7 @@ public sealed class GrainStateMachineTests
         }
     }
 
-    // Few keys and short entries, so that an entry repeats a key and adjacent entries do (docs/internals/safety.md#overlay).
+    // Few keys and short entries, so that an entry repeats a key and adjacent entries do (docs/safety/commands.md#overlay).
     [Fact]
     public void Verdicts_of_repeated_keys_in_one_entry_and_in_adjacent_ones_follow_from_the_command_before()
     {

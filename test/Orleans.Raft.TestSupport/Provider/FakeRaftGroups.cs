@@ -36,7 +36,7 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
 
     /// <summary>
     /// All commands are of one session: one that is applied says that its sender waits for none before it, which are
-    /// refused from then on when they come (docs/internals/safety.md#sessions).
+    /// refused from then on when they come (docs/safety/commands.md#sessions).
     /// </summary>
     public bool EndsEarlierOnes { get; init; }
 

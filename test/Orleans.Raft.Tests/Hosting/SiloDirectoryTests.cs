@@ -7,7 +7,7 @@ using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
 
-/// <summary>Names and addresses: a name may have several, and addresses are hints (docs/internals/safety.md#finding-groups,
+/// <summary>Names and addresses: a name may have several, and addresses are hints (docs/safety/liveness.md#finding-groups,
 /// #replacement).</summary>
 public sealed class SiloDirectoryTests
 {

@@ -40,7 +40,7 @@ internal sealed partial class RaftMembershipTable(
 
     /// <summary>
     /// Waits until the group exists and answers, without a time limit: the first start of a cluster waits for all
-    /// voters, later starts for a majority (docs/internals/safety.md#bootstrap, #concurrent-start). Logs now and then which
+    /// voters, later starts for a majority (docs/safety/history.md#bootstrap, docs/safety/voters.md#concurrent-start). Logs now and then which
     /// voters are missing.
     /// </summary>
     /// <exception cref="OrleansConfigurationException">The group does not exist yet, and most of the voters are
@@ -277,7 +277,7 @@ internal sealed partial class RaftMembershipTable(
     private bool IsAboutToWrite => _hasLooked && !_isAlone && (!_isActive || node.IsStopping);
 
     // Records the silo's end locally only. To the other silos it will have crashed, which they detect by probing
-    // (docs/internals/safety.md#last-silo). Gossip must not spread this change: Orleans assumes that a version means
+    // (docs/safety/voters.md#last-silo). Gossip must not spread this change: Orleans assumes that a version means
     // the same rows everywhere, and the real table will use this version for other rows.
     private bool AcceptAlone(TableCommand command)
     {

@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Decides whether a silo may be evicted (docs/internals/safety.md#evictions). Orleans assumes that a wrong eviction
+/// Decides whether a silo may be evicted (docs/safety/voters.md#evictions). Orleans assumes that a wrong eviction
 /// costs only a restart. Here the evicted silo exits with its replicas and its vote, so a wrong one can take a majority
 /// away, or pass the load that silenced one silo on to the next.
 /// </summary>

@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Where a starting voter meets a directory of the 0.1.0 preview (docs/internals/safety.md#earlier-directories). This
+/// Where a starting voter meets a directory of the 0.1.0 preview (docs/safety/voters.md#earlier-directories). This
 /// folder has all that knows that release. The directory is converted once, by <see cref="PreviewTable"/>. The
 /// converted log still has that release's entries, and a voter that replays them must get what that release got:
 /// <see cref="PreviewVoters"/>, <see cref="PreviewVoterStarts"/> and <see cref="PreviewSessions"/> apply those entries,

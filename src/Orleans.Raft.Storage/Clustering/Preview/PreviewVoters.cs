@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <summary>
 /// Builds a catalog from the voters of the 0.1.0 preview. Each voter has saved its state at a different entry and reads
 /// later changes from its log. All must get the same catalog, so saved states and changes both go through
-/// <see cref="Of"/> (docs/internals/safety.md#earlier-directories).
+/// <see cref="Of"/> (docs/safety/voters.md#earlier-directories).
 /// </summary>
 internal static class PreviewVoters
 {

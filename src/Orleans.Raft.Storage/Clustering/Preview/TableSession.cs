@@ -3,7 +3,7 @@ using Schema = Orleans.Raft.Wire.TableSchema;
 
 namespace Orleans.Raft.Storage.Clustering;
 
-/// <summary>Answers that a caller may still ask for again (docs/internals/safety.md#sessions). Part of the replicated
+/// <summary>Answers that a caller may still ask for again (docs/safety/commands.md#sessions). Part of the replicated
 /// state.</summary>
 internal sealed class TableSession(long id)
 {

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// <summary>
 /// Tracks the activations whose deactivation has begun. Orleans' directory omits them when it recovers a range, so
 /// their grains may be activated elsewhere. Yet Orleans runs their timers until their last call has ended, and
-/// continues calls that waited in a filter (docs/internals/safety.md#single-activation).
+/// continues calls that waited in a filter (docs/safety/voters.md#single-activation).
 /// </summary>
 /// <param name="find">The activation to which this silo delivers a grain's calls; null if there is none.</param>
 internal sealed class Deactivations(Func<GrainId, IGrainContext?> find) : IActivationWorkingSetObserver

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// the membership views that a silo has seen. If this silo misses every view in which another silo was active, it keeps
 /// the range that the other silo owned meanwhile, without the entries made there. A silo that recovers a range first
 /// asks all silos for their grains. So this silo answers only once it has seen the asking silo as active, or the asking
-/// silo knows that it is no longer active (docs/internals/safety.md#single-activation).
+/// silo knows that it is no longer active (docs/safety/voters.md#single-activation).
 /// </summary>
 internal sealed class DirectoryRangeGuard(
     IClusterMembershipService membership,

@@ -129,7 +129,7 @@ internal sealed partial class LeasedMembershipTable : ICancellableMembershipTabl
     /// <summary>
     /// Waits until a majority answers, the caller cancels or the silo stops. Orleans' directory reads the table while
     /// it collects the entries of a range. If that read fails it serves the range without them, and grains that are
-    /// active get a second activation (docs/internals/safety.md#single-activation).
+    /// active get a second activation (docs/safety/voters.md#single-activation).
     /// </summary>
     public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken)
     {

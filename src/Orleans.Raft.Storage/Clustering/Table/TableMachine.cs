@@ -125,7 +125,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     }
 
     // Commands are decoded before they are proposed, so an unreadable command comes from a later release. Skipping it
-    // would leave this voter with a different table than the voters that understand it (docs/internals/safety.md#feature-levels).
+    // would leave this voter with a different table than the voters that understand it (docs/safety/commands.md#feature-levels).
     private static TableCommand Decode(CommandPosition position, ReadOnlyMemory<byte> command)
     {
         try

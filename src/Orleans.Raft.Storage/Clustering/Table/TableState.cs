@@ -90,7 +90,7 @@ internal sealed class TableState
         }
 
         // A silo that votes against another writes back the alive time that it has read; a later time may have been
-        // logged meanwhile (docs/internals/safety.md#alive-times).
+        // logged meanwhile (docs/safety/voters.md#alive-times).
         var aliveTime = Math.Max(row.AliveTime, present?.AliveTime ?? 0);
         var rows = View.Rows.SetItem(
             row.Silo,

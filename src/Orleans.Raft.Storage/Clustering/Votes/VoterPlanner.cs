@@ -5,7 +5,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Decides which silos vote (docs/internals/safety.md#moving-votes). A pure function of the catalog of the voters'
+/// Decides which silos vote (docs/safety/voters.md#moving-votes). A pure function of the catalog of the voters'
 /// group and of what the silos have reported.
 /// <para>
 /// Every silo that its own <c>Voters</c> name is an eligible silo: it listens, and introduces itself to the group. An

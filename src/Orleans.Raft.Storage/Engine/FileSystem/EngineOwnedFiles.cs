@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Tells the engine's files from those of others (docs/internals/safety.md#own-files). A data directory may be the
+/// Tells the engine's files from those of others (docs/safety/damage.md#own-files). A data directory may be the
 /// application's only volume, and <c>log</c> and <c>state</c> are common names. So code that deletes or moves files never
 /// takes all that a folder has, but only the names that the engine and RocksDB give. Where another program's file has a
 /// name that they would take, the directory is refused.

@@ -19,7 +19,7 @@ internal enum BatchFlags : uint
 }
 
 /// <summary>
-/// Header of a sync batch, the unit of durability (docs/internals/safety.md#sync-batches): one write and one fsync.
+/// Header of a sync batch, the unit of durability (docs/safety/disk.md#sync-batches): one write and one fsync.
 /// Batch n+1 is written only after the fsync of batch n has returned, so any valid batch after n proves that n was once
 /// complete. In a segment's first batch, the first <see cref="CarryCount"/> records hold the state of all groups.
 /// </summary>

@@ -2,7 +2,7 @@ namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// List of the segments that make up the log, oldest first. Durable before the first write to a segment is
-/// acknowledged, so that a segment that is missing at the next start is noticed (docs/internals/safety.md#openings).
+/// acknowledged, so that a segment that is missing at the next start is noticed (docs/safety/history.md#openings).
 /// </summary>
 internal sealed record Manifest(Guid StoreId, IReadOnlyList<ManifestEntry> Segments)
 {

@@ -2,7 +2,7 @@ using RocksDbSharp;
 
 namespace Orleans.Raft.Storage.Engine;
 
-/// <summary>Remembers ranges of keys that have only deleted rows (docs/internals/safety.md#gaps).</summary>
+/// <summary>Remembers ranges of keys that have only deleted rows (docs/safety/disk.md#gaps).</summary>
 /// <remarks>
 /// <para>
 /// RocksDB steps over each deleted row until a compaction has carried the deletion to the last level, which in a large

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// The state store on RocksDB: one database, one column family (so that rows and applied record are flushed together,
-/// docs/internals/safety.md#applied-index), without a log of its own. One thread writes, so a stalled database stalls
+/// docs/safety/disk.md#applied-index), without a log of its own. One thread writes, so a stalled database stalls
 /// only that thread.
 /// </summary>
 internal sealed partial class RocksStateStore

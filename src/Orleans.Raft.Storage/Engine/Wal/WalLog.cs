@@ -174,7 +174,7 @@ internal sealed class WalLog : IDisposable
         }
     }
 
-    /// <summary>Writes that everything before is durable (docs/internals/safety.md#sync-batches).</summary>
+    /// <summary>Writes that everything before is durable (docs/safety/disk.md#sync-batches).</summary>
     public void WriteMarker(bool closing)
     {
         MakeRoom(0);
@@ -321,7 +321,7 @@ internal sealed class WalLog : IDisposable
             }
         }
 
-        // From here on, queued writes with an older owner number are refused (docs/internals/safety.md#owner-numbers).
+        // From here on, queued writes with an older owner number are refused (docs/safety/disk.md#owner-numbers).
         group.Owner = ++_lastOwner;
         write.OpenedGroup = group;
         write.OpenedOwner = group.Owner;

@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Storage.Engine;
 
-/// <summary>Opens a data directory: lock, identity, recovery (docs/internals/safety.md#openings, #sync-batches).</summary>
+/// <summary>Opens a data directory: lock, identity, recovery (docs/safety/history.md#openings, docs/safety/disk.md#sync-batches).</summary>
 internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineOptions options)
 {
     private readonly WalPaths _paths = new WalPaths(directory);

@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Reads the log and finds its end (docs/internals/safety.md#sync-batches). An incomplete batch ends the log if no
+/// Reads the log and finds its end (docs/safety/disk.md#sync-batches). An incomplete batch ends the log if no
 /// complete batch with a later sequence exists, because then it was never acknowledged. Otherwise the log is corrupt,
 /// and nothing is cut.
 /// </summary>

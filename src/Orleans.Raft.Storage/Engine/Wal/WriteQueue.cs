@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// Writes that wait for the writer thread. The limit only controls admission: a write that is submitted anyway, such as
-/// a vote, is accepted without blocking its caller (docs/internals/safety.md#back-pressure).
+/// a vote, is accepted without blocking its caller (docs/safety/liveness.md#back-pressure).
 /// </summary>
 /// <param name="maxBytes">Queued bytes at which the queue is full.</param>
 /// <param name="maxBatch">Bytes of a sync batch at most, unless its first write is larger.</param>

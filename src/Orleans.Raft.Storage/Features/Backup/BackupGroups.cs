@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// The groups of a backup, while splits may add some. A moment counts only if the marked groups own all slots at it
-/// (docs/internals/safety.md#split-listings). No slot ever has two owners, so counting them is enough.
+/// (docs/safety/splits.md#split-listings). No slot ever has two owners, so counting them is enough.
 /// </summary>
 internal sealed class BackupGroups(BackupContext silo)
 {

@@ -63,7 +63,7 @@ internal sealed record BackupMetadata(
 
     public static BackupMetadata Parse(string text) => Parse<BackupMetadata>(text);
 
-    /// <summary>Whether another storage has records of a family (docs/internals/safety.md#backups-of-moves).</summary>
+    /// <summary>Whether another storage has records of a family (docs/safety/moves.md#backups-of-moves).</summary>
     public bool IsElsewhere(IBackupFamily family) =>
         family.FollowsMoves && (MoveOf(family.Name) is { } move ? !move.IsWhole : family.MoveCall is not null);
 

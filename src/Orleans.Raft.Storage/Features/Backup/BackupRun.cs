@@ -97,7 +97,7 @@ internal sealed class BackupRun(
     {
         await BackupManifest.WriteAsync(sink, backup, BackupManifest.Complete, abort);
 
-        // A deletion may have been under way at the last check (docs/internals/safety.md#backup-lease).
+        // A deletion may have been under way at the last check (docs/safety/backups.md#backup-lease).
         foreach (var part in showsFiles ? backup.Parts : [])
         {
             if (!await sink.HasAsync(backup.Name, part.File, abort))

@@ -36,7 +36,7 @@ internal static class BackupSchedule
     }
 
     /// <summary>
-    /// What the schedule deletes (docs/internals/safety.md#backup-retention): full backups together with their
+    /// What the schedule deletes (docs/safety/backups.md#backup-retention): full backups together with their
     /// increments, and only the increments of others.
     /// </summary>
     public static (List<RaftBackup> Expired, List<RaftBackup> Trimmed) Retain(
@@ -70,7 +70,7 @@ internal static class BackupSchedule
     }
 
     /// <summary>
-    /// The backups to delete (docs/internals/safety.md#backup-retention): scheduled ones of the cluster that are
+    /// The backups to delete (docs/safety/backups.md#backup-retention): scheduled ones of the cluster that are
     /// incomplete, or older than the newest <paramref name="keep"/> that are not known to be damaged. A chain whose
     /// full backup has lost its manifest counts as damaged.
     /// </summary>

@@ -5,7 +5,7 @@ using Orleans.Raft.Storage.Metadata;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// Restores one backup or increment into an empty cluster (docs/internals/safety.md#restoring). It verifies the backup,
+/// Restores one backup or increment into an empty cluster (docs/safety/backups.md#restoring). It verifies the backup,
 /// records the restore in the catalog, waits until every silo rejects grains, checks that the cluster is still empty,
 /// writes all records, and records that it is complete. The status outlasts this silo, so grains stay away until some run
 /// has finished. A later run of the same backup writes what is missing.
@@ -121,7 +121,7 @@ internal sealed class RestoreRun(
             FamilySettings.OwnRegistrationOf(part.Name) ?? $"AddRaftGrainStorage(\"{part.Name}\")";
     }
 
-    // The backup and this cluster must agree on which storage has the records (docs/internals/safety.md#backups-of-moves).
+    // The backup and this cluster must agree on which storage has the records (docs/safety/moves.md#backups-of-moves).
     private static string? WhyMisplaced(RaftBackupPart part, IBackupFamily family, BackupMetadata metadata) =>
         part.IsElsewhere
             ? $"The backup lacks the {part.Kind} of '{part.Name}', because another storage had them when it was taken. "

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// <summary>Writes the records of one <see cref="RestoreRun"/>, from where an earlier run has stopped.</summary>
 /// <remarks>
 /// A chain gives its records in the same order each time. So one number in the restore's status, the checkpoint, says
-/// which of them are written (docs/internals/safety.md#resumed-restores). A later run reads past those.
+/// which of them are written (docs/safety/backups.md#resumed-restores). A later run reads past those.
 /// </remarks>
 /// <param name="silo">This silo.</param>
 /// <param name="run">Identifies the run in the status.</param>

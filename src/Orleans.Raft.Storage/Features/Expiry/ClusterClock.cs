@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Expiry;
 /// <param name="Majority">How many answers are needed.</param>
 internal sealed record ClockPoll(IReadOnlyList<Task<DateTimeOffset?>> Answers, int Majority);
 
-/// <summary>The time by which states expire, which no single silo decides (docs/internals/safety.md#cluster-clock).</summary>
+/// <summary>The time by which states expire, which no single silo decides (docs/safety/expiry.md#cluster-clock).</summary>
 /// <remarks>
 /// <para>
 /// A wrong clock could delete a state early in two ways: by being ahead when the deadline is checked, and by being

@@ -4,7 +4,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>
-/// The switch that stops all expiry in the cluster (docs/internals/safety.md#expiry-pause). It is stored in the
+/// The switch that stops all expiry in the cluster (docs/safety/expiry.md#expiry-pause). It is stored in the
 /// catalog, beside the status of the last restore, which pauses expiry by its mere presence.
 /// </summary>
 internal sealed class ExpiryPause(IFeatureHost raft, ClusterMetadataStore metadataStore, ExpiryPeers peers)

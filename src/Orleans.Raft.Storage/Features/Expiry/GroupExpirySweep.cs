@@ -23,7 +23,7 @@ internal sealed record SweepContext(
     ILogger Logger
 );
 
-/// <summary>Deletes the overdue states of one expiry, in a group that this silo leads (docs/internals/safety.md#expiry).</summary>
+/// <summary>Deletes the overdue states of one expiry, in a group that this silo leads (docs/safety/expiry.md#expiry).</summary>
 /// <remarks>
 /// <para>
 /// The entries of an expiry sort by time, so the overdue ones come first. A cursor moves through them page by page. For

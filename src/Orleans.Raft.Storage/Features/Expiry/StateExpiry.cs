@@ -7,7 +7,7 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>
-/// Decides when the states of one provider are overdue, and deletes them (docs/internals/safety.md#expiry).
+/// Decides when the states of one provider are overdue, and deletes them (docs/safety/expiry.md#expiry).
 /// </summary>
 /// <remarks>
 /// An expiry is an index on one time: that of the last write, or one that a selector takes from the state. A state's

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
 /// Relates Raft's records to the rows of a storage that gives several ids one row, for one command
-/// (docs/internals/safety.md#move-keys). An <b>alias</b> is an unchanged copy of a row that belongs to another record
+/// (docs/safety/moves.md#move-keys). An <b>alias</b> is an unchanged copy of a row that belongs to another record
 /// too. It differs from the row as soon as that record is written, and nothing is lost by that. A <b>phantom</b> is an
 /// alias that the listing no longer names, such as a copy under a guessed key.
 /// </summary>

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
 /// Admits one <b>insert</b> of a state at a time, which is a write of the mirror without an ETag
-/// (docs/internals/safety.md#move-copies). A storage that deletes cleared states accepts a delayed insert after any number
+/// (docs/safety/moves.md#move-copies). A storage that deletes cleared states accepts a delayed insert after any number
 /// of later changes. So the state's group counts each insert before it is sent, and again when its outcome is known.
 /// While that number is odd, no other mirror writes the state, which therefore stays pending.
 /// </summary>

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
 /// One pass through both storages for an operator's command, which finds or removes their differences while grains use the
-/// states (docs/internals/safety.md#move-checks).
+/// states (docs/safety/moves.md#move-checks).
 /// </summary>
 internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, IProgress<RaftMoveReport>? progress)
 {

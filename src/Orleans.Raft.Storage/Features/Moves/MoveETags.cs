@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
 /// Relates the ETags of the two storages, so that an active grain can write after a switch
-/// (docs/internals/safety.md#move-etags). The operation of a copy has the hash of its source's ETag in place of a process,
+/// (docs/safety/moves.md#move-etags). The operation of a copy has the hash of its source's ETag in place of a process,
 /// and the number 0. A grain that reads a copy gets that operation as a part of its ETag.
 /// </summary>
 internal static class MoveETags

@@ -6,7 +6,7 @@ using Orleans.Raft.Storage.Provider;
 namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
-/// Notices that the other storage has gone back in time, or lets rows expire (docs/internals/safety.md#move-checks). After
+/// Notices that the other storage has gone back in time, or lets rows expire (docs/safety/moves.md#move-checks). After
 /// its mirror has written, a silo raises a counter in that storage, and remembers the number. A lower one, or a missing
 /// marker, is a <b>setback</b>, which the move state keeps until all states have been compared. The counter has a row
 /// of its own, because a marker that is rewritten would never expire.

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Moves;
 /// <summary>
 /// The grain storage from or to which states move. It cannot refuse a silo that has missed a switch, so it holds a
 /// <see cref="MoveMarker"/>, and each reading of that is a silo's <b>lease</b> to use it for a short time
-/// (docs/internals/safety.md#move-authority).
+/// (docs/safety/moves.md#move-authority).
 /// </summary>
 /// <param name="name">The other provider's name.</param>
 /// <param name="storage">The other provider.</param>

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
 /// Decides for one pass about the listed states whose grains name another provider
-/// (docs/internals/safety.md#move-rows). Providers may share a database, so such a row may be none of the move's
+/// (docs/safety/moves.md#move-rows). Providers may share a database, so such a row may be none of the move's
 /// business. But a name proves nothing: it may forward to the moving provider, be registered nowhere, or stand for an
 /// empty storage. So the state is read under that name, as its grain would do. It is the move's own if the read arrives
 /// at the moving provider, and is skipped only if it is answered from elsewhere.

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Moves;
 /// The states for which active grains of this silo may hold an ETag of Raft. To translate it after the other storage
 /// has taken over, the silo needs the version that was mirrored last. It reads those versions at once, because the next
 /// deployment may take the groups' majority away while the grains are still active
-/// (docs/internals/safety.md#move-etags).
+/// (docs/safety/moves.md#move-etags).
 /// </summary>
 internal sealed class OutstandingETags(ProviderMove move, IGrainContextAccessor? contexts)
 {

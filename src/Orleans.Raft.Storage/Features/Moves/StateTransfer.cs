@@ -5,7 +5,7 @@ using Orleans.Serialization.Serializers;
 
 namespace Orleans.Raft.Storage.Moves;
 
-/// <summary>Copies, mirrors and compares single states (docs/internals/safety.md#move-copies).</summary>
+/// <summary>Copies, mirrors and compares single states (docs/safety/moves.md#move-copies).</summary>
 internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvider activators)
 {
     /// <summary>The command that replaces Raft's version of one state.</summary>

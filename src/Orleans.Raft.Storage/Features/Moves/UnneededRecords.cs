@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
-/// Lets a move end without a record that the other storage cannot be given (docs/internals/safety.md#move-rows). That
+/// Lets a move end without a record that the other storage cannot be given (docs/safety/moves.md#move-rows). That
 /// storage takes objects, so a state whose class the application has dropped can be neither written nor compared.
 /// </summary>
 internal sealed class UnneededRecords(ProviderMove move)

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Reminders;
 /// <summary>
 /// The reminder table of a deployment that moves the reminders into Raft or out of it, after a stop of all silos. Every
 /// call waits until the new table equals the old one, so Orleans starts all reminders from its first read
-/// (docs/internals/safety.md#moving-reminders). The leader of the control group copies them, and a move state in the catalog
+/// (docs/safety/moves.md#moving-reminders). The leader of the control group copies them, and a move state in the catalog
 /// keeps later starts from doing that again.
 /// </summary>
 internal sealed partial class MovingReminderTable(

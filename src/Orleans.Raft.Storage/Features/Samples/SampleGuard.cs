@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Samples;
 
 /// <summary>
 /// Keeps a release of the application from running if it would misread the stored states
-/// (docs/internals/safety.md#state-samples).
+/// (docs/safety/states.md#state-samples).
 /// </summary>
 /// <remarks>
 /// <para>

@@ -28,7 +28,7 @@ internal sealed record SampleComparison(
     IReadOnlyList<string> MaybeRenamed
 );
 
-/// <summary>Decides whether a release may follow the earlier ones (docs/internals/safety.md#state-samples).</summary>
+/// <summary>Decides whether a release may follow the earlier ones (docs/safety/states.md#state-samples).</summary>
 internal static class SampleRules
 {
     // So many releases are recognized in a rollback. Older samples stay only if they have something of their own.

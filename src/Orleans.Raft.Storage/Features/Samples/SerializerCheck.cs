@@ -8,7 +8,7 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Samples;
 
-/// <summary>Finds the stored states whose serializer this release lacks (docs/internals/safety.md#state-samples).</summary>
+/// <summary>Finds the stored states whose serializer this release lacks (docs/safety/states.md#state-samples).</summary>
 /// <remarks>
 /// A sample shows a missing serializer only for its own kind of state. Generic grains, states that are opened at run time
 /// and Orleans' own grains have none. So the history also has, for each grain type, the serializers that may have written

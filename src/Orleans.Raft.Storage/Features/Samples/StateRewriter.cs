@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Samples;
 
 /// <summary>
 /// Writes the stored states of one kind again with the provider's present serializer, while their grains run
-/// (docs/internals/safety.md#rewritten-states). Each is read back first, and replaces only the version that was read.
+/// (docs/safety/states.md#rewritten-states). Each is read back first, and replaces only the version that was read.
 /// </summary>
 internal sealed class StateRewriter(
     string provider,

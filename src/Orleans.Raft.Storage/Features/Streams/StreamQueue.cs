@@ -58,7 +58,7 @@ internal sealed class StreamQueue
     /// <param name="kind">The command's kind.</param>
     /// <param name="content">Its content.</param>
     /// <param name="usesReserve">Whether the queue may exceed its limit, so that a subscriber can go on
-    /// (docs/internals/safety.md#cycles).</param>
+    /// (docs/safety/events.md#cycles).</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     public ValueTask<bool> AddAsync(
         QueueCommandKind kind,

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// One replica's grain states, for a provider that keeps the serialized states (the payloads) in another Orleans grain
-/// storage, such as Redis or PostgreSQL (docs/internals/safety.md#verdicts, #backing-rows).
+/// storage, such as Redis or PostgreSQL (docs/safety/commands.md#verdicts, docs/safety/states.md#backing-rows).
 /// </summary>
 /// <remarks>
 /// <para>

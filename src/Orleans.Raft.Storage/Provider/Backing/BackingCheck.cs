@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// Keeps a silo from starting if a provider's settings no longer lead to the backing storage that has its payloads
-/// (docs/internals/safety.md#backing-settings).
+/// (docs/safety/states.md#backing-settings).
 /// </summary>
 /// <param name="provider">The Raft provider.</param>
 /// <param name="backing">Its <see cref="RaftGrainStorageOptions.BackingStorageName"/>.</param>

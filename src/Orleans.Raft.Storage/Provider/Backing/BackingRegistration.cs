@@ -4,7 +4,7 @@ using Orleans.Storage;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Checks whether a registered grain storage can hold a Raft provider's payloads (docs/internals/safety.md#backing-rows).
+/// Checks whether a registered grain storage can hold a Raft provider's payloads (docs/safety/states.md#backing-rows).
 /// </summary>
 internal static class BackingRegistration
 {
@@ -40,7 +40,7 @@ internal static class BackingRegistration
     }
 
     /// <summary>True for Orleans' memory provider, whose rows are lost with any silo
-    /// (docs/internals/safety.md#backing-rows).</summary>
+    /// (docs/safety/states.md#backing-rows).</summary>
     public static bool IsInMemory(IServiceProvider services, string backing) =>
         services.GetRequiredKeyedService<IGrainStorage>(backing).GetType().FullName == MemoryStorage;
 

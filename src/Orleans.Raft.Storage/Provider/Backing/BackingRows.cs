@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// A replica's payloads in a named grain storage, one row per state. The key contains store id, replica and generation,
-/// so no incarnation sees another's rows (docs/internals/safety.md#backing-rows). Writes are idempotent: the highest version
+/// so no incarnation sees another's rows (docs/safety/states.md#backing-rows). Writes are idempotent: the highest version
 /// wins, in whatever order they arrive.
 /// </summary>
 internal sealed partial class BackingRows(

@@ -2,7 +2,7 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// Opens when the silo's storage providers have started, and have passed their checks. Replicas run before that, and must
-/// not call a storage that has not started (docs/internals/safety.md#backing-rows), or is the wrong one.
+/// not call a storage that has not started (docs/safety/states.md#backing-rows), or is the wrong one.
 /// </summary>
 internal sealed class BackingStorageStartGate : ILifecycleParticipant<ISiloLifecycle>
 {

@@ -2,7 +2,7 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Many writes of a restore in one command (docs/internals/safety.md#batches).</summary>
+/// <summary>Many writes of a restore in one command (docs/safety/backups.md#batches).</summary>
 /// <remarks>
 /// Each command costs a request, a place in its session and a stored answer, which is more than a small state costs. So
 /// a batch is a tag followed by ordinary writes (4 + n each). The group decides each as if it had come alone. It

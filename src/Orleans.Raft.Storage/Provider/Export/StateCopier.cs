@@ -13,7 +13,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>Copies the states of one name and class between a Raft provider and any other grain storage.</summary>
 /// <remarks>
 /// The two have different serializers, so a state travels as an object, and the receiving serializer may not know all
-/// its members. Each copy is therefore read back and compared with its source (docs/internals/safety.md#imports).
+/// its members. Each copy is therefore read back and compared with its source (docs/safety/backups.md#imports).
 /// </remarks>
 /// <param name="provider">The Raft provider's name.</param>
 /// <param name="options">Its options.</param>

@@ -15,7 +15,7 @@ internal sealed record PurgeHold(ulong Kind, ulong First, DateTimeOffset Since) 
     public static ulong HashOf(ReadOnlySpan<byte> key) => XxHash64.HashToUInt64(key);
 }
 
-/// <summary>The imports that hold back the purge of their kinds of states (docs/internals/safety.md#purges).</summary>
+/// <summary>The imports that hold back the purge of their kinds of states (docs/safety/states.md#purges).</summary>
 /// <remarks>
 /// An import leaves a state alone if it finds its tombstone. So one that is repeated after an error needs the tombstones
 /// of all states that grains have cleared meanwhile. The holds are one record in the provider's own groups, under the

@@ -135,7 +135,7 @@ internal sealed partial class TombstonePurger(
     }
 
     // Gives a tombstone the purge row by which later passes find it. A grain's ETag of the tombstone stays valid
-    // (docs/internals/safety.md#rewritten-states).
+    // (docs/safety/states.md#rewritten-states).
     private async Task ClearAgainAsync(ByteString key, CancellationToken stopping)
     {
         if (!RecordKey.TryParse(key.Span, out var grain, out var stateName))

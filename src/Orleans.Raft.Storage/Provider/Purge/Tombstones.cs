@@ -8,7 +8,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Purges the records of cleared states from one group (docs/internals/safety.md#purges).</summary>
+/// <summary>Purges the records of cleared states from one group (docs/safety/states.md#purges).</summary>
 /// <remarks>
 /// <para>
 /// A clear leaves a <b>tombstone</b>, which rejects a first write that arrives late. A <b>pass</b> begins with a

@@ -4,7 +4,7 @@ using Orleans.Raft.Storage.Records;
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>
-/// The fences that a sender has learned from the groups' refusals (docs/internals/safety.md#purges). A command that names
+/// The fences that a sender has learned from the groups' refusals (docs/safety/states.md#purges). A command that names
 /// the current one may create a state whose record was purged.
 /// </summary>
 internal sealed class PurgeFenceCache

@@ -6,7 +6,7 @@ using Orleans.Storage;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// The grain storage of a provider with <c>DeactivateOnFailedWrite</c> (docs/internals/safety.md#failed-changes).
+/// The grain storage of a provider with <c>DeactivateOnFailedWrite</c> (docs/safety/states.md#failed-changes).
 /// </summary>
 /// <remarks>
 /// A grain changes its state in memory, and then writes it. If the write fails, Orleans leaves the change there, and a

@@ -5,7 +5,7 @@ using Orleans.Raft.Hosting;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Keeps the states of an activation out of its migration (docs/internals/safety.md#failed-changes). Orleans asks the
+/// Keeps the states of an activation out of its migration (docs/safety/states.md#failed-changes). Orleans asks the
 /// participants of a migration for their data in the order in which they were added, and asks no further one after an
 /// exception. This class adds a participant before the grain's constructor adds the states, and that one throws. The next
 /// activation then reads its states from the storage.

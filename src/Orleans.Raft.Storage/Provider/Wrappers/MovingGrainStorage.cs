@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// The grain storage of a provider that declares a move. It passes each call to the storage that serves, lets it wait
-/// during a switch, and translates the ETags that grains have kept from before (docs/internals/safety.md#move-authority).
+/// during a switch, and translates the ETags that grains have kept from before (docs/safety/moves.md#move-authority).
 /// </summary>
 internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, ProviderMove move) : IGrainStorage
 {

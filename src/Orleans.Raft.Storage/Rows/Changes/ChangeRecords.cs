@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
 /// Lets a group tell which of its rows have changed since a backup, so that an increment need not read the others
-/// (docs/internals/safety.md#increments).
+/// (docs/safety/backups.md#increments).
 /// </summary>
 /// <remarks>
 /// <para>

@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Rows;
 /// <summary>
 /// Exports a family in the order of its slots, one group after the other and each as of one index. A group's view says
 /// at which slot it ends, and the export continues with the group that begins there. So each slot is exported once,
-/// whatever is split meanwhile (docs/internals/safety.md#split-listings).
+/// whatever is split meanwhile (docs/safety/splits.md#split-listings).
 /// </summary>
 internal static class SlotExport
 {

@@ -14,7 +14,7 @@ internal readonly record struct ListedPage<T>(IReadOnlyList<T> Items, ReadOnlyMe
 /// page is as of its own moment.
 /// <para>
 /// A cursor stands for a range of slots. If a page covers only a part of it, the group has been split meanwhile, and a new
-/// cursor continues the rest at the same key. So each row is listed once (docs/internals/safety.md#split-listings).
+/// cursor continues the rest at the same key. So each row is listed once (docs/safety/splits.md#split-listings).
 /// </para>
 /// </summary>
 /// <param name="owners">The family's groups.</param>

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Rows;
 /// <summary>
 /// Identifies the write that made a record: its command's position in the group's log, and the group's incarnation. Not
 /// a counter: a counter depends on results, so equal numbers could come to mean different values
-/// (docs/internals/safety.md#verdicts). Its text is the ETag: <c>500.3-00c0ffee00c0ffee</c>.
+/// (docs/safety/commands.md#verdicts). Its text is the ETag: <c>500.3-00c0ffee00c0ffee</c>.
 /// </summary>
 /// <param name="Incarnation">The group's incarnation; a group that was created again, or one that took a slot over, has
 /// another.</param>

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
 /// The state machine of one group of a <see cref="RowFamily"/>. It refuses slots that the group does not own
-/// (docs/internals/safety.md#finding-groups), answers all reads, and passes commands on to the feature's machine.
+/// (docs/safety/liveness.md#finding-groups), answers all reads, and passes commands on to the feature's machine.
 /// </summary>
 internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISlotMachine
 {

@@ -30,7 +30,7 @@ internal record ClusterMetadata : MetadataObject
 
     public string Encode() => JsonSerializer.Serialize(this, GetType(), JsonSerializerOptions.Web);
 
-    /// <summary>Why no state may expire; null if states may (docs/internals/safety.md#expiry-pause).</summary>
+    /// <summary>Why no state may expire; null if states may (docs/safety/expiry.md#expiry-pause).</summary>
     public string? WhyExpiryPaused() =>
         ExpiryPause
         ?? (

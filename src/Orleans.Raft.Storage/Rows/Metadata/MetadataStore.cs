@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Metadata;
 
 /// <summary>
 /// Reads and changes the <see cref="ClusterMetadata"/> in the catalog, and tells providers whether grains may use them
-/// (docs/internals/safety.md#restoring).
+/// (docs/safety/backups.md#restoring).
 /// </summary>
 internal abstract class MetadataStore<TMetadata>(IFeatureHost raft, bool waitsForRestore) : IServiceGate
     where TMetadata : ClusterMetadata

@@ -25,7 +25,7 @@ internal sealed record RestoreStatus(
     public RestoreCheckpoint? Checkpoint { get; init; }
 }
 
-/// <summary>How far a restore has come (docs/internals/safety.md#resumed-restores).</summary>
+/// <summary>How far a restore has come (docs/safety/backups.md#resumed-restores).</summary>
 /// <param name="Records">So many of the first records are written, counted over all parts.</param>
 /// <param name="History">What must be unchanged for that to hold: the parts, and their groups' recoveries.</param>
 internal sealed record RestoreCheckpoint(long Records, string History) : MetadataObject;

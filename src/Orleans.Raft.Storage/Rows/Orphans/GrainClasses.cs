@@ -108,7 +108,7 @@ internal sealed class GrainClasses(IServiceProvider services)
                 !IsRecent(silo) && silo.LeftAt + Grace > time && silo.Manifest?.Grains.Keys.Any(IsRemoved) is true
             );
 
-        /// <summary>Why the items of a grain type must not be deleted; null if they may (docs/internals/safety.md#orphans).</summary>
+        /// <summary>Why the items of a grain type must not be deleted; null if they may (docs/safety/console.md#orphans).</summary>
         /// <param name="type">The grain type.</param>
         /// <param name="stateName">Limits the question to the states of this name.</param>
         public string? WhyNeeded(GrainType type, string? stateName = null)

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Rows;
 /// <summary>
 /// A group's constants and slots. They are replicated state from the group's first command on, so that slots can move
 /// between groups: a command carries its slot, and a group refuses a slot that it does not own
-/// (docs/internals/safety.md#finding-groups). Format 1, little-endian: format byte, incarnation (8), number of the family's
+/// (docs/safety/liveness.md#finding-groups). Format 1, little-endian: format byte, incarnation (8), number of the family's
 /// groups (2), number of ranges (2), ranges (2 + 2 each). Format 2 appends the family's <see cref="SlotRule"/> (1), so
 /// that a release that doesn't know the rule refuses the facts instead of looking for states in the wrong groups.
 /// </summary>

@@ -5,7 +5,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
-/// Which group owns each slot, as far as this silo knows (docs/internals/safety.md#finding-groups). Only the groups
+/// Which group owns each slot, as far as this silo knows (docs/safety/liveness.md#finding-groups). Only the groups
 /// know it for certain, and a group refuses a slot that it does not own. The catalog's splits say where such a slot has
 /// gone. It is sent there once the split is done, or the new group has said that it has taken over.
 /// </summary>

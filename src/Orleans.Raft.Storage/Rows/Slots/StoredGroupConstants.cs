@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Rows;
 /// <para>
 /// They are cached, because every command and query needs them. A split changes them, and commands run ahead of what
 /// queries can see. So queries use what a command has cached only after one of them has found the same in the rows
-/// (docs/internals/safety.md#split-reads).
+/// (docs/safety/splits.md#split-reads).
 /// </para>
 /// </summary>
 internal sealed class StoredGroupConstants(GroupOrigin origin)

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
 /// A group's rows for listings and exports. During a split both groups have rows of the slots that move, so each shows
-/// only those that it owns, and says in its answer which slots these are (docs/internals/safety.md#split-listings).
+/// only those that it owns, and says in its answer which slots these are (docs/safety/splits.md#split-listings).
 /// </summary>
 internal sealed class OwnedSlotRows
 {

@@ -234,7 +234,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         }
     }
 
-    // The survivor of a recovery may be at any earlier point of the group's splits (docs/internals/safety.md#split-recovery).
+    // The survivor of a recovery may be at any earlier point of the group's splits (docs/safety/splits.md#split-recovery).
     private SplitProgress? Recover(IScannedRows rows, SplitProgress progress, SplitCommand command)
     {
         if (machine.Facts.Of(rows).Slots.IsEmpty)

@@ -12,7 +12,7 @@ public sealed record GroupLog(RaftGroupId Group, long Owner, ILogReader Reader)
 {
     /// <summary>
     /// Generation of the group's rows in the state store as of the opening: given at creation, replaced by
-    /// <see cref="WriteBatch.ResetTo"/> when a received snapshot becomes current (docs/internals/safety.md#snapshots,
+    /// <see cref="WriteBatch.ResetTo"/> when a received snapshot becomes current (docs/safety/disk.md#snapshots,
     /// #applied-index).
     /// </summary>
     public long Generation { get; init; }

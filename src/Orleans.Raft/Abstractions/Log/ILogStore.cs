@@ -28,7 +28,7 @@ public interface ILogStore : IAsyncDisposable
 
     /// <summary>
     /// True while the queue is at its limit or the disk is short of room. Replicas then admit no proposals and no
-    /// entries of MsgApp; hard states and work that needs no disk continue (docs/internals/safety.md#back-pressure).
+    /// entries of MsgApp; hard states and work that needs no disk continue (docs/safety/liveness.md#back-pressure).
     /// Cheap enough to check before every command.
     /// </summary>
     bool IsFull { get; }
@@ -36,7 +36,7 @@ public interface ILogStore : IAsyncDisposable
     /// <summary>
     /// Takes a group's log over, creating it empty where there is none. Completes after everything queued before for
     /// this group is durable; from then on writes under an older owner number are refused
-    /// (docs/internals/safety.md#owner-numbers).
+    /// (docs/safety/disk.md#owner-numbers).
     /// </summary>
     ValueTask<GroupLog> OpenAsync(RaftGroupId group, CancellationToken cancellationToken);
 
@@ -58,7 +58,7 @@ public interface ILogStore : IAsyncDisposable
     /// <summary>
     /// Replicas of the group that once lived here and were removed (<see cref="WriteBatch.RemoveGroup"/>). Their
     /// numbers are never used again; a message to one of them is answered "removed" and creates nothing
-    /// (docs/internals/safety.md#replica-numbers).
+    /// (docs/safety/history.md#replica-numbers).
     /// </summary>
     IReadOnlyCollection<ReplicaId> GetRemovedReplicas(RaftGroupId group);
 

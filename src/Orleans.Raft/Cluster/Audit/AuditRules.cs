@@ -4,7 +4,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
 
-/// <summary>Decides which groups are due for an audit, and what their digests mean (docs/internals/safety.md#audits).</summary>
+/// <summary>Decides which groups are due for an audit, and what their digests mean (docs/safety/damage.md#audits).</summary>
 internal static class AuditRules
 {
     /// <summary>Rebuilds in a row after which a group's replicas are taken to diverge by themselves.</summary>

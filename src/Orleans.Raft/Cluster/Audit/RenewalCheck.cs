@@ -8,7 +8,7 @@ namespace Orleans.Raft.Cluster;
 internal sealed record RenewalObstacle(string Reason, bool IsLasting = false);
 
 /// <summary>
-/// Asks the other silos whether this one may give up its data directory (docs/internals/safety.md#renewal). It uses
+/// Asks the other silos whether this one may give up its data directory (docs/safety/damage.md#renewal). It uses
 /// nothing that is in the directory, so it also works when the stores can't be opened. The silo must already report its
 /// damage, or not answer at all: of two damaged silos that ask at the same time, neither can then count on the other.
 /// </summary>

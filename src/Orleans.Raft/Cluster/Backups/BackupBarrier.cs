@@ -10,7 +10,7 @@ internal sealed record BarrierResult(Guid BarrierId, DateTimeOffset Time, IReadO
 
 /// <summary>
 /// Gets views of many groups as of one moment, without stopping the cluster and without trusting clocks
-/// (docs/internals/safety.md#backup-barrier). An attempt has three steps, each of which is one request to each silo:
+/// (docs/safety/backups.md#backup-barrier). An attempt has three steps, each of which is one request to each silo:
 /// <list type="number">
 /// <item><b>Prepare.</b> The leaders record their terms. This may be slow, because writes go on.</item>
 /// <item><b>Hold.</b> The leaders stop proposing commands.</item>

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster;
 /// <summary>
 /// Applies a <see cref="CatalogChange"/> to a catalog. It checks only what keeps the catalog consistent. Which silo
 /// should hold what is the proposer's decision, and the catalog's version shows that the decision is still current
-/// (docs/internals/safety.md#catalog-changes).
+/// (docs/safety/commands.md#catalog-changes).
 /// </summary>
 internal static class CatalogChanges
 {

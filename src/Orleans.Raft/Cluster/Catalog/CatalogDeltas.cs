@@ -17,7 +17,7 @@ namespace Orleans.Raft.Cluster;
 /// <para>
 /// That is a guess: the sender has not seen every version, and a value may have been removed, or changed and changed
 /// back. So a delta comes with a checksum of all the sender's placements and audits, and the receiver takes only a result
-/// with the same checksum (docs/internals/safety.md#catalog-changes).
+/// with the same checksum (docs/safety/commands.md#catalog-changes).
 /// </para>
 /// </summary>
 internal sealed class CatalogDeltas

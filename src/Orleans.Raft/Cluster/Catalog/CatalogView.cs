@@ -161,7 +161,7 @@ internal sealed class CatalogView(
 
     /// <summary>
     /// Fetches the catalog from one silo after the other, until a silo answers that has reached the control group. Asks
-    /// all silos that membership shows, since the initial silos may all be gone (docs/internals/safety.md#finding-groups).
+    /// all silos that membership shows, since the initial silos may all be gone (docs/safety/liveness.md#finding-groups).
     /// </summary>
     public async Task FetchAsync(Genesis genesis)
     {
@@ -229,7 +229,7 @@ internal sealed class CatalogView(
 
             if (catalog.FeatureLevel > Math.Max(answer.KnownLevel, FeatureLevels.SlotsOfGrains))
             {
-                // That silo has dropped the fields that it does not know (docs/internals/safety.md#catalog-changes).
+                // That silo has dropped the fields that it does not know (docs/safety/commands.md#catalog-changes).
                 progress.WaitsFor = $"the silo {name} must be upgraded, and its copy of the catalog is incomplete";
                 return false;
             }

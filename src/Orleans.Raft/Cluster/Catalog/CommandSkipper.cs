@@ -7,7 +7,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// This silo's part in skipping commands on which a state machine throws (docs/internals/safety.md#skipped-commands).
+/// This silo's part in skipping commands on which a state machine throws (docs/safety/commands.md#skipped-commands).
 /// The silo stores a promise beside the log before it sends the promise, and a decision before the replica goes past
 /// the entry.
 /// </summary>

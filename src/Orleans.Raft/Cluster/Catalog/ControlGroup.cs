@@ -64,7 +64,7 @@ internal sealed class ControlGroup(
 
     /// <summary>
     /// Reads the catalog, plans a change from it, and stores the change unless the catalog has another version by then.
-    /// So of two requests that were planned from one catalog, the second is outdated (docs/internals/safety.md#catalog-changes).
+    /// So of two requests that were planned from one catalog, the second is outdated (docs/safety/commands.md#catalog-changes).
     /// </summary>
     public async Task<(T Result, bool IsOutdated)> TryChangeAsync<T>(
         Func<Catalog, ValueTask<CatalogPlan<T>>> plan,

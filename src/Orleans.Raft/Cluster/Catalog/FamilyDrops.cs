@@ -13,7 +13,7 @@ internal sealed record DropPlan(CatalogFamily Family, string[] Silos, long Bytes
 }
 
 /// <summary>
-/// Deletes a family of groups that no silo registers any more (docs/internals/safety.md#drops).
+/// Deletes a family of groups that no silo registers any more (docs/safety/history.md#drops).
 /// <para>
 /// None of its replicas runs, so there is no group to ask. One change of the catalog removes the family and leaves a
 /// record, and each silo deletes its logs and rows when it sees that record (<see cref="ReplicaKeeper"/>). Before the change,

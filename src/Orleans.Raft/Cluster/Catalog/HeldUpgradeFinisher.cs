@@ -26,7 +26,7 @@ internal sealed record UpgradeState(int Level, int Target, string[] Older, strin
 }
 
 /// <summary>
-/// Finishes an upgrade that the operator has held (docs/internals/safety.md#held-upgrades).
+/// Finishes an upgrade that the operator has held (docs/safety/commands.md#held-upgrades).
 /// <para>
 /// The cluster's feature level is the lowest that its silos announce. A silo with <c>HoldUpgrade</c> announces the level
 /// that the cluster already has, so nothing is written that the previous release can't read. To finish, this class asks

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster;
 /// <content>
 /// Skipping a command on which a state machine throws. The skip is decided once every replica that could ever run has
 /// promised not to apply the command. So no two replicas differ, and no command is skipped that a replica has answered
-/// (docs/internals/safety.md#skipped-commands).
+/// (docs/safety/commands.md#skipped-commands).
 /// </content>
 internal sealed partial class MetaMachine
 {

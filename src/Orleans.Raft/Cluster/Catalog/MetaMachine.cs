@@ -154,7 +154,7 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
     }
 
     // An open counter that does not rise means a restored directory, or two processes on one store
-    // (docs/internals/safety.md#openings).
+    // (docs/safety/history.md#openings).
     private string? Announce(CommandPosition position, SiloBinding silo, Guid former)
     {
         var place = _catalog.PlaceOf(silo.Silo);

@@ -5,7 +5,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
 
-/// <content>Puts the replicas that the catalog marks as damaged into quarantine (docs/internals/safety.md#audits).</content>
+/// <content>Puts the replicas that the catalog marks as damaged into quarantine (docs/safety/damage.md#audits).</content>
 internal sealed partial class ReplicaKeeper
 {
     private async Task FollowAuditsAsync(Catalog known)

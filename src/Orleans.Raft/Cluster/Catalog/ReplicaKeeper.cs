@@ -8,7 +8,7 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// Creates and erases this silo's replicas as the catalog says, never because a message arrived
-/// (docs/internals/safety.md#replica-numbers). At the start it opens the replicas that the store has.
+/// (docs/safety/history.md#replica-numbers). At the start it opens the replicas that the store has.
 /// </summary>
 /// <param name="settings">The silo.</param>
 /// <param name="store">Its log.</param>
@@ -103,7 +103,7 @@ internal sealed partial class ReplicaKeeper(
         Open(opened, isLate: false);
 
         // Rows of snapshots that never became current, and of states that a snapshot replaced
-        // (docs/internals/safety.md#snapshots).
+        // (docs/safety/disk.md#snapshots).
         await DeleteRowsAsync(generation => !generations.Contains(generation));
         return null;
     }
@@ -339,7 +339,7 @@ internal sealed partial class ReplicaKeeper(
             if (wasMade)
             {
                 // The replica existed here and its log is gone. If it were created again, it would have forgotten its
-                // votes (docs/internals/safety.md#openings).
+                // votes (docs/safety/history.md#openings).
                 LogReplicaLost(placement.Group, settings.Silo);
                 continue;
             }

@@ -5,8 +5,8 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// Decides which senders' items this silo accepts. It checks the sender's identity, not its membership: the leader may
-/// be a replica that this silo does not know yet (docs/internals/safety.md#replica-numbers). But a silo that lost its
-/// store, or was given an old copy, may not send for any of its former replicas (docs/internals/safety.md#bootstrap,
+/// be a replica that this silo does not know yet (docs/safety/history.md#replica-numbers). But a silo that lost its
+/// store, or was given an old copy, may not send for any of its former replicas (docs/safety/history.md#bootstrap,
 /// #openings).
 /// </summary>
 internal static class SenderGuard

@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// What follows from the silos' reports on their certificates (docs/internals/safety.md#certificates). Certificates are
+/// What follows from the silos' reports on their certificates (docs/safety/history.md#certificates). Certificates are
 /// checked only when a connection is opened, so a cluster with a bad one works until the next silo restarts.
 /// </summary>
 internal static class CertificateFindings

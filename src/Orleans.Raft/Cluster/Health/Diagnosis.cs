@@ -4,7 +4,7 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// The health status of a cluster, as a pure function of what its silos have reported
-/// (docs/internals/safety.md#health). A cluster without findings is healthy.
+/// (docs/safety/liveness.md#health). A cluster without findings is healthy.
 /// <para>
 /// Each silo reports its replicas, and through <see cref="SiloFindings"/> what only it can see: calls that keep failing,
 /// links that fail, and its own faults. The <see cref="ReplicaSurvey"/> collects the reports, and

@@ -19,7 +19,7 @@ internal static class Remedies
         "If the silos with that class are down, start them. If the class was renamed, give it its former grain type with "
         + "[GrainType]. If it was removed for good,";
 
-    // Silence never proves a loss (docs/internals/safety.md#health).
+    // Silence never proves a loss (docs/safety/liveness.md#health).
     private const string CheckGone =
         "First check on their machines that the missing silos are really gone. If they run, stop none of them, and repair the network.";
 

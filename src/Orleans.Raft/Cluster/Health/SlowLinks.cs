@@ -4,7 +4,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Decides from the silos' reports which silo is the cause of slow links (docs/internals/safety.md#slow-links).
+/// Decides from the silos' reports which silo is the cause of slow links (docs/safety/liveness.md#slow-links).
 /// <para>
 /// A link is <em>slow</em> if it had <see cref="SlowRoundTrips"/> in many of the last seconds. That alone blames no
 /// silo: both ends see the same, and in an overload all links are slow. So a silo is <em>sick</em> only if two silos

@@ -9,7 +9,7 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// Decides whether a silo without a history may take part in the bootstrap of a cluster
-/// (docs/internals/safety.md#bootstrap, #one-cluster). Only the genesis is created from configuration, and only once.
+/// (docs/safety/history.md#bootstrap, #one-cluster). Only the genesis is created from configuration, and only once.
 /// The first initial silo creates it after all initial silos, and all other silos in membership, have answered in one
 /// round that they are fresh and have the same plan. A majority is enough to run a cluster, but never to create one.
 /// </summary>
@@ -60,7 +60,7 @@ internal sealed class Bootstrapper
 
     /// <summary>
     /// The store replaces a damaged one, so its cluster exists. It only joins, and no other silo counts it as fresh
-    /// (docs/internals/safety.md#renewed-stores).
+    /// (docs/safety/damage.md#renewed-stores).
     /// </summary>
     public bool IsRenewing { get; set; }
 

@@ -133,7 +133,7 @@ internal sealed partial class ClusterJoin(
 
     /// <summary>
     /// Why this silo has to go because the others belong to another cluster or release; null if they don't. Two silos
-    /// of one Orleans cluster must never serve different data under one name (docs/internals/safety.md#one-cluster).
+    /// of one Orleans cluster must never serve different data under one name (docs/safety/history.md#one-cluster).
     /// </summary>
     public async Task<string?> FindOtherClusterAsync()
     {

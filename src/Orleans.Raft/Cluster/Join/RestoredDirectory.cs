@@ -8,7 +8,7 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// Brings a silo back into its groups after it has started from a restored copy of its directory
-/// (docs/internals/safety.md#restored-copies).
+/// (docs/safety/history.md#restored-copies).
 /// </summary>
 /// <remarks>
 /// <para>

@@ -45,7 +45,7 @@ internal sealed class SiloRecord(string silo, ILogStore store)
 
     /// <summary>
     /// Lets a founder that has lost its directory, and has had no replica since, look for its cluster again. It has
-    /// promised nothing, and the cluster that it heard of may have been given up by now (docs/internals/safety.md#bootstrap).
+    /// promised nothing, and the cluster that it heard of may have been given up by now (docs/safety/history.md#bootstrap).
     /// </summary>
     public void SetAsideIfUnused()
     {

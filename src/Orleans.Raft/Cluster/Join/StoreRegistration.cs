@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// Introduces this silo's store to the cluster, once in every incarnation, and stops the silo's replicas where the
-/// store is not, or no longer, the silo's own (docs/internals/safety.md#openings, #replacement).
+/// store is not, or no longer, the silo's own (docs/safety/history.md#openings, #replacement).
 /// </summary>
 /// <param name="settings">The silo.</param>
 /// <param name="store">Its store.</param>

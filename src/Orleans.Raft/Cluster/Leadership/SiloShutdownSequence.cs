@@ -4,7 +4,7 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// The order in which a silo's replicas stop (docs/internals/safety.md#stopping). First the silo hands leadership over,
+/// The order in which a silo's replicas stop (docs/safety/liveness.md#stopping). First the silo hands leadership over,
 /// while it is still in service. Then its grains deactivate, and the replicas serve their last writes. Then the
 /// replicas serve the grains of other silos that stop at the same time, for a limited time.
 /// </summary>

@@ -114,7 +114,7 @@ internal sealed class ReplicaRequests(
             return Refused(HasNone(transfer.Group));
         }
 
-        // A stopping silo takes no leadership (docs/internals/safety.md#stopping). If this silo does not know the
+        // A stopping silo takes no leadership (docs/safety/liveness.md#stopping). If this silo does not know the
         // target yet, Raft decides.
         var to = new ReplicaId(transfer.Replica);
         groups.TryFind(replica.Group, out var group);

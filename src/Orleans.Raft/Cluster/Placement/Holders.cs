@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Decides which silos are holders: silos that may be given replicas (docs/internals/safety.md#holders).
+/// Decides which silos are holders: silos that may be given replicas (docs/safety/history.md#holders).
 /// <para>
 /// An Orleans cluster often has two kinds of silo. Some have lasting volumes and stable names. Others are workers that
 /// an autoscaler starts and stops without telling the cluster, and their disks go with them. Both run grains and look

@@ -59,7 +59,7 @@ internal sealed partial class PlacementController(
     {
         if (!progress.IsSettled)
         {
-            // After a start the catalog may be older than a group's configuration (docs/internals/safety.md#replacement).
+            // After a start the catalog may be older than a group's configuration (docs/safety/history.md#replacement).
             return;
         }
 

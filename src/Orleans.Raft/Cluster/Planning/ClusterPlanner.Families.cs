@@ -66,7 +66,7 @@ internal static partial class ClusterPlanner
                 .Select(static silo => silo.Item),
         ];
 
-    // The only command that all silos know spreads a family over all silos in service (docs/internals/safety.md#holders).
+    // The only command that all silos know spreads a family over all silos in service (docs/safety/history.md#holders).
     private static string? WhyNotBeforeUpgrade(Catalog catalog, CatalogFamily family)
     {
         var others = CatalogGroups.Create(catalog, family).Silos.Except(family.Silos).ToArray();

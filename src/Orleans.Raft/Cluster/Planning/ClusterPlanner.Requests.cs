@@ -114,7 +114,7 @@ internal static partial class ClusterPlanner
 
     /// <summary>
     /// Refuses a change that relies more on silos that are no holders, unless a majority of the group stays on holders:
-    /// then the group survives the loss of all other silos (docs/internals/safety.md#holders).
+    /// then the group survives the loss of all other silos (docs/safety/history.md#holders).
     /// </summary>
     public static void RequireHolders(Catalog catalog, PlacementChange change, IGroupErrors errors)
     {

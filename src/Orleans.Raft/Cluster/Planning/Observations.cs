@@ -62,7 +62,7 @@ internal sealed record Observations(IReadOnlyDictionary<string, SiloObservation>
 
     /// <summary>
     /// Whether the holders and silos with replicas that have answered outnumber the silent silos that have replicas and
-    /// are not dead. If not, it is more likely the observer that is cut off (docs/internals/safety.md#autopilot).
+    /// are not dead. If not, it is more likely the observer that is cut off (docs/safety/history.md#autopilot).
     /// </summary>
     public bool HasMajority(Catalog catalog, IReadOnlySet<string> occupied)
     {

@@ -111,7 +111,7 @@ internal sealed class PlannedGroup
 
     /// <summary>
     /// Whether a silo's replica may be destroyed without a successor: intact replicas on other silos are a
-    /// majority, now and after the move that is under way (docs/internals/safety.md#rebuilding).
+    /// majority, now and after the move that is under way (docs/safety/damage.md#rebuilding).
     /// </summary>
     /// <param name="silo">The silo.</param>
     /// <param name="counts">Whether another silo can be counted on.</param>

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster;
 /// Times how long silos have been down and up, from one round of requests to the next, by the observer's monotonic
 /// clock. Every silo keeps its own timers, so a new leader of the control group does not start from zero unless its
 /// process is new. Time counts against a silo only between two rounds that both had a majority: a partition, or a pause
-/// of the observer, is no evidence of a death (docs/internals/safety.md#autopilot).
+/// of the observer, is no evidence of a death (docs/safety/history.md#autopilot).
 /// </summary>
 internal sealed class SiloUptimeTracker
 {

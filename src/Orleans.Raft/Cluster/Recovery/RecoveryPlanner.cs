@@ -5,7 +5,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Decides how a group that has lost its majority for good is recovered (docs/internals/safety.md#group-recovery).
+/// Decides how a group that has lost its majority for good is recovered (docs/safety/history.md#group-recovery).
 /// <para>
 /// Raft can't help such a group: every change of its members needs a majority of the present ones. So an operator
 /// overrules it, through the catalog. One change lists all replicas but the best survivor as removed, and adds new ones.

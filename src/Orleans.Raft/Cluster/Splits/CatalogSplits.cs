@@ -53,7 +53,7 @@ internal static class CatalogSplits
 
     /// <summary>
     /// The command that a recovery appends to a group's log; null if the group has had no part in a split. The survivor
-    /// may be from before the group gave slots away or took them over (docs/internals/safety.md#split-recovery).
+    /// may be from before the group gave slots away or took them over (docs/safety/splits.md#split-recovery).
     /// </summary>
     public static byte[]? AfterRecovery(CatalogFamily family, int index)
     {

@@ -31,7 +31,7 @@ internal interface ISplitPort
 
 /// <summary>
 /// Carries out one split: moves the upper slots of a group, the <b>source</b>, to a new group, the <b>target</b>, while
-/// the source serves them (docs/internals/safety.md#splits).
+/// the source serves them (docs/safety/splits.md#splits).
 /// <list type="number">
 /// <item><b>Begin.</b> When all replicas of the target run, the source records the key of each row that changes in those
 /// slots, in numbered <b>rounds</b>.</item>

@@ -53,7 +53,7 @@ internal sealed partial class RaftLog
     private void Read(long low, long high, long maxBytes, List<Entry> into)
     {
         // Committed entries that are not applied yet are never compacted: the host may compact only applied entries
-        // (docs/internals/safety.md#applied-index).
+        // (docs/safety/disk.md#applied-index).
         var available = TryRead(low, high, maxBytes, into);
         Invariant.Holds(available, $"entries [{low}, {high}) are needed and compacted, first={FirstIndex}");
     }

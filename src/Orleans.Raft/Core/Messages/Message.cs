@@ -67,7 +67,7 @@ public sealed partial class Message
     public long Context { get; internal set; }
 
     /// <summary>
-    /// In answers to heartbeats: how long their sender, by its own clock, will not vote (docs/internals/safety.md#leases).
+    /// In answers to heartbeats: how long their sender, by its own clock, will not vote (docs/safety/reads.md#leases).
     /// </summary>
     public TimeSpan Promise { get; internal set; }
 

@@ -75,7 +75,7 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
 
     /// <summary>
     /// Until when no other leader can be elected without a transfer: the least promise of a quorum
-    /// (docs/internals/safety.md#leases).
+    /// (docs/safety/reads.md#leases).
     /// </summary>
     public TimeSpan LeaseEnd(ReplicaId self) =>
         TimeSpan.FromTicks(Config.Voters.CommittedIndex(new PromiseOf(this, self)));

@@ -5,7 +5,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// Finds a silo that serves callers while this one can't (docs/internals/safety.md#health). Only that silo's own word
+/// Finds a silo that serves callers while this one can't (docs/safety/liveness.md#health). Only that silo's own word
 /// counts, and a silo that gives it stays in the load balancer, so a fault that hits all silos takes none out. The voters
 /// are also asked over the clustering port, whose small messages may pass where Orleans' connections are stuck.
 /// </summary>

@@ -4,7 +4,7 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// Linearizable reads of several of this silo's replicas at once (docs/internals/safety.md#joint-reads).
+/// Linearizable reads of several of this silo's replicas at once (docs/safety/indexes.md#joint-reads).
 /// </summary>
 /// <remarks>
 /// <para>

@@ -18,7 +18,7 @@ internal sealed record OrleansInternalsDependency(
 
 /// <summary>
 /// Compares, before a silo starts, all internals of Orleans that its features rely on with the Orleans that it runs on
-/// (docs/internals/safety.md#orleans-internals). A class that uses some has a method <c>FindDifferences</c>, which its
+/// (docs/safety/voters.md#orleans-internals). A class that uses some has a method <c>FindDifferences</c>, which its
 /// feature passes to <see cref="OrleansInternalsCheckExtensions.RelyOnOrleans"/>. Tidy finds the classes that don't.
 /// The check also warns of the <see cref="OrleansVersions"/>.
 /// </summary>

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Hosting;
 
 /// <summary>
 /// Finds silos by their stable names: from membership, and from the addresses that silos send on their channels, which
-/// often arrive earlier (docs/internals/safety.md#channels, #finding-groups).
+/// often arrive earlier (docs/safety/liveness.md#channels, #finding-groups).
 /// </summary>
 internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails local) : IClusterMembers
 {

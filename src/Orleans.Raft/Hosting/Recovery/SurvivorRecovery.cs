@@ -10,7 +10,7 @@ namespace Orleans.Raft.Hosting;
 /// A stopped silo's directory, opened to start a new cluster from it. Every group's new configuration is this silo's
 /// replica alone. If a group has a saved state, its log is cut there. If not, a joining replica replays the log from
 /// the group's creation in the former cluster. So the log gets entries that remove all other replicas: the group's
-/// first replicas, and those that unapplied changes name (docs/internals/safety.md#bootstrap, #replacement).
+/// first replicas, and those that unapplied changes name (docs/safety/history.md#bootstrap, #replacement).
 /// </summary>
 internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore states)
 {
@@ -216,7 +216,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         }
 
         // A replica that has left would be erased at the next start; a number that the catalog does not know yet would
-        // be given out once more (docs/internals/safety.md#replica-numbers).
+        // be given out once more (docs/safety/history.md#replica-numbers).
         var strange = _groups.Find(group =>
             catalog.PlacementOf(group.Id)?.Replicas.Any(placed => placed.Replica == group.Replica) is not true
             || group.Record?.RecoveredAt > catalog.PlacementOf(group.Id)!.RecoveredAt

@@ -9,7 +9,7 @@ namespace Orleans.Raft;
 /// <remarks>
 /// A chain is trusted if it leads to an authority of the file, its <em>anchor</em>. .NET accepts only roots as anchors,
 /// but a company's root also vouches for all other teams. So a chain that .NET has rejected gets a second check, which
-/// ends at an intermediate authority of the file (docs/internals/safety.md#certificates).
+/// ends at an intermediate authority of the file (docs/safety/history.md#certificates).
 /// </remarks>
 /// <param name="Path">The file.</param>
 /// <param name="Certificates">Its certificates.</param>

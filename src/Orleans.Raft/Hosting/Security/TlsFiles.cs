@@ -8,7 +8,7 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// Keeps a process's certificate and authorities up to date with the files of <see cref="RaftTlsOptions"/>, for all its
-/// ports (docs/internals/safety.md#certificates).
+/// ports (docs/safety/history.md#certificates).
 /// <para>
 /// The files are read every second, because no notification covers all the ways in which they are replaced. They are
 /// written one after the other, so a new version counts only when two readings agree. It replaces the present version

@@ -10,7 +10,7 @@ namespace Orleans.Raft.Hosting;
 
 /// <summary>
 /// Keeps external clients away from the calls that silos make to each other
-/// (docs/internals/safety.md#external-clients). Orleans' gateway passes a client's call on to any grain or grain
+/// (docs/safety/history.md#external-clients). Orleans' gateway passes a client's call on to any grain or grain
 /// service, so a client could send Raft messages, and change states without a grain or a call filter seeing it. Each
 /// grain of this library is its own call filter and asks this class. A filter for the whole silo would slow down the
 /// calls of all other grains.

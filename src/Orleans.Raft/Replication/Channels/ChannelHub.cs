@@ -178,7 +178,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
         }
 
         // A handshake that names no incarnation carries no items; everything else must be meant for this incarnation
-        // (docs/internals/safety.md#incarnations).
+        // (docs/safety/history.md#incarnations).
         var to = new StoreIdentity(header.ToStore, header.ToOpenCounter);
         var isRefused = to.IsDefault ? batch.Items.Length > 0 : to != settings.Incarnation;
         To(header.FromSilo, open).OnBatch(header, isRefused, shortOf);
@@ -235,7 +235,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     }
 
     // The replicas of a restored copy must not vote, acknowledge or answer. Its clients still get through: the silo
-    // serves its grains, and asks the catalog for new replicas (docs/internals/safety.md#restored-copies).
+    // serves its grains, and asks the catalog for new replicas (docs/safety/history.md#restored-copies).
     private ChannelBatch WithoutReplicas(ChannelBatch batch, long shortOf)
     {
         var items = Array.FindAll(batch.Items, static item => item.From.IsNone);

@@ -3,7 +3,7 @@ namespace Orleans.Raft.Replication;
 /// <summary>
 /// Load frames that wait for a channel, by group. Groups take turns by bytes. A group may queue as many bytes as remain
 /// free in the window, so it takes half of the window at most and leaves room for another group's first frame
-/// (docs/internals/safety.md#channels). Used under the channel's lock.
+/// (docs/safety/liveness.md#channels). Used under the channel's lock.
 /// </summary>
 internal sealed class ChannelLoad(long windowBytes)
 {

@@ -27,7 +27,7 @@ internal readonly record struct PeerProcess(Guid Process, long? Introduced)
 
 /// <summary>
 /// The receiving half of a channel: puts the batches of one peer back into order. Orleans reorders calls freely; order
-/// is an optimization here, never a wait longer than a tick (docs/internals/safety.md#channels). Runs on the endpoint's
+/// is an optimization here, never a wait longer than a tick (docs/safety/liveness.md#channels). Runs on the endpoint's
 /// scheduler, one call at a time.
 /// </summary>
 internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaClock clock, ChannelSettings settings)
@@ -110,7 +110,7 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
             return;
         }
 
-        // A command that was refused must not be proposed when it arrives again (docs/internals/safety.md#refusals).
+        // A command that was refused must not be proposed when it arrives again (docs/safety/commands.md#refusals).
         if (header.Sequence < _next && !_skipped.Remove(header.Sequence))
         {
             sink.Refused(peer, DropReason.Repeated, $"batch {header.Sequence} has arrived before, or is far too late");

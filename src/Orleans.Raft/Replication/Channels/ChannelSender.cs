@@ -5,7 +5,7 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// The sending half of a channel, which carries the messages of all groups from this silo to one other silo, the peer
-/// (docs/internals/safety.md#channels).
+/// (docs/safety/liveness.md#channels).
 /// </summary>
 /// <remarks>
 /// <para>
@@ -626,7 +626,7 @@ internal sealed class ChannelSender
         if (frame.IsForAnotherIncarnationThan(_peerIncarnation))
         {
             // An answer to a request of the peer's former incarnation: its present incarnation must not take it for its
-            // own (docs/internals/safety.md#incarnations).
+            // own (docs/safety/history.md#incarnations).
             Drop_Locked(DropReason.OtherLife);
             return 0;
         }

@@ -2,7 +2,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Replication;
 
-/// <summary>This silo's identity on its channels, and the limits of a channel (docs/internals/safety.md#channels).</summary>
+/// <summary>This silo's identity on its channels, and the limits of a channel (docs/safety/liveness.md#channels).</summary>
 internal sealed record ChannelSettings
 {
     /// <summary>
@@ -60,7 +60,7 @@ internal sealed record ChannelSettings
 
     /// <summary>
     /// Whether the cluster refuses an incarnation of a silo as an earlier copy of its directory, given the opening in
-    /// which that directory last introduced itself (docs/internals/safety.md#openings).
+    /// which that directory last introduced itself (docs/safety/history.md#openings).
     /// </summary>
     public Func<string, StoreIdentity, long?, bool> IsEarlierCopy { get; init; } = static (_, _, _) => false;
 

@@ -4,7 +4,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Recognizes silos that have started from a restored copy of their directory (docs/internals/safety.md#restored-copies).
+/// Recognizes silos that have started from a restored copy of their directory (docs/safety/history.md#restored-copies).
 /// </summary>
 /// <remarks>
 /// A log numbers its synced batches, and every channel header has two such numbers: the last one that is durable now,
@@ -71,7 +71,7 @@ internal sealed class RestoredCopyDetector
                 return mark.Sequence;
             }
 
-            // Another process with the same or an earlier opening is judged by the catalog (docs/internals/safety.md#openings).
+            // Another process with the same or an earlier opening is judged by the catalog (docs/safety/history.md#openings).
             if (isLater || (header.FromProcess == mark.Process && log.Durable > mark.Sequence))
             {
                 var store = new StoreIdentity(header.FromStore, header.FromOpenCounter);

@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// How far a silo is on its way out. Only ever grows (docs/internals/safety.md#stopping). Numbers are on the wire.
+/// How far a silo is on its way out. Only ever grows (docs/safety/liveness.md#stopping). Numbers are on the wire.
 /// </summary>
 internal enum SiloShutdownPhase
 {

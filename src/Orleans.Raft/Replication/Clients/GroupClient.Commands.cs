@@ -169,7 +169,7 @@ internal sealed partial class GroupClient
         }
     }
 
-    // An attempt that a replica reports as never proposed leaves nothing open (docs/internals/safety.md#refusals).
+    // An attempt that a replica reports as never proposed leaves nothing open (docs/safety/commands.md#refusals).
     private void CountRefusals_Locked(RefusedCommands refused)
     {
         if (refused.Session != _session)

@@ -5,7 +5,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <content>Reads: on the silo's own replica first, on the leader when that does not answer soon
-/// (docs/internals/safety.md#lagging-reads).</content>
+/// (docs/safety/reads.md#lagging-reads).</content>
 internal sealed partial class GroupClient
 {
     /// <summary>Answers a query from a state that holds every write acknowledged before the call.</summary>

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Replication;
 /// the commands elsewhere would tell which, but costs their whole size each time, and makes a slow link slower. So the
 /// client asks the other replicas with an empty batch, which they refuse with the name of their leader. If they name a new
 /// one, the commands go there at once. If they confirm the old one, the client keeps it, and repeats the commands less and
-/// less often (docs/internals/safety.md#resending).
+/// less often (docs/safety/liveness.md#resending).
 /// </content>
 internal sealed partial class GroupClient
 {

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Replication;
 /// <summary>
 /// A silo's client of one group. Gathers commands into batches for the last known leader, and sends what is
 /// unanswered again, under the same sequence numbers, as soon as another leader is known; it never waits for a call
-/// to fail (docs/internals/safety.md#sessions, #resending).
+/// to fail (docs/safety/commands.md#sessions, docs/safety/liveness.md#resending).
 /// </summary>
 internal sealed partial class GroupClient : IGroupClientPort
 {
@@ -313,7 +313,7 @@ internal sealed partial class GroupClient : IGroupClientPort
 
     /// <summary>
     /// With a reason, fails all waiting requests and refuses new ones; with null, accepts requests again. For a silo
-    /// that stops: its grains must not wait for a majority that is gone (docs/internals/safety.md#stopping).
+    /// that stops: its grains must not wait for a majority that is gone (docs/safety/liveness.md#stopping).
     /// </summary>
     public void GiveUp(string? reason)
     {
@@ -334,7 +334,7 @@ internal sealed partial class GroupClient : IGroupClientPort
             {
                 if (!command.IsFinished)
                 {
-                    // As when its budget ends: what every replica refused was not done (docs/internals/safety.md#refusals).
+                    // As when its budget ends: what every replica refused was not done (docs/safety/commands.md#refusals).
                     Abandon_Locked(command, command.OpenAttempts == 0 ? "unavailable" : "unknown");
                     command.Answer.TrySetException(
                         command.OpenAttempts == 0 ? GivenUp(reason) : Unknown(command, $"no answer will come: {reason}")
@@ -353,7 +353,7 @@ internal sealed partial class GroupClient : IGroupClientPort
     /// <summary>
     /// Drops the session and what is known of leaders, since the group was recovered. A session is named by an index of
     /// the log. If the recovery has lost that entry, another silo's session may get the same name
-    /// (docs/internals/safety.md#group-recovery).
+    /// (docs/safety/history.md#group-recovery).
     /// </summary>
     /// <param name="reroute">Switches the routes to the recovered group. Nothing is sent while it runs.</param>
     public void StartOver(Action reroute)

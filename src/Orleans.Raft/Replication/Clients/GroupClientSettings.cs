@@ -25,7 +25,7 @@ internal sealed record GroupClientSettings
 
     /// <summary>
     /// A read waits this long for the silo's own replica, which may lag; then it goes to the leader
-    /// (docs/internals/safety.md#lagging-reads).
+    /// (docs/safety/reads.md#lagging-reads).
     /// </summary>
     public TimeSpan LocalResendAfter { get; init; } = TimeSpan.FromMilliseconds(50);
 
@@ -49,7 +49,7 @@ internal sealed record GroupClientSettings
 
     /// <summary>
     /// Number of the first read of each group; random in every incarnation, so that a late answer to a former one
-    /// matches no read (docs/internals/safety.md#incarnations).
+    /// matches no read (docs/safety/history.md#incarnations).
     /// </summary>
     public long FirstRequest { get; init; } = 1;
 

@@ -59,7 +59,7 @@ internal interface IGroupClientPort
     /// <param name="leader">Leader it knows, or none.</param>
     /// <param name="term">Its term.</param>
     /// <param name="refused">The attempt that was definitely not proposed; its sequences are empty where that is
-    /// unknown (docs/internals/safety.md#refusals).</param>
+    /// unknown (docs/safety/commands.md#refusals).</param>
     void OnRefused(ReplicaId by, RefusalKind kind, ReplicaId leader, long term, RefusedCommands refused);
 
     /// <summary>

@@ -11,7 +11,7 @@ internal interface IGroupRoutes
 
     /// <summary>
     /// True while the silo's own replica is a voter that keeps up: then it may answer reads
-    /// (docs/internals/safety.md#lagging-reads).
+    /// (docs/safety/reads.md#lagging-reads).
     /// </summary>
     bool ReadsLocally { get; }
 

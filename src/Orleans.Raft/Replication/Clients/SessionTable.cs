@@ -4,7 +4,7 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// Replicated memory of what each session's commands were answered, so that a repeated command is answered and not
-/// applied again (docs/internals/safety.md#sessions). Part of every group's state and of its snapshots; changed by
+/// applied again (docs/safety/commands.md#sessions). Part of every group's state and of its snapshots; changed by
 /// entries only, so all replicas hold the same.
 /// </summary>
 internal sealed class SessionTable

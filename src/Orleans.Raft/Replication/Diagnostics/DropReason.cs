@@ -12,7 +12,7 @@ internal enum DropReason
     /// <summary>It comes from another Raft cluster.</summary>
     OtherCluster,
 
-    /// <summary>It is meant for another incarnation of this silo or replica (docs/internals/safety.md#incarnations).</summary>
+    /// <summary>It is meant for another incarnation of this silo or replica (docs/safety/history.md#incarnations).</summary>
     OtherLife,
 
     /// <summary>A later incarnation of the sender has already sent.</summary>

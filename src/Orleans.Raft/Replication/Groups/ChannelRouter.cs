@@ -54,7 +54,7 @@ internal sealed partial class ChannelRouter(
 
     /// <summary>
     /// Tells replicas of silos that have become silent. Liveness is per silo pair
-    /// (docs/internals/safety.md#sleeping-groups): a sleeping group has no heartbeats of its own, and the others need
+    /// (docs/safety/liveness.md#sleeping-groups): a sleeping group has no heartbeats of its own, and the others need
     /// not wait for a timeout of their own. Called by the ticker only.
     /// </summary>
     public void WatchSilos(ChannelHub channels)
@@ -186,7 +186,7 @@ internal sealed partial class ChannelRouter(
             && IsDeadAt(address)
         )
         {
-            // Another silo may have taken its work over (docs/internals/safety.md#batches). No answer would reach it.
+            // Another silo may have taken its work over (docs/safety/backups.md#batches). No answer would reach it.
             Refused(peer, DropReason.DeadProcess, $"{id} commands of {address}, which was declared dead");
         }
         else if (group.Replica is { } replica)

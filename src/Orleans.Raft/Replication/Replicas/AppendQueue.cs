@@ -7,7 +7,7 @@ namespace Orleans.Raft.Replication;
 /// What a replica writes to its log: entries, term, vote and commit index. Writes may complete in any order; what
 /// depends on them follows in the order in which they were begun. Messages to other replicas go to their channels as
 /// the write completes, without a turn of the replica; the node's messages to itself are handed out. Those from a
-/// snapshot's write on wait until the replica has switched to it (docs/internals/safety.md#snapshots).
+/// snapshot's write on wait until the replica has switched to it (docs/safety/disk.md#snapshots).
 /// </summary>
 internal sealed class AppendQueue(ReplicaContext context)
 {

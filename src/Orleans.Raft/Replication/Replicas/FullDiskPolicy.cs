@@ -7,7 +7,7 @@ namespace Orleans.Raft.Replication;
 /// <summary>
 /// What replicas do about full disks. A follower without room drops entries and tells its leader why. A leader rejects
 /// commands while its own disk is full, or while the followers with room are too few to commit them. The reason travels
-/// with the refusal, so that the caller's error names the disk (docs/internals/safety.md#back-pressure).
+/// with the refusal, so that the caller's error names the disk (docs/safety/liveness.md#back-pressure).
 /// </summary>
 internal static class FullDiskPolicy
 {

@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Lets a leader check a write once for all replicas (docs/internals/safety.md#hints).
+/// Lets a leader check a write once for all replicas (docs/safety/commands.md#hints).
 /// </summary>
 /// <remarks>
 /// <para>

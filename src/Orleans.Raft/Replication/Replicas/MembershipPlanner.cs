@@ -7,7 +7,7 @@ namespace Orleans.Raft.Replication;
 /// <summary>
 /// Plans the next step from a group's configuration to the catalog's desired state. New replicas are added one at a
 /// time, as learners. One that has caught up becomes a voter in the same joint change that removes a leaving voter
-/// (docs/internals/safety.md#replacement).
+/// (docs/safety/history.md#replacement).
 /// </summary>
 internal static class MembershipPlanner
 {

@@ -2,7 +2,7 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// Stops the leaders of one silo from proposing commands for a moment, so that a backup can put a barrier entry into
-/// all groups' logs at one point in time (docs/internals/safety.md#backup-barrier). The leaders share this object, so a
+/// all groups' logs at one point in time (docs/safety/backups.md#backup-barrier). The leaders share this object, so a
 /// hold begins and ends in one step however many groups there are, and without waking any. Commands gather meanwhile,
 /// as they do under load. Reads and commits continue.
 /// </summary>

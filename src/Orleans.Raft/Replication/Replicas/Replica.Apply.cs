@@ -192,7 +192,7 @@ internal sealed partial class Replica
     }
 
     // The group's other silos run newer binaries and have agreed on a format that this one does not know
-    // (docs/internals/safety.md#feature-levels). Nothing is broken, so this is no fault: the replica votes and stores
+    // (docs/safety/commands.md#feature-levels). Nothing is broken, so this is no fault: the replica votes and stores
     // what is sent to it as before, so that the group keeps its majority, but it applies nothing more and answers no
     // reads.
     private string? WhyApplyBlocked(in Entry entry, in CommandBatch batch)
@@ -275,7 +275,7 @@ internal sealed partial class Replica
         }
         catch (UnreadableRowException exception)
         {
-            // Only this replica stops, and it offers no command to be skipped (docs/internals/safety.md#unreadable-rows).
+            // Only this replica stops, and it offers no command to be skipped (docs/safety/commands.md#unreadable-rows).
             HasUnreadableState = true;
             Loss = exception.InnerException!.Message;
             _handOver.CampaignSuccessor();

@@ -4,7 +4,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <content>
-/// A replica's part in a backup (docs/internals/safety.md#backup-barrier). A leader joins a <see cref="ProposalPause"/>,
+/// A replica's part in a backup (docs/safety/backups.md#backup-barrier). A leader joins a <see cref="ProposalPause"/>,
 /// and appends a barrier entry when the hold is released. Each replica that applies the barrier entry opens a view of
 /// its rows there.
 /// </content>

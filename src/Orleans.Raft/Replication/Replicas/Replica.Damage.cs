@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <content>
-/// A replica's part in audits, and what it does once it is known to be damaged (docs/internals/safety.md#audits).
+/// A replica's part in audits, and what it does once it is known to be damaged (docs/safety/damage.md#audits).
 /// <para>
 /// A replica whose state differs from that of a majority is in <em>quarantine</em> until it is replaced. Its log and its
 /// votes are intact, and the group may need them, so it keeps voting and storing entries. It also keeps applying them,

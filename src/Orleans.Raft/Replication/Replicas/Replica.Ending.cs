@@ -19,7 +19,7 @@ internal sealed partial class Replica
 
     /// <summary>
     /// Ends the replica: deletes its rows, then its log, which leaves its number behind as a tombstone
-    /// (docs/internals/safety.md#replica-numbers, #removed-rows).
+    /// (docs/safety/history.md#replica-numbers, docs/safety/disk.md#removed-rows).
     /// </summary>
     public async Task EraseAsync()
     {

@@ -69,7 +69,7 @@ internal sealed partial class Replica
         }
     }
 
-    // A heartbeat commits only what its addressee has acknowledged (docs/internals/safety.md#restored-copies).
+    // A heartbeat commits only what its addressee has acknowledged (docs/safety/history.md#restored-copies).
     private void ReportLostEntries(Message message)
     {
         if (message.Type is MessageType.MsgHeartbeat && message.Commit > Node.LastIndex && message.Term >= Node.Term)
@@ -85,7 +85,7 @@ internal sealed partial class Replica
     private void OnMessage(string silo, in ChannelItem item, Message message)
     {
         // A leader or candidate of a newer configuration than this replica knows is listened to all the same
-        // (docs/internals/safety.md#replica-numbers).
+        // (docs/safety/history.md#replica-numbers).
         if (!_context.Peers.TryFind(item.From, out var peer))
         {
             peer = _context.Peers.Add(item.From, silo);
@@ -112,7 +112,7 @@ internal sealed partial class Replica
             }
 
             // Answers to the former incarnation's requests leave under its name, before the new one is listened to
-            // (docs/internals/safety.md#incarnations).
+            // (docs/safety/history.md#incarnations).
             ProcessReady();
             peer.Incarnation = item.FromIncarnation;
         }
@@ -140,7 +140,7 @@ internal sealed partial class Replica
 
         if (message.Type == MessageType.MsgApp && Silo.Store.IsFull && !FullDiskPolicy.IsNeededToLead(message))
         {
-            // Back-pressure stops admission, never the loop (docs/internals/safety.md#back-pressure); the leader repeats.
+            // Back-pressure stops admission, never the loop (docs/safety/liveness.md#back-pressure); the leader repeats.
             FullDiskPolicy.Report(_context, peer);
             return;
         }

@@ -4,7 +4,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <content>
-/// Sleep of an idle group (docs/internals/safety.md#sleeping-groups). A sleeping replica is not ticked: it neither sends
+/// Sleep of an idle group (docs/safety/liveness.md#sleeping-groups). A sleeping replica is not ticked: it neither sends
 /// heartbeats nor campaigns. The group falls asleep by its leader's message, when every voter on a silo that answers
 /// holds and has applied everything. Whatever drives a sleeping replica wakes it; one that wakes wakes its leader, and
 /// a leader that wakes sends heartbeats, which wake the rest. That a leader's silo is gone is noticed by channels, not

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Replication;
 /// <summary>
 /// One replica of one group: a <see cref="RaftNode"/> and the loop around it. Everything that drives it is posted, and
 /// one burst at a time is worked off on the scheduler that owns it then: its grain's while that lives, else the thread
-/// pool (docs/internals/safety.md#replicas-before-grains, #stopping).
+/// pool (docs/safety/liveness.md#replicas-before-grains, #stopping).
 /// </summary>
 internal sealed partial class Replica : IReplicaLoop
 {
@@ -172,7 +172,7 @@ internal sealed partial class Replica : IReplicaLoop
     }
 
     /// <summary>
-    /// Posts a tick. Ticks that pile up are capped: a replica that was stalled must not storm (docs/internals/safety.md#ticks).
+    /// Posts a tick. Ticks that pile up are capped: a replica that was stalled must not storm (docs/safety/liveness.md#ticks).
     /// </summary>
     public void PostTick()
     {
@@ -358,7 +358,7 @@ internal sealed partial class Replica : IReplicaLoop
     private void Handle(in ReplicaWork work)
     {
         // The clock is read for each event, since the process may have paused. With a time from before the pause, a
-        // lease would last too long and a promise not to vote too short (docs/internals/safety.md#leases).
+        // lease would last too long and a promise not to vote too short (docs/safety/reads.md#leases).
         _context.Now = _context.Clock.Now;
         switch (work.Kind)
         {

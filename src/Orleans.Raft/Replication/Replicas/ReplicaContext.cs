@@ -72,7 +72,7 @@ internal sealed class ReplicaContext(
 
     /// <summary>
     /// Number of the next question for a read index. No other incarnation of the replica has used it
-    /// (docs/internals/safety.md#incarnations).
+    /// (docs/safety/history.md#incarnations).
     /// </summary>
     public long NextReadContext { get; set; } = settings.FirstReadContext;
 

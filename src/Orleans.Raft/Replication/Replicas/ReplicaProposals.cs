@@ -231,7 +231,7 @@ internal sealed class ReplicaProposals(
     /// <summary>Refuses a batch without looking at what is held: the replica has ended.</summary>
     public void RefuseUnread(string? silo, ReadOnlyMemory<byte> data)
     {
-        // Its outcome must not count as unknown because of this attempt (docs/internals/safety.md#refusals).
+        // Its outcome must not count as unknown because of this attempt (docs/safety/commands.md#refusals).
         if (TryDecode(silo, data, out var batch))
         {
             Refuse(silo, RefusalKind.Gone, RefusedCommands.Of(batch.Commands));
@@ -256,7 +256,7 @@ internal sealed class ReplicaProposals(
         context.TrySend(silo, ReplicaId.None, ChannelItemKind.Refusal, ClientCodec.Encode(body));
     }
 
-    // Decoded before it is proposed: what cannot be read must not get into the log (docs/internals/safety.md#feature-levels).
+    // Decoded before it is proposed: what cannot be read must not get into the log (docs/safety/commands.md#feature-levels).
     private bool TryDecode(string? silo, ReadOnlyMemory<byte> data, out CommandBatch batch)
     {
         batch = default;
@@ -365,7 +365,7 @@ internal sealed class ReplicaProposals(
     }
 
     // A command that is held already gets no second entry: its answer goes to the same silo, the only one with the
-    // session (docs/internals/safety.md#resending).
+    // session (docs/safety/liveness.md#resending).
     private void RemoveRepeats(string? silo, List<Command> commands)
     {
         var kept = 0;

@@ -95,7 +95,7 @@ internal sealed class ReplicaReads(
         }
 
         // Its lease, if it has one, must hold now that the reads are here, not when the burst began
-        // (docs/internals/safety.md#leases).
+        // (docs/safety/reads.md#leases).
         context.Now = context.Clock.Now;
         if (context.Node.ReadIndex(round.Context, context.Now).IsAccepted)
         {

@@ -26,7 +26,7 @@ internal sealed record ReplicaSettings
 
     /// <summary>
     /// First read context. Random in every incarnation, so that a late answer to a former one matches no read
-    /// (docs/internals/safety.md#incarnations).
+    /// (docs/safety/history.md#incarnations).
     /// </summary>
     public required long FirstReadContext { get; init; }
 

@@ -65,7 +65,7 @@ internal sealed record ReplicaCall(Action Run, Action<Exception> Refuse);
 /// <param name="Silo">The requesting silo; null for this one.</param>
 /// <param name="Request">The requester's number of it.</param>
 /// <param name="ReaderIncarnation">The asker's incarnation: a late answer must not complete a read of its next one
-/// (docs/internals/safety.md#incarnations).</param>
+/// (docs/safety/history.md#incarnations).</param>
 internal readonly record struct ReadId(string? Silo, long Request, ReplicaIncarnation ReaderIncarnation = default);
 
 /// <summary>A read that a replica holds.</summary>

@@ -54,7 +54,7 @@ internal sealed record SiloSettings
 
     /// <summary>
     /// Committed entries that may wait to be applied while another store is slow; beyond it the leader hands over and
-    /// refuses (docs/internals/safety.md#backing-rows).
+    /// refuses (docs/safety/states.md#backing-rows).
     /// </summary>
     public long MaxBacklog { get; init; } = 64;
 

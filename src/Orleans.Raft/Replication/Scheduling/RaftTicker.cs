@@ -2,7 +2,7 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// The silo's one source of time for its groups. Many groups are spread over the interval, so that not all of them tick
-/// at one instant (docs/internals/safety.md#ticks). While the groups of all slots but the first sleep no thread is
+/// at one instant (docs/safety/liveness.md#ticks). While the groups of all slots but the first sleep no thread is
 /// woken for them, and an idle silo ticks only for the heartbeats of its channels: waking threads is most of what it
 /// costs.
 /// </summary>

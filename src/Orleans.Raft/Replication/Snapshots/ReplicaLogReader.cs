@@ -4,7 +4,7 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// The log as the node sees it: configuration comes from the applied state, with which it changes in one batch
-/// (docs/internals/safety.md#applied-index), and so do snapshots.
+/// (docs/safety/disk.md#applied-index), and so do snapshots.
 /// </summary>
 internal sealed class ReplicaLogReader(ILogReader log, ConfState confState, Replica replica) : ILogReader
 {

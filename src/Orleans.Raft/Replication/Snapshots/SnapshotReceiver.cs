@@ -5,7 +5,7 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// Receives a snapshot: its rows go under a new generation, which is verified whole and flushed, and becomes current by
-/// one record of the log (docs/internals/safety.md#snapshots).
+/// one record of the log (docs/safety/disk.md#snapshots).
 /// </summary>
 /// <param name="context">The replica.</param>
 /// <param name="delete">Deletes the rows of a generation that is not needed.</param>

@@ -4,7 +4,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Snapshots on their way from a leader to replicas that need what its log no longer has (docs/internals/safety.md#snapshots).
+/// Snapshots on their way from a leader to replicas that need what its log no longer has (docs/safety/disk.md#snapshots).
 /// </summary>
 internal sealed class SnapshotSender(ReplicaContext context)
 {

@@ -206,7 +206,7 @@ internal sealed class SnapshotTransfer : IDisposable
 
 /// <summary>
 /// A snapshot that comes in: its rows go under a generation of their own, which is not read before it is whole
-/// (docs/internals/safety.md#snapshots).
+/// (docs/safety/disk.md#snapshots).
 /// </summary>
 internal sealed class SnapshotInstall(Guid id, long generation, long term) : IDisposable
 {

@@ -4,7 +4,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Keeps a replica's loop from waiting for the disk (docs/internals/safety.md#cold-rows). State machines read rows synchronously,
+/// Keeps a replica's loop from waiting for the disk (docs/safety/reads.md#cold-rows). State machines read rows synchronously,
 /// so each row that is not in memory would hold up the group's other requests and its heartbeats.
 /// </summary>
 /// <remarks>

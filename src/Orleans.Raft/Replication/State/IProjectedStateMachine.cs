@@ -3,7 +3,7 @@ namespace Orleans.Raft.Replication;
 /// <summary>
 /// A state machine whose state store keeps what results need, while an external store keeps the bulk. A batch is
 /// written to the external store first, and only then changes the rows and the applied index. So a start applies again
-/// exactly the entries that the external store may lack (docs/internals/safety.md#verdicts, docs/internals/safety.md#backing-rows).
+/// exactly the entries that the external store may lack (docs/safety/commands.md#verdicts, docs/safety/states.md#backing-rows).
 /// </summary>
 internal interface IProjectedStateMachine : IStoredStateMachine
 {

@@ -2,7 +2,7 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// Passes rows that <see cref="ColdRowPrefetcher"/> has loaded to the commands that wait for them, which saves a second
-/// read (docs/internals/safety.md#cold-rows).
+/// read (docs/safety/reads.md#cold-rows).
 /// </summary>
 /// <remarks>
 /// A load runs beside the loop, where earlier commands may change the row meanwhile. So the loop reserves a place for

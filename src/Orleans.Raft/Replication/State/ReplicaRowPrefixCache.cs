@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Lets a leader check a write without the disk (docs/internals/safety.md#hints). A grain reads its state once, and
+/// Lets a leader check a write without the disk (docs/safety/commands.md#hints). A grain reads its state once, and
 /// then writes it for hours. With more data than the cache holds, the row has left the cache by the next write, and the
 /// leader would read a whole block to compare a version. So it keeps the <b>head</b> of each row that it writes: the
 /// few bytes that

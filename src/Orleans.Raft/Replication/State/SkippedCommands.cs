@@ -5,7 +5,7 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// Commands that a replica passes over because the state machine throws on them, as the catalog has decided for all
-/// replicas, and those that it has promised not to apply until that is decided (docs/internals/safety.md#skipped-commands).
+/// replicas, and those that it has promised not to apply until that is decided (docs/safety/commands.md#skipped-commands).
 /// </summary>
 internal sealed class SkippedCommands(ImmutableArray<SkippedCommand> known)
 {

@@ -4,7 +4,7 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// What queries have read from rows that rarely change, such as the definition of an index
-/// (docs/internals/safety.md#joint-reads). Without it, those lookups would cost a short query as much as its results.
+/// (docs/safety/indexes.md#joint-reads). Without it, those lookups would cost a short query as much as its results.
 /// </summary>
 /// <remarks>
 /// The state machine says which rows are <see cref="IKeyedStateMachine.IsSteady">steady</see>. A replica drops this object

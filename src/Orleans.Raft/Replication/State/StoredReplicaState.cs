@@ -6,7 +6,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// State as rows: rows, sessions, configuration and position change in one batch (docs/internals/safety.md#verdicts,
+/// State as rows: rows, sessions, configuration and position change in one batch (docs/safety/commands.md#verdicts,
 /// #applied-index, #overlay).
 /// </summary>
 internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGeneration

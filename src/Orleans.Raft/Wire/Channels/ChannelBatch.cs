@@ -6,7 +6,7 @@ namespace Orleans.Raft.Wire;
 /// <param name="ProtocolVersion">Version of everything in the batch; a receiver reads none but
 /// <see cref="ChannelCodec.ProtocolVersion"/>.</param>
 /// <param name="ClusterIncarnation">The cluster's incarnation; batches of another one are refused
-/// (docs/internals/safety.md#one-cluster).</param>
+/// (docs/safety/history.md#one-cluster).</param>
 /// <param name="FromSilo">Stable name of the sending silo.</param>
 /// <param name="FromStore">Id of the sender's data directory.</param>
 /// <param name="FromOpenCounter">Which opening of it.</param>
@@ -29,13 +29,13 @@ internal readonly record struct ChannelHeader(
 {
     /// <summary>
     /// Network address of the sending silo as text: answers can be sent to it before membership shows the silo
-    /// (docs/internals/safety.md#channels).
+    /// (docs/safety/liveness.md#channels).
     /// </summary>
     public string? FromAddress { get; init; }
 
     /// <summary>
     /// The sending process. A directory that was copied, or put back from an earlier copy, may have two processes of
-    /// one opening (docs/internals/safety.md#openings).
+    /// one opening (docs/safety/history.md#openings).
     /// </summary>
     public Guid FromProcess { get; init; }
 
@@ -50,7 +50,7 @@ internal readonly record struct ChannelHeader(
 
     /// <summary>
     /// A sequence up to which the addressee's log was durable, and which its present opening did not find: its
-    /// directory is a restored copy (docs/internals/safety.md#restored-copies). 0 otherwise.
+    /// directory is a restored copy (docs/safety/history.md#restored-copies). 0 otherwise.
     /// </summary>
     public long ToShortOf { get; init; }
 

@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Wire;
 
 /// <summary>One incarnation of a replica. What was addressed to another incarnation is dropped
-/// (docs/internals/safety.md#incarnations).</summary>
+/// (docs/safety/history.md#incarnations).</summary>
 /// <param name="Store">Id of the data directory, made once; empty while the sender doesn't know it.</param>
 /// <param name="OpenCounter">Which opening of the directory.</param>
 /// <param name="Activation">Which activation of the replica since then.</param>

@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Wire;
 
-/// <summary>A user's command in an entry, with what makes repeating it harmless (docs/internals/safety.md#sessions).</summary>
+/// <summary>A user's command in an entry, with what makes repeating it harmless (docs/safety/commands.md#sessions).</summary>
 /// <param name="Session">Index of the entry that registered the session.</param>
 /// <param name="Sequence">Number of the command within its session.</param>
 /// <param name="LowWater">Lowest sequence of the session that is still unanswered; answers below it may be
@@ -13,7 +13,7 @@ internal readonly record struct Command(long Session, long Sequence, long LowWat
 }
 
 /// <summary>Registers a session: its id is the index of the entry that carries this
-/// (docs/internals/safety.md#sessions).</summary>
+/// (docs/safety/commands.md#sessions).</summary>
 /// <param name="Nonce">Random, by which the registrant finds its session.</param>
 /// <param name="Silo">The registering silo, for diagnostics.</param>
 internal sealed record SessionRegistration(Guid Nonce, string Silo);

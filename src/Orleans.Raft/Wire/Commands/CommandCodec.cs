@@ -62,7 +62,7 @@ internal static class CommandCodec
 
     /// <summary>
     /// Reads all data of an entry at once, so that no entry is applied in part. Leaders call it before they propose,
-    /// too (docs/internals/safety.md#feature-levels).
+    /// too (docs/safety/commands.md#feature-levels).
     /// </summary>
     /// <param name="input">The data.</param>
     /// <param name="room">A list to use again for the commands.</param>

@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Wire;
 
 /// <summary>
-/// A leader's hint on a command: the command's condition holds for its row (docs/internals/safety.md#hints). The
+/// A leader's hint on a command: the command's condition holds for its row (docs/safety/commands.md#hints). The
 /// default is no hint.
 /// </summary>
 /// <param name="Code">0 for no hint, 1 if there is no row, and otherwise 2 plus the row's length.</param>

@@ -99,7 +99,7 @@ internal abstract record CatalogStep
         public override int Level => FeatureLevels.Drops;
     }
 
-    /// <summary>Lets a leaving replica stay (docs/internals/safety.md#autopilot).</summary>
+    /// <summary>Lets a leaving replica stay (docs/safety/history.md#autopilot).</summary>
     internal sealed record Keep(RaftGroupId Group, ReplicaId Replica) : CatalogStep;
 
     /// <summary>Appends to <see cref="Catalog.Events"/>, and drops the oldest if there are too many.</summary>

@@ -19,7 +19,7 @@ internal enum AuditOutcome
     NotComparable = 3,
 }
 
-/// <summary>The last audit of a group that had a result (docs/internals/safety.md#audits).</summary>
+/// <summary>The last audit of a group that had a result (docs/safety/damage.md#audits).</summary>
 /// <param name="Group">The group.</param>
 /// <param name="Outcome">What it found.</param>
 /// <param name="Time">When, by the auditor's clock. Decides only when the next audit is due.</param>

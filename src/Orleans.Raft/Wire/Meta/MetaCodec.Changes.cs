@@ -6,7 +6,7 @@ namespace Orleans.Raft.Wire;
 /// <content>
 /// What <see cref="FeatureLevels.Holders"/> has added, and how binaries of level 5 are kept from misreading it. They
 /// skip unknown fields, so they would take a <see cref="CatalogChange"/> for an empty command, and load a saved catalog
-/// without its new fields (docs/internals/safety.md#catalog-changes).
+/// without its new fields (docs/safety/commands.md#catalog-changes).
 /// </content>
 internal static partial class MetaCodec
 {

@@ -19,7 +19,7 @@ internal abstract record MetaCommand
     /// <summary>A silo reports its store and opening. A new name is thereby bound to the store.</summary>
     /// <param name="Silo">The silo.</param>
     /// <param name="Former">The store that is replaced, if it is still the one that is bound
-    /// (docs/internals/safety.md#replacement).</param>
+    /// (docs/safety/history.md#replacement).</param>
     internal sealed record Announce(SiloBinding Silo, Guid Former = default) : MetaCommand;
 
     /// <summary>

@@ -41,7 +41,7 @@ internal sealed record SiloBinding(ReplicaId Replica, string Silo, Guid Store, l
 
 /// <summary>
 /// The bootstrap of a cluster: written once, by the first of the initial silos, when all of them had answered that they
-/// are fresh; copied and synced by the others before they vote (docs/internals/safety.md#bootstrap).
+/// are fresh; copied and synced by the others before they vote (docs/safety/history.md#bootstrap).
 /// </summary>
 /// <param name="Incarnation">Random; data and messages with another one belong to another cluster.</param>
 /// <param name="Silos">The founders, numbered from 1.</param>
@@ -85,7 +85,7 @@ internal sealed partial record CatalogFamily(
     public int UsedNumbers { get; init; }
 }
 
-/// <summary>What remains of the last family of a name that was dropped (docs/internals/safety.md#drops).</summary>
+/// <summary>What remains of the last family of a name that was dropped (docs/safety/history.md#drops).</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Incarnation">Its incarnation. A later family of the name has a higher one.</param>
 /// <param name="UsedNumbers">The highest replica number that its groups have had.</param>
@@ -108,7 +108,7 @@ internal sealed record PlacedReplica(ReplicaId Replica, string Silo, Guid Store,
 /// <param name="NextReplica">The next number that no replica has had.</param>
 /// <param name="Replicas">Those that are there, are coming, or are leaving.</param>
 /// <param name="Removed">Tombstones: numbers of removed replicas, which are never used again
-/// (docs/internals/safety.md#replica-numbers).</param>
+/// (docs/safety/history.md#replica-numbers).</param>
 internal sealed record GroupPlacement(
     RaftGroupId Group,
     long NextReplica,
@@ -117,7 +117,7 @@ internal sealed record GroupPlacement(
 )
 {
     /// <summary>
-    /// The version of the catalog at the group's last recovery; 0 if it had none (docs/internals/safety.md#group-recovery).
+    /// The version of the catalog at the group's last recovery; 0 if it had none (docs/safety/history.md#group-recovery).
     /// </summary>
     public long RecoveredAt { get; init; }
 
@@ -151,7 +151,7 @@ internal sealed record Catalog(
     /// <summary>
     /// Which formats may be written: the level that every silo in service knows. It rises when the last of these silos
     /// has reported a higher level, and never falls, since what was written stays in logs and snapshots
-    /// (docs/internals/safety.md#feature-levels). 0 until all silos have reported, or a family has raised it.
+    /// (docs/safety/commands.md#feature-levels). 0 until all silos have reported, or a family has raised it.
     /// </summary>
     public int FeatureLevel { get; init; }
 
@@ -182,7 +182,7 @@ internal sealed record Catalog(
 }
 
 /// <summary>
-/// A command that its group passes over because the state machine throws on it (docs/internals/safety.md#skipped-commands).
+/// A command that its group passes over because the state machine throws on it (docs/safety/commands.md#skipped-commands).
 /// </summary>
 /// <param name="Group">The group.</param>
 /// <param name="Index">Index of the entry.</param>
@@ -239,7 +239,7 @@ internal sealed record MetaRecord(
     /// <summary>
     /// The last opening in which this store introduced itself to the cluster, or was about to. 0 for none; null if
     /// unknown, as in directories of older releases. If the cluster knows a later opening, this directory is an earlier
-    /// copy, however often it has been opened since (docs/internals/safety.md#openings).
+    /// copy, however often it has been opened since (docs/safety/history.md#openings).
     /// </summary>
     public long? Introduced { get; init; }
 

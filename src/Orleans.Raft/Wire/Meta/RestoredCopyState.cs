@@ -29,7 +29,7 @@ internal enum VoidReplicaStage
 internal readonly record struct VoidReplica(RaftGroupId Group, ReplicaId Replica, VoidReplicaStage Stage);
 
 /// <summary>
-/// The part of a silo's record that is about restored copies of directories (docs/internals/safety.md#restored-copies).
+/// The part of a silo's record that is about restored copies of directories (docs/safety/history.md#restored-copies).
 /// </summary>
 internal sealed record RestoredCopyState
 {

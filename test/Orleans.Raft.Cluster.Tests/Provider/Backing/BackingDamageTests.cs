@@ -14,7 +14,7 @@ namespace Orleans.Raft.Cluster.Tests.Provider.Backing;
 
 /// <summary>
 /// Rows of one replica changed in a real database behind its back, on three silos: nobody reads anything wrong, and the
-/// rows come back (docs/internals/safety.md#backing-rows).
+/// rows come back (docs/safety/states.md#backing-rows).
 /// </summary>
 [Trait("Pace", "Light")]
 [Trait("Verdict", "Safety")]

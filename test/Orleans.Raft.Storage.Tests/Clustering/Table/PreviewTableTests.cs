@@ -129,7 +129,7 @@ public sealed class PreviewTableTests
         Assert.Equal(count, (await cluster["s2"].Client.ReadAsync(true, default)).Voters.Count);
     }
 
-    // With fewer than three voters the outgoing half has no majority left (docs/internals/safety.md#earlier-directories).
+    // With fewer than three voters the outgoing half has no majority left (docs/safety/voters.md#earlier-directories).
     [Fact]
     public async Task A_replacement_whose_end_only_the_outgoing_voter_knew_of_is_finished_by_the_others()
     {

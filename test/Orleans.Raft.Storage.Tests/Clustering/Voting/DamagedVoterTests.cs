@@ -5,7 +5,7 @@ using Xunit.Abstractions;
 
 namespace Orleans.Raft.Storage.Tests.Clustering;
 
-/// <summary>Voters whose files are corrupt or gone, with no operator (docs/internals/safety.md#renewal).</summary>
+/// <summary>Voters whose files are corrupt or gone, with no operator (docs/safety/damage.md#renewal).</summary>
 [Trait("Suite", "Slow")]
 [Trait("Pace", "Waiting")]
 public sealed class DamagedVoterTests(ITestOutputHelper output) : IDisposable

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Tests.Clustering;
 
 /// <summary>
 /// A voter whose disk takes a write and does not answer: it is alive for the others, and of no use to them
-/// (docs/internals/safety.md#back-pressure).
+/// (docs/safety/liveness.md#back-pressure).
 /// </summary>
 public sealed class HangingDiskTests(ITestOutputHelper output) : IAsyncLifetime
 {

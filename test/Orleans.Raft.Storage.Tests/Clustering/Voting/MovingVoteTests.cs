@@ -6,7 +6,7 @@ using Xunit.Abstractions;
 
 namespace Orleans.Raft.Storage.Tests.Clustering;
 
-/// <summary>Votes that follow the configuration, over real connections (docs/internals/safety.md#moving-votes).</summary>
+/// <summary>Votes that follow the configuration, over real connections (docs/safety/voters.md#moving-votes).</summary>
 [Trait("Pace", "Waiting")]
 public sealed class MovingVoteTests(ITestOutputHelper output) : IAsyncLifetime
 {

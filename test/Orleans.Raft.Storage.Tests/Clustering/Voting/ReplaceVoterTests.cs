@@ -14,7 +14,7 @@ using Xunit.Abstractions;
 
 namespace Orleans.Raft.Storage.Tests.Clustering;
 
-/// <summary>Voters that are lost or go, and those that take their places (docs/internals/safety.md#openings,
+/// <summary>Voters that are lost or go, and those that take their places (docs/safety/history.md#openings,
 /// #finding-groups).</summary>
 [Trait("Pace", "Waiting")]
 public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime

@@ -7,7 +7,7 @@ using Xunit.Abstractions;
 namespace Orleans.Raft.Storage.Tests.Clustering;
 
 /// <summary>
-/// Lives of a voter's directory that must not take part (docs/internals/safety.md#openings): counted the same, or
+/// Lives of a voter's directory that must not take part (docs/safety/history.md#openings): counted the same, or
 /// counted on beside the one that runs.
 /// </summary>
 public sealed class VoterLifeTests(ITestOutputHelper output) : IAsyncLifetime

@@ -6,7 +6,7 @@ using static Orleans.Raft.Storage.Tests.Clustering.ModelVoters;
 
 namespace Orleans.Raft.Storage.Tests.Clustering;
 
-/// <summary>Which silos vote, against a model of their group (docs/internals/safety.md#moving-votes).</summary>
+/// <summary>Which silos vote, against a model of their group (docs/safety/voters.md#moving-votes).</summary>
 public sealed class VoterPlannerTests(ITestOutputHelper output)
 {
     private const int Long = 3 * DeadAfter;

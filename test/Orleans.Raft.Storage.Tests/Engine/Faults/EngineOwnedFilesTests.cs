@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Faults;
 
-/// <summary>A data directory that also has the application's files (docs/internals/safety.md#own-files).</summary>
+/// <summary>A data directory that also has the application's files (docs/safety/damage.md#own-files).</summary>
 public sealed class EngineOwnedFilesTests : IDisposable
 {
     private const string Text = "The application needs this.";

@@ -87,7 +87,7 @@ public sealed class PowerCutUnderLoadTests(ITestOutputHelper output)
         Assert.True(operations > disks * lives, "hardly anything was written");
     }
 
-    // Returns the log's durable sequence, which other silos may have seen (docs/internals/safety.md#restored-copies).
+    // Returns the log's durable sequence, which other silos may have seen (docs/safety/history.md#restored-copies).
     private static async Task<long> LiveAsync(SimulatedDisk disk, int seed, long[] acknowledged, long seen)
     {
         WalLogStore store;

@@ -7,7 +7,7 @@ using Xunit.Abstractions;
 
 namespace Orleans.Raft.Storage.Tests.Faults;
 
-/// <summary>The checks of an open data directory, and what is kept of a damaged one (docs/internals/safety.md#renewal).</summary>
+/// <summary>The checks of an open data directory, and what is kept of a damaged one (docs/safety/damage.md#renewal).</summary>
 public sealed class ScrubTests(ITestOutputHelper output) : IAsyncLifetime, IDisposable
 {
     private const int Eio = 5;

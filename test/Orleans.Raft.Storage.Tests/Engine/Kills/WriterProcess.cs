@@ -119,7 +119,7 @@ internal static class WriterProcess
     }
 
     /// <summary>The log is compacted only up to what the state store has on the disk
-    /// (docs/internals/safety.md#applied-index).</summary>
+    /// (docs/safety/disk.md#applied-index).</summary>
     private static async Task FlushAsync(IStateStore state, GroupLog log, int number, long index)
     {
         while (state.GetDurableApplied(log.Generation).Position.Index < index)

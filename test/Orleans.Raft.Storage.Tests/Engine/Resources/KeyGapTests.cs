@@ -5,7 +5,7 @@ using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Resources;
 
-/// <summary>Scans that go around deleted rows (docs/internals/safety.md#gaps).</summary>
+/// <summary>Scans that go around deleted rows (docs/safety/disk.md#gaps).</summary>
 public sealed class KeyGapTests : IAsyncLifetime, IDisposable
 {
     private const long Generation = 7;

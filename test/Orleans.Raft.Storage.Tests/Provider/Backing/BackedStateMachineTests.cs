@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Tests.Provider;
 
 /// <summary>
 /// Payloads in another storage: what it forgets, garbles or delays changes no verdict and no answer
-/// (docs/internals/safety.md#verdicts, #backing-rows).
+/// (docs/safety/commands.md#verdicts, docs/safety/states.md#backing-rows).
 /// </summary>
 public sealed class BackedStateMachineTests
 {

@@ -4,7 +4,7 @@ using static Orleans.Raft.Storage.Tests.Provider.BackedStateMachineTests;
 
 namespace Orleans.Raft.Storage.Tests.Provider;
 
-/// <summary>A crash while a replica fills an emptied backing storage (docs/internals/safety.md#backing-rows).</summary>
+/// <summary>A crash while a replica fills an emptied backing storage (docs/safety/states.md#backing-rows).</summary>
 public sealed class InterruptedRebuildTests
 {
     // More than a start samples.

@@ -9,7 +9,7 @@ using static Orleans.Raft.Storage.Tests.Provider.BackedStateMachineTests;
 
 namespace Orleans.Raft.Storage.Tests.Provider;
 
-/// <summary>A row that the backing storage's own serializer can't read (docs/internals/safety.md#backing-rows).</summary>
+/// <summary>A row that the backing storage's own serializer can't read (docs/safety/states.md#backing-rows).</summary>
 public sealed class UnreadableRowTests
 {
     private readonly FakeBacking _backing = new();

@@ -7,7 +7,7 @@ using static Orleans.Raft.Storage.Tests.Provider.EditedText;
 
 namespace Orleans.Raft.Storage.Tests.Provider;
 
-/// <summary>A group whose one state has a base and a patch (docs/internals/safety.md#patches).</summary>
+/// <summary>A group whose one state has a base and a patch (docs/safety/states.md#patches).</summary>
 public sealed class BaseRowTests : IAsyncLifetime
 {
     private static readonly RaftGroupId Id = LocalGroup.Single.Id;

@@ -6,7 +6,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// What digests prove (docs/internals/safety.md#audits). A scene has one letter for each replica, in the catalog's
+/// What digests prove (docs/safety/damage.md#audits). A scene has one letter for each replica, in the catalog's
 /// order: its state, or a dash if it does not answer.
 /// </summary>
 public sealed class AuditRulesTests

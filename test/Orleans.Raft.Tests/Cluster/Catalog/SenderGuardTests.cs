@@ -7,7 +7,7 @@ using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
 
-/// <summary>Which lives of a silo's store speak for its replicas (docs/internals/safety.md#bootstrap, #openings,
+/// <summary>Which lives of a silo's store speak for its replicas (docs/safety/history.md#bootstrap, #openings,
 /// #replica-numbers).</summary>
 public sealed class SenderGuardTests
 {

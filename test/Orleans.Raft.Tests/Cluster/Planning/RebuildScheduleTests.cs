@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
 
-/// <summary>Damaged replicas and directories in model clusters (docs/internals/safety.md#rebuilding, #renewal).</summary>
+/// <summary>Damaged replicas and directories in model clusters (docs/safety/damage.md#rebuilding, #renewal).</summary>
 public sealed class RebuildScheduleTests
 {
     private const string Orders = "orders";

@@ -4,7 +4,7 @@ namespace Orleans.Raft.Tests.Core.Departures;
 
 /// <summary>
 /// Departure: a lease comes from promises and the caller's clock, not from the quorum check
-/// (docs/internals/safety.md#leases).
+/// (docs/safety/reads.md#leases).
 /// </summary>
 public sealed class LeaseReadTests
 {

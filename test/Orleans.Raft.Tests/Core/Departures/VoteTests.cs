@@ -2,7 +2,7 @@ using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Tests.Core.Departures;
 
-/// <summary>Departure: requests for votes wait for the disk (docs/internals/safety.md#durable-votes).</summary>
+/// <summary>Departure: requests for votes wait for the disk (docs/safety/history.md#durable-votes).</summary>
 public sealed class VoteTests
 {
     /// <summary>

@@ -3,7 +3,7 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Tests.Core.Departures;
 
 /// <summary>Departure: groups sleep, and their replicas are told when they wake
-/// (docs/internals/safety.md#sleeping-groups).</summary>
+/// (docs/safety/liveness.md#sleeping-groups).</summary>
 public sealed class WakeTests
 {
     [Fact]

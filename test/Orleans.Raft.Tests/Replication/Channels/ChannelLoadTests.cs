@@ -4,7 +4,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// Channels under more load than they carry, and under load for a silo that has fallen silent (docs/internals/safety.md#channels).
+/// Channels under more load than they carry, and under load for a silo that has fallen silent (docs/safety/liveness.md#channels).
 /// </summary>
 public sealed class ChannelLoadTests
 {

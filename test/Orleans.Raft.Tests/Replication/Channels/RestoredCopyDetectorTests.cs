@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
 
-/// <summary>Which openings count as restored copies (docs/internals/safety.md#restored-copies).</summary>
+/// <summary>Which openings count as restored copies (docs/safety/history.md#restored-copies).</summary>
 public sealed class RestoredCopyDetectorTests
 {
     private readonly RestoredCopyDetector _witness = new();

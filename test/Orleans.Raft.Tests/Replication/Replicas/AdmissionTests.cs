@@ -5,8 +5,8 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// What a replica listens to: leaders that it does not know (docs/internals/safety.md#replica-numbers), and what needs
-/// no room in a full log queue (docs/internals/safety.md#back-pressure).
+/// What a replica listens to: leaders that it does not know (docs/safety/history.md#replica-numbers), and what needs
+/// no room in a full log queue (docs/safety/liveness.md#back-pressure).
 /// </summary>
 public sealed class AdmissionTests
 {

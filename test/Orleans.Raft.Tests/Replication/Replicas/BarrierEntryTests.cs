@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
 
-/// <summary>A leader's hold, its barrier entry, and the views at it (docs/internals/safety.md#backup-barrier).</summary>
+/// <summary>A leader's hold, its barrier entry, and the views at it (docs/safety/backups.md#backup-barrier).</summary>
 public sealed class BarrierEntryTests
 {
     private static readonly TimeSpan Limit = TimeSpan.FromMilliseconds(50);

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
 /// How many election timeouts a group is without a leader after its leader's silo is gone
-/// (docs/internals/safety.md#sleeping-groups). In ticks, so that no machine is too slow.
+/// (docs/safety/liveness.md#sleeping-groups). In ticks, so that no machine is too slow.
 /// </summary>
 public sealed class FailoverTests
 {

@@ -2,7 +2,7 @@ using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
 
-/// <summary>What callers see while disks are full (docs/internals/safety.md#back-pressure).</summary>
+/// <summary>What callers see while disks are full (docs/safety/liveness.md#back-pressure).</summary>
 public sealed class FullDiskPolicyTests
 {
     private const string Shortage = "the volume has 5 MiB left";

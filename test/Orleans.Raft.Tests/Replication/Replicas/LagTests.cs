@@ -7,7 +7,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// Reads on a silo whose own replica is behind (docs/internals/safety.md#lagging-reads): its other store takes nothing,
+/// Reads on a silo whose own replica is behind (docs/safety/reads.md#lagging-reads): its other store takes nothing,
 /// so that it knows what is committed and can't apply it. And reads of replicas whose other store is slow to answer.
 /// </summary>
 public sealed class LagTests

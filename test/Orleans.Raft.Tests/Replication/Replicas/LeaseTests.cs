@@ -6,7 +6,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// Lease reads where a process stands still in the middle of a burst of work (docs/internals/safety.md#leases):
+/// Lease reads where a process stands still in the middle of a burst of work (docs/safety/reads.md#leases):
 /// SIGSTOP, or a long garbage collection, right after the replica has read the time. What comes after that must not be
 /// judged by the time from before it.
 /// </summary>

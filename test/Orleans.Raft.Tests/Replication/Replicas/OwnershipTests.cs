@@ -6,7 +6,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// Abandoned replicas, waiting callers and stalled ticks (docs/internals/safety.md#owner-numbers, #waiters, #ticks).
+/// Abandoned replicas, waiting callers and stalled ticks (docs/safety/disk.md#owner-numbers, docs/safety/commands.md#waiters, docs/safety/liveness.md#ticks).
 /// </summary>
 public sealed class OwnershipTests
 {

@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
 
-/// <summary>A replica that is known to be damaged, and its part in an audit (docs/internals/safety.md#audits).</summary>
+/// <summary>A replica that is known to be damaged, and its part in an audit (docs/safety/damage.md#audits).</summary>
 public sealed class QuarantineTests
 {
     private readonly MiniCluster _cluster = new();

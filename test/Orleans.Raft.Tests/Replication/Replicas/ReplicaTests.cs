@@ -284,7 +284,7 @@ public sealed class ReplicaTests
         Assert.Throws<OutcomeUnknownException>(() => _cluster.Finish(poison));
         Assert.Contains("poison", _cluster.Silos[1].Replica!.Fault, StringComparison.Ordinal);
 
-        // Which entry it was, in words that lead to the same place on every replica (docs/internals/safety.md#feature-levels).
+        // Which entry it was, in words that lead to the same place on every replica (docs/safety/commands.md#feature-levels).
         var places = Enumerable
             .Range(1, 3)
             .Select(silo => _cluster.Silos[silo].Replica!.Fault)

@@ -7,7 +7,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// Passing over a command on which the state machine throws (docs/internals/safety.md#feature-levels), as replicas do
+/// Passing over a command on which the state machine throws (docs/safety/commands.md#feature-levels), as replicas do
 /// it and as the meta group decides it.
 /// </summary>
 public sealed class SkippingTests

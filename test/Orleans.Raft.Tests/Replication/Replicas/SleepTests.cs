@@ -6,7 +6,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>Groups that sleep while nobody wants anything of them, and what wakes them
-/// (docs/internals/safety.md#sleeping-groups).</summary>
+/// (docs/safety/liveness.md#sleeping-groups).</summary>
 public sealed class SleepTests
 {
     // Ticks of the longest drawn election timeout.

@@ -6,7 +6,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// Entries that only newer binaries know (docs/internals/safety.md#feature-levels): here all three replicas are too old
+/// Entries that only newer binaries know (docs/safety/commands.md#feature-levels): here all three replicas are too old
 /// for one.
 /// </summary>
 public sealed class UpgradeTests

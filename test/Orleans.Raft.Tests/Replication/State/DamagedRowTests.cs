@@ -2,7 +2,7 @@ using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
 
-/// <summary>A row that one silo's disk can't give back is that disk's fault (docs/internals/safety.md#unreadable-rows).</summary>
+/// <summary>A row that one silo's disk can't give back is that disk's fault (docs/safety/commands.md#unreadable-rows).</summary>
 public sealed class DamagedRowTests
 {
     public enum Reaction

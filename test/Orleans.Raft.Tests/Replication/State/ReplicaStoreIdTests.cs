@@ -10,7 +10,7 @@ using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
 
-/// <summary>Where a replica has its rows in another store (docs/internals/safety.md#backing-rows), in a silo of its
+/// <summary>Where a replica has its rows in another store (docs/safety/states.md#backing-rows), in a silo of its
 /// own.</summary>
 public sealed class ReplicaStoreIdTests
 {

@@ -4,7 +4,7 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// What a restore of one restore point needs: a full backup, or an increment with all its predecessors down to a full backup
-/// (docs/internals/safety.md#increments). Each increment names its predecessor's id, so a chain can't mix the backups
+/// (docs/safety/backups.md#increments). Each increment names its predecessor's id, so a chain can't mix the backups
 /// of two histories, whatever their names and times are.
 /// </summary>
 internal sealed class BackupChain

@@ -3,7 +3,7 @@ using Orleans.Configuration;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// Looks at the cluster's kept backups every few minutes (docs/internals/safety.md#checking-backups). One silo at a
+/// Looks at the cluster's kept backups every few minutes (docs/safety/backups.md#checking-backups). One silo at a
 /// time lets a <see cref="ChainInspector"/> go through them, compares the result with what was there before, and stores
 /// it in the <see cref="BackupCheckState"/>, from which every silo reports it. The same listing shows whether another cluster
 /// writes to the place.

@@ -4,7 +4,7 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// A small file with which a cluster says in its place for backups that it exists, and where its data came from
-/// (docs/internals/safety.md#choosing-a-restore-point). A restore leaves one, since the cluster may be lost before its first
+/// (docs/safety/backups.md#choosing-a-restore-point). A restore leaves one, since the cluster may be lost before its first
 /// backup. A cluster also leaves one when another has written there after it, which shows that both are running.
 /// <para>
 /// It has the form of a manifest without parts, under a file name that releases before 0.4.0 do not read. Stores do not

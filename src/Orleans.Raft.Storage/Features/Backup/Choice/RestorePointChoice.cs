@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// The restore point for a time (docs/internals/safety.md#choosing-a-restore-point). Several clusters may have written
+/// The restore point for a time (docs/safety/backups.md#choosing-a-restore-point). Several clusters may have written
 /// to one place, so the clock alone does not tell it. The choice has two steps, and fails in either of them instead of guessing.
 /// <list type="number">
 /// <item>The cluster. One that was restored replaces the one whose restore point it got, unless that one went on writing.

@@ -5,7 +5,7 @@ using Orleans.Configuration;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// The user's keys, and what they do to a backup (docs/internals/safety.md#backup-encryption).
+/// The user's keys, and what they do to a backup (docs/safety/backups.md#backup-encryption).
 /// <para>
 /// Each part is encrypted by <see cref="CipherFormat"/>. The manifest stays readable, and has the checksums of the
 /// encrypted parts, so that backups can be listed, copied and checked for damage without a key. It also has a signature,

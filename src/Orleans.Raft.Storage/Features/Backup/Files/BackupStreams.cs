@@ -76,7 +76,7 @@ internal sealed class ChecksumStream(Stream source, Action<long>? onRead = null)
         return read;
     }
 
-    /// <summary>Reads the rest, and compares all bytes with the manifest (docs/internals/safety.md#restoring).</summary>
+    /// <summary>Reads the rest, and compares all bytes with the manifest (docs/safety/backups.md#restoring).</summary>
     /// <exception cref="InvalidDataException">They differ.</exception>
     public async Task RequireAsync(string backup, RaftBackupPart part, CancellationToken cancellationToken)
     {

@@ -183,7 +183,7 @@ public static class RaftBackupSinkExtensions
         CancellationToken cancellationToken
     )
     {
-        // The manifest twice, because the writer may store it meanwhile (docs/internals/safety.md#backup-lease).
+        // The manifest twice, because the writer may store it meanwhile (docs/safety/backups.md#backup-lease).
         string[] files =
         [
             BackupManifest.Complete,

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// The catalog's record of the chain that the schedule is extending, as a part of <see cref="BackupMetadata"/>
-/// (docs/internals/safety.md#increments). Each method is one step of the chain's life, and changes nothing if it is repeated.
+/// (docs/safety/backups.md#increments). Each method is one step of the chain's life, and changes nothing if it is repeated.
 /// </summary>
 /// <param name="Round">The round to which the groups are raised before the next restore point.</param>
 /// <param name="Kept">The first round whose change records are still needed. Above <paramref name="Round"/>, recording

@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// What a <see cref="BackupRun"/> does around its barrier entry to become a link of a chain
-/// (docs/internals/safety.md#increments). Before the barrier entry it raises the round of all groups. Afterwards it
+/// (docs/safety/backups.md#increments). Before the barrier entry it raises the round of all groups. Afterwards it
 /// reads from the views whether the groups are recording changes, and for an increment, whether they have recorded all
 /// since its predecessor.
 /// </summary>

@@ -5,7 +5,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// Bounds the space that recorded changes take (docs/internals/safety.md#increments). It runs on every silo, whatever its
+/// Bounds the space that recorded changes take (docs/safety/backups.md#increments). It runs on every silo, whatever its
 /// options are, so it also works after increments have been turned off.
 /// <para>
 /// It ends a chain that has made no progress for <see cref="ChainState.StallLimit"/>. And in the groups that the silo leads,

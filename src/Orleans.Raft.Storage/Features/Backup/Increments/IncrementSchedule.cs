@@ -66,7 +66,7 @@ internal static class IncrementSchedule
 
     /// <summary>
     /// Whether the schedule must keep a full backup with its increments: it is extending that chain, or has promised
-    /// one of its restore points (docs/internals/safety.md#backup-retention). A record of damage does not end the
+    /// one of its restore points (docs/safety/backups.md#backup-retention). A record of damage does not end the
     /// promise, since a volume that was away for a moment causes one too.
     /// </summary>
     public static bool IsPromised(RaftBackup full, BackupMetadata metadata, DateTimeOffset now, TimeSpan? keep) =>

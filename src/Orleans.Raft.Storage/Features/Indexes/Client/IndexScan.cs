@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Indexes;
 
-/// <summary>One attempt to read a range of an index from all groups (docs/internals/safety.md#index-queries).</summary>
+/// <summary>One attempt to read a range of an index from all groups (docs/safety/indexes.md#index-queries).</summary>
 /// <remarks>
 /// <para>
 /// A group's page covers the positions from where it was asked to begin up to where the next page begins, as of one

@@ -4,7 +4,7 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Indexes;
 
-/// <summary>Applies the commands that build and remove a group's indexes (docs/internals/safety.md#index-builds).</summary>
+/// <summary>Applies the commands that build and remove a group's indexes (docs/safety/indexes.md#index-builds).</summary>
 /// <remarks>
 /// <para>
 /// A build first deletes any entries that are left, and then walks through the states in the order of their keys. A

@@ -4,7 +4,7 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Indexes;
 
-/// <summary>Answers one query for an index, from rows of one moment (docs/internals/safety.md#index-queries).</summary>
+/// <summary>Answers one query for an index, from rows of one moment (docs/safety/indexes.md#index-queries).</summary>
 internal sealed class IndexReads
 {
     // A longer query leaves the replica's loop. So does one for pending states, among which many rows may be deleted.

@@ -4,7 +4,7 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Indexes;
 
-/// <summary>The indexes of one group, as writes change them (docs/internals/safety.md#indexes).</summary>
+/// <summary>The indexes of one group, as writes change them (docs/safety/indexes.md#indexes).</summary>
 /// <remarks>
 /// <para>
 /// An index finds states by values that a selector takes from them. Replicas can't run selectors, because they don't

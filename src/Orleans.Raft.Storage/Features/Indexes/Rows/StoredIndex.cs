@@ -52,7 +52,7 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     /// <summary>Where the stage continues: at a grain's key while it builds, and else at a position.</summary>
     public ReadOnlyMemory<byte> Cursor { get; init; }
 
-    /// <summary>The slots for which stage and cursor hold (docs/internals/safety.md#index-splits).</summary>
+    /// <summary>The slots for which stage and cursor hold (docs/safety/indexes.md#index-splits).</summary>
     public SlotRange Covered { get; init; }
 
     /// <summary>The number of states that the build has passed.</summary>

@@ -23,7 +23,7 @@ internal enum ExpectedVersionKind : byte
 
 /// <summary>
 /// The value of a pending state's row: kind (1) and value (8). It says what the move has last read or written in the other
-/// storage, so that the mirror does not overwrite another writer's row (docs/internals/safety.md#move-checks). The mirror
+/// storage, so that the mirror does not overwrite another writer's row (docs/safety/moves.md#move-checks). The mirror
 /// replaces it by a reservation before it writes, since a write may succeed without its acknowledgement.
 /// </summary>
 internal readonly record struct ExpectedVersion(ExpectedVersionKind Kind, ulong Value = 0)

@@ -7,7 +7,7 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>
-/// A group's part in a move (docs/internals/safety.md#move-authority). Its <b>gate</b> says whether it serves states. Three
+/// A group's part in a move (docs/safety/moves.md#move-authority). Its <b>gate</b> says whether it serves states. Three
 /// tables have rows under the keys of states, which splits move with the records: the states that are <b>pending</b>,
 /// because the other storage lacks their last change; the version that was <b>mirrored</b> there last; and the states
 /// that were copied for a grain and are still <b>unlisted</b>.

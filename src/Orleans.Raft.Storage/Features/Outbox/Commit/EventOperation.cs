@@ -31,7 +31,7 @@ internal sealed class EventOperation(ProviderOutbox outbox, EventsOfWrite? taken
     private int MaxBytes => LimitOf(outbox.Options, _origin);
 
     /// <summary>
-    /// The size at which a lane is full for a write (docs/internals/safety.md#cycles). A lane that is not full takes a whole
+    /// The size at which a lane is full for a write (docs/safety/events.md#cycles). A lane that is not full takes a whole
     /// write, so each limit is far enough below the next one that its writes can't reach that.
     /// </summary>
     public static int LimitOf(IOutboxOptions options, WriteOrigin origin) =>

@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Storage.Outbox;
 
-/// <summary>The calls that have got an exception for their changes to a state (docs/internals/safety.md#outbox-fate).</summary>
+/// <summary>The calls that have got an exception for their changes to a state (docs/safety/events.md#outbox-fate).</summary>
 /// <remarks>
 /// Until such a call ends or reads the state, it may undo its changes. If the state has been read meanwhile, the
 /// changes are gone already, and the undo would damage it. The outbox cannot see what the call does, so each turn that

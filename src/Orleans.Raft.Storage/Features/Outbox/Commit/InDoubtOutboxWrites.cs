@@ -4,7 +4,7 @@ namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
 /// The writes with events whose outcome is unknown, since the stored state was last known
-/// (docs/internals/safety.md#outbox-retries). Each has had some of the first <see cref="StagedEvents"/>. The next write
+/// (docs/safety/events.md#outbox-retries). Each has had some of the first <see cref="StagedEvents"/>. The next write
 /// names them, and the group leaves those events out if it finds the record of such a write.
 /// </summary>
 internal sealed class InDoubtOutboxWrites

@@ -37,7 +37,7 @@ internal sealed class OutboxCommit(Action? putBack)
     }
 }
 
-/// <summary>For whom a write is made, which decides how full its lanes may be (docs/internals/safety.md#cycles).</summary>
+/// <summary>For whom a write is made, which decides how full its lanes may be (docs/safety/events.md#cycles).</summary>
 internal enum WriteOrigin
 {
     /// <summary>No delivery of an event has a part in it.</summary>

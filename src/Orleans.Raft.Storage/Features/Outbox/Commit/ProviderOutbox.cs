@@ -47,7 +47,7 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
     public static StagedEvents? Of(IGrainContext context, string provider, string stateName) =>
         context.GetComponent<Attached>()?.GetValueOrDefault((provider, stateName));
 
-    /// <summary>Refuses an outbox for a state that its grain does not write itself (docs/internals/safety.md#outbox-kinds).</summary>
+    /// <summary>Refuses an outbox for a state that its grain does not write itself (docs/safety/events.md#outbox-kinds).</summary>
     /// <exception cref="OrleansConfigurationException">It is such a state.</exception>
     public static void RequirePersistent(StateKind kind, GrainType grain, string stateName)
     {

@@ -4,7 +4,7 @@ using Orleans.Storage;
 namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
-/// The events that one activation has for one state, and that are not known to be stored (docs/internals/safety.md#outbox-fate).
+/// The events that one activation has for one state, and that are not known to be stored (docs/safety/events.md#outbox-fate).
 /// </summary>
 /// <remarks>
 /// <para>

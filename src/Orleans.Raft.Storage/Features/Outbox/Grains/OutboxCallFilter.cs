@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
-/// Surrounds the calls of grains that have an outbox (docs/internals/safety.md#outbox-fate). A call begins only when no
+/// Surrounds the calls of grains that have an outbox (docs/safety/events.md#outbox-fate). A call begins only when no
 /// state of the grain is stale, its events are known as its own, and it does not succeed if they were discarded behind
 /// its back.
 /// </summary>

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Outbox;
 /// <summary>A stream provider's queues, as a relay uses them.</summary>
 internal interface IRelayQueues : IEventQueues
 {
-    /// <summary>The same queues, which are full only when their reserve is used up too (docs/internals/safety.md#cycles).</summary>
+    /// <summary>The same queues, which are full only when their reserve is used up too (docs/safety/events.md#cycles).</summary>
     IRelayQueues WithReserve { get; }
 
     /// <summary>Proposes a <see cref="QueueCommandKind.Relay"/>; false if the queue is full.</summary>
@@ -29,7 +29,7 @@ internal enum ForwardOutcome
 }
 
 /// <summary>
-/// Carries the first events of a lane to their queue, and then removes them (docs/internals/safety.md#outbox). It keeps
+/// Carries the first events of a lane to their queue, and then removes them (docs/safety/events.md#outbox). It keeps
 /// no state, so carriers may stop anywhere and overlap.
 /// </summary>
 internal sealed class LaneForwarder(Serializer serializer, TimeProvider time)

@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.Outbox;
 /// <param name="Term">The term of the current run; 0 if there is none.</param>
 /// <param name="Run">The id of the current run.</param>
 /// <param name="Excess">How many of the bytes do not count toward the lane's limits: its smallest size since it was found
-/// oversized (docs/internals/safety.md#cycles). Stored only if it is not 0.</param>
+/// oversized (docs/safety/events.md#cycles). Stored only if it is not 0.</param>
 internal readonly record struct OutboxHead(
     SlotRange Slots,
     long First,

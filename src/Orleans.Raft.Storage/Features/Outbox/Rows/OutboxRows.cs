@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
 /// The outbox of one group: the events that writes have committed and that are not known to be in their streams yet
-/// (docs/internals/safety.md#outbox).
+/// (docs/safety/events.md#outbox).
 /// </summary>
 /// <remarks>
 /// <para>
@@ -50,7 +50,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, Action<OutboxLane> 
         bool storesCounts
     )
     {
-        // A lost write that has made the stored record has added its events already (docs/internals/safety.md#outbox-retries).
+        // A lost write that has made the stored record has added its events already (docs/safety/events.md#outbox-retries).
         var added = write.Lost.FirstOrDefault(lost => lost.Operation == stored?.Operation).Events;
         var events = write.Events.Skip(added).ToArray();
         var own = facts.Of(rows);

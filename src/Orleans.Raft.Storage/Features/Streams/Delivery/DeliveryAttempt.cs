@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Storage.Streams;
 
-/// <summary>One attempt of an agent to deliver a batch (docs/internals/safety.md#skipped-events). Runs on the agent's scheduler.</summary>
+/// <summary>One attempt of an agent to deliver a batch (docs/safety/events.md#skipped-events). Runs on the agent's scheduler.</summary>
 /// <remarks>
 /// <para>
 /// The agent repeats an attempt that throws. It moves on after one that returns null, and after one that returns a

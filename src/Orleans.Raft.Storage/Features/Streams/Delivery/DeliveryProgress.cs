@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>
-/// A reader's latest checkpoint, and the commands that bring the stored one up to it (docs/internals/safety.md#checkpoint-changes).
+/// A reader's latest checkpoint, and the commands that bring the stored one up to it (docs/safety/events.md#checkpoint-changes).
 /// </summary>
 /// <remarks>
 /// It remembers which streams have changed since it last sent them, and which revision the queue has if all its commands

@@ -4,7 +4,7 @@ using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Streams;
 
-/// <summary>Finds the queues of a provider that make no progress (docs/internals/safety.md#stalled-queues).</summary>
+/// <summary>Finds the queues of a provider that make no progress (docs/safety/events.md#stalled-queues).</summary>
 /// <remarks>
 /// <para>
 /// An agent reports its failing deliveries, but not that it is blocked, has stopped or has never started. So this class

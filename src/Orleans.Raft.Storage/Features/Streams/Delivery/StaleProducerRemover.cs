@@ -3,7 +3,7 @@ using Orleans.Streams;
 
 namespace Orleans.Raft.Storage.Streams;
 
-/// <summary>Removes the registrations of agents for the streams that they have forgotten (docs/internals/safety.md#forgotten-streams).</summary>
+/// <summary>Removes the registrations of agents for the streams that they have forgotten (docs/safety/events.md#forgotten-streams).</summary>
 /// <remarks>
 /// An agent registers with the grain that keeps a stream's subscriptions, to be told of new ones. When it forgets the
 /// stream, Orleans leaves that registration, and so a state, for good. This class removes it in the background. If the stream

@@ -2,7 +2,7 @@ using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Streams;
 
-/// <summary>Changes a checkpoint that has rows for each lagging stream (docs/internals/safety.md#checkpoint-changes).</summary>
+/// <summary>Changes a checkpoint that has rows for each lagging stream (docs/safety/events.md#checkpoint-changes).</summary>
 /// <remarks>
 /// <para>
 /// A <b>checkpoint</b> says that all entries before its position are delivered, except those of the <b>open</b> streams

@@ -11,7 +11,7 @@ internal readonly record struct DeadLetterTotals(long Count, long Bytes)
     public byte[] Encode() => [.. QueueKeys.BytesOf(Count), .. QueueKeys.BytesOf(Bytes)];
 }
 
-/// <summary>Applies the commands that set events aside (docs/internals/safety.md#skipped-events).</summary>
+/// <summary>Applies the commands that set events aside (docs/safety/events.md#skipped-events).</summary>
 /// <remarks>
 /// An event is <b>skipped</b> for one subscription by a row beside its entry. To <b>park</b> it, the same command also stores
 /// a copy, the <b>dead letter</b>, which stays until it is deleted or published again. Dead letters have a limit of their

@@ -2,7 +2,7 @@ using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Streams;
 
-/// <content>How a queue deletes behind undelivered entries (<see cref="LaggingStreamRow"/>, docs/internals/safety.md#held-entries).</content>
+/// <content>How a queue deletes behind undelivered entries (<see cref="LaggingStreamRow"/>, docs/safety/events.md#held-entries).</content>
 internal sealed partial class QueueMachine
 {
     // What a command holds at most. It has to read each such entry, and gains no room by it.

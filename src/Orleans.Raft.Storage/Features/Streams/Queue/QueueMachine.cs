@@ -2,7 +2,7 @@ using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Streams;
 
-/// <summary>Applies the commands of a stream provider's queues (docs/internals/safety.md#streams).</summary>
+/// <summary>Applies the commands of a stream provider's queues (docs/safety/events.md#streams).</summary>
 /// <remarks>
 /// <para>
 /// A provider spreads its streams over a fixed number of <b>queues</b>, and each queue is one Raft group. A queue is a

@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Streams;
 
-/// <summary>Keeps a queue from giving out a number twice (docs/internals/safety.md#tokens).</summary>
+/// <summary>Keeps a queue from giving out a number twice (docs/safety/events.md#tokens).</summary>
 /// <remarks>
 /// <para>
 /// A recovery or a restore takes a queue back to an earlier state, or to none, and the queue can't know which numbers it

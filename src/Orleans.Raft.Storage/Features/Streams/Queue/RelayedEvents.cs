@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Streams;
 /// <param name="Entry">A <see cref="QueueEntry"/>.</param>
 internal readonly record struct RelayedEvent(ulong Run, long Number, ushort Slot, ReadOnlyMemory<byte> Entry);
 
-/// <summary>Lets a queue take each event of an outbox once (docs/internals/safety.md#outbox).</summary>
+/// <summary>Lets a queue take each event of an outbox once (docs/safety/events.md#outbox).</summary>
 /// <remarks>
 /// <para>
 /// A relay sends the oldest pending events of its group's slots, in order. So when the queue takes one, it has all

@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>
 /// The grain classes that subscribe implicitly to a provider's streams, including those that no running silo has
-/// (docs/internals/safety.md#absent-subscribers). Any thread may use it.
+/// (docs/safety/events.md#absent-subscribers). Any thread may use it.
 /// </summary>
 /// <remarks>
 /// Orleans finds implicit subscribers in the manifests of the active silos, so a stream has none while their silos are

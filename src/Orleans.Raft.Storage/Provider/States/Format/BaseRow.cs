@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// The beginning of a record's payload, in a row of its own, so that a write can replace only the rest
-/// (docs/internals/safety.md#patches). Its key is the record's under another tag, and its value an id (8) and the
+/// (docs/safety/states.md#patches). Its key is the record's under another tag, and its value an id (8) and the
 /// bytes. No command reads it, and no answer has one piece without the other.
 /// </summary>
 internal static class BaseRow

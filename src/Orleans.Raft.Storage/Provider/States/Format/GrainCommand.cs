@@ -83,7 +83,7 @@ internal readonly record struct GrainCommand(
     public bool KeepsIndexKeys { get; init; }
 
     /// <summary>
-    /// The latest purge that the sender knows of (docs/internals/safety.md#purges); 0 for none. Only a group can tell
+    /// The latest purge that the sender knows of (docs/safety/states.md#purges); 0 for none. Only a group can tell
     /// it, so none is sent below <see cref="Wire.FeatureLevels.Purges"/>.
     /// </summary>
     public ulong Fence { get; init; }

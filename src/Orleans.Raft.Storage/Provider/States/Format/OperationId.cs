@@ -7,8 +7,8 @@ namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// Identifies one storage operation, and is stored in the record that it writes: after an unknown outcome, the grain's
-/// next write is accepted on top of its own lost write (docs/internals/safety.md#unknown-outcome). Retries don't use
-/// it; the group's sessions deduplicate them (docs/internals/safety.md#sessions).
+/// next write is accepted on top of its own lost write (docs/safety/states.md#unknown-outcome). Retries don't use
+/// it; the group's sessions deduplicate them (docs/safety/commands.md#sessions).
 /// </summary>
 /// <param name="Process">A random number drawn once per process; not a name, because a name recurs after a
 /// restart.</param>

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// What a write or clear requires of the stored record: the ETag of Orleans' contract, widened after an unknown outcome
-/// to "the ETag, or what my lost operation wrote" (docs/internals/safety.md#unknown-outcome). It is encoded in the
+/// to "the ETag, or what my lost operation wrote" (docs/safety/states.md#unknown-outcome). It is encoded in the
 /// state's ETag text, so it migrates with the state: <c>500.3-…</c>, or <c>none?process:number</c>, or
 /// <c>500.3-…+none?process:number!process:number</c>. An exclamation mark precedes a lost operation that deletes the
 /// record, or lets it be purged. A cleared state has <c>500.3-…+none</c>.

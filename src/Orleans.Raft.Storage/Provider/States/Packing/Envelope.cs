@@ -13,7 +13,7 @@ internal readonly record struct UnpackedState(SerializerId Serializer, ReadOnlyM
 }
 
 /// <summary>
-/// The payload of a packed state (docs/internals/safety.md#packing). Its operation has
+/// The payload of a packed state (docs/safety/states.md#packing). Its operation has
 /// <see cref="SerializerId.Packed"/>, so code that does not unpack it finds no serializer for it.
 /// </summary>
 /// <remarks>

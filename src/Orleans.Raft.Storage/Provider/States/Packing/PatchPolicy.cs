@@ -3,7 +3,7 @@ namespace Orleans.Raft.Storage.States;
 /// <summary>A write as it is sent, and what to remember if it succeeds.</summary>
 internal readonly record struct PackedWrite(GrainCommand Command, PatchHistory? History = null);
 
-/// <summary>Decides how a large state is written (docs/internals/safety.md#patches).</summary>
+/// <summary>Decides how a large state is written (docs/safety/states.md#patches).</summary>
 /// <remarks>
 /// <para>
 /// A grain writes its whole state to change a small part. So the group keeps an earlier version, the <b>base</b>, in a

@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Replaces damaged replicas (docs/internals/safety.md#rebuilding). The new replica is made on another silo if one can
+/// Replaces damaged replicas (docs/safety/damage.md#rebuilding). The new replica is made on another silo if one can
 /// take it now. Otherwise it is made in place, in two steps, because a store has one replica of a group at most: the
 /// damaged replica leaves, and the group gets a new one once it has.
 /// </summary>

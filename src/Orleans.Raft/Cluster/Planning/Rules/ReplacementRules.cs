@@ -5,7 +5,7 @@ namespace Orleans.Raft.Cluster;
 /// <summary>
 /// Takes replicas off silos that are dead, are being drained, or are nearly full. A replica leaves only together with
 /// its successor, unless the group has its replication factor of working replicas without it
-/// (docs/internals/safety.md#autopilot).
+/// (docs/safety/history.md#autopilot).
 /// </summary>
 internal static class ReplacementRules
 {

@@ -299,7 +299,7 @@ public sealed class StateDamageTests(ITestOutputHelper output) : IDisposable
                 {
                     var found = EngineDirectory.Describe(state);
                     // A manifest that ends early looks like one that a crash interrupted. The applied index goes back
-                    // with the rows, and the log has the rest or the replica faults (docs/internals/safety.md#applied-index).
+                    // with the rows, and the log has the rest or the replica faults (docs/safety/disk.md#applied-index).
                     Assert.True(
                         expected == found || (IsCut(where) && _flushed.Contains(found)),
                         $"{where}: expected\n{expected}found\n{found}"
