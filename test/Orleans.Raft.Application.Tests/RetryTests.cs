@@ -4,7 +4,7 @@ using Xunit.Abstractions;
 
 namespace Orleans.Raft.Application.Tests;
 
-/// <summary>The examples of docs/retries.md.</summary>
+/// <summary>The examples of docs/guarantees.md#retrying-a-call.</summary>
 [Trait("Verdict", "Safety")]
 public sealed class RetryTests(ITestOutputHelper output)
 {
@@ -18,7 +18,7 @@ public sealed class RetryTests(ITestOutputHelper output)
         var code = File.ReadAllText($"{Programs.Repository}/test/RigApplication/Retries/{file}.cs");
         Assert.Contains(
             code[code.IndexOf("public", StringComparison.Ordinal)..],
-            File.ReadAllText($"{Programs.Repository}/docs/retries.md"),
+            File.ReadAllText($"{Programs.Repository}/docs/guarantees.md#retrying-a-call"),
             StringComparison.Ordinal
         );
     }

@@ -6,7 +6,7 @@ using Xunit;
 
 namespace Orleans.Raft.Testing.Tests;
 
-/// <summary>What docs/retries.md promises.</summary>
+/// <summary>What docs/guarantees.md#retrying-a-call promises.</summary>
 [Collection(nameof(SharedCluster))]
 public sealed class RetryTests(SharedCluster shared)
 {

@@ -67,6 +67,7 @@ internal sealed class AgeBenchmark : IBenchmark
         var deploying = DeployAsync(rig, end.Token);
         var (rows, clock) = (new List<(double Minute, double[] Values)>(), Stopwatch.StartNew());
         using var timer = new PeriodicTimer(length / Samples);
+        Console.Error.WriteLine($"| Minute | {string.Join(" | ", Curves)} |");
         while (clock.Elapsed < length * 0.99 && !deploying.IsFaulted && await timer.WaitForNextTickAsync())
         {
             rows.Add((clock.Elapsed.TotalMinutes, await SampleAsync(rig[1])));
@@ -80,9 +81,7 @@ internal sealed class AgeBenchmark : IBenchmark
             await File.WriteAllTextAsync(chart, TimeChart.Draw("One silo under lasting churn", Curves, rows));
         }
 
-        return $"| Minute | {string.Join(" | ", Curves)} |\n|{string.Concat(Enumerable.Repeat(" ---: |", Curves.Length + 1))}\n"
-            + $"{string.Join('\n', rows.Select(Format))}\n\n"
-            + $"Tickets: {_tickets:n0}. Passing workers: {await deploying}. {Report.Machine()}";
+        return $"Tickets: {_tickets:n0}. Passing workers: {await deploying}. {Report.Machine()}";
     }
 
     private static string Format((double Minute, double[] Values) row) =>

@@ -53,7 +53,7 @@ internal static class ScaleReport
             {
                 var load = result.Load;
                 text.AppendLine(
-                    $"| {size.Size} | {result.Phase}{(result.At < began ? " †" : "")} | {load.PerSecond:N0} "
+                    $"| {size.Size} | {TitleOf(result)}{(result.At < began ? " †" : "")} | {load.PerSecond:N0} "
                         + $"| {load.P50:N1} | {load.P99:N1} | {load.Tally.Longest:N0} | {load.Failed:N0} "
                         + $"| {load.Tally.Unknown:N0} | {load.ProcessorPerCall:0.00} | {load.Used.Resident / 1e6:N0} "
                         + $"| {result.Disk / 1e6:N0} | {load.PerCall(load.Used.FileReads):0.00} "
@@ -67,15 +67,6 @@ internal static class ScaleReport
             text.AppendLine("\n† Measured by an earlier run on the same directory.");
         }
 
-        text.AppendLine("\n| States | New states per second in each tenth |\n| --- | --- |");
-        foreach (var size in all)
-        {
-            var rates = Enumerable.Range(1, 10).Select(tenth => size[SizeResults.Tenth(tenth)]?.Load.PerSecond);
-            text.AppendLine(
-                $"| {size.Size} | {string.Join("; ", rates.Select(static rate => rate?.ToString("N0") ?? "–"))} |"
-            );
-        }
-
         var waits = all.SelectMany(WaitsOf).ToList();
         if (waits.Count > 0)
         {
@@ -85,6 +76,9 @@ internal static class ScaleReport
 
         return $"{text}\n{Report.Machine()}";
     }
+
+    private static string TitleOf(PhaseResult result) =>
+        result.Phase == SizeResults.Tenth(10) ? "New states" : result.Phase;
 
     private static IEnumerable<string> WaitsOf(SizeResults size) =>
         from wait in Waits

@@ -8,7 +8,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Provider;
 
-/// <summary>The steps in docs/serializers.md and docs/stored-states.md work as described.</summary>
+/// <summary>The steps in docs/grain-state.md#serializers and docs/grain-state.md#working-with-stored-states work as described.</summary>
 [Trait("Pace", "Light")]
 [Trait("Suite", "Quick")]
 [Collection(nameof(ProvidersFixture))]

@@ -1,6 +1,6 @@
 namespace RigApplication;
 
-// The example of docs/retries.md.
+// The example of docs/guarantees.md#retrying-a-call.
 public static class Calls
 {
     public static async Task RetryAsync(Func<Guid, Task> call)

@@ -4,7 +4,7 @@ using Orleans.Streams.Core;
 
 namespace RigApplication;
 
-// The example of docs/retries.md.
+// The example of docs/guarantees.md#retrying-a-call.
 public interface IWalletGrain : IGrainWithStringKey
 {
     Task DepositAsync(Guid id, int cents);

@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Storage.States;
 
-/// <summary>Estimates whether most reads are soon followed by a write of the same grain (docs/overload.md).</summary>
+/// <summary>Estimates whether most reads are soon followed by a write of the same grain (docs/monitoring.md#overload).</summary>
 /// <remarks>
 /// A grain that is activated to change its state reads it first. If an overloaded silo serves that read and rejects the
 /// write, the grain has been activated in vain. It is cheaper to let the read wait, or to reject it. But callers that

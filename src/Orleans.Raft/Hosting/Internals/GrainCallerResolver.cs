@@ -6,7 +6,7 @@ using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Hosting;
 
-/// <summary>Finds out for whom the running grain works, when its request has to wait in line (docs/overload.md).</summary>
+/// <summary>Finds out for whom the running grain works, when its request has to wait in line (docs/monitoring.md#overload).</summary>
 /// <remarks>
 /// Nothing repeats a grain's work while it deactivates, in a timer, or when Orleans calls it for a reminder, a stream or
 /// a durable job. Calls of clients and of other grains can keep arriving without limit, so an overload must shed them.

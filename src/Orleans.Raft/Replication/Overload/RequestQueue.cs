@@ -2,7 +2,7 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// The commands, or the reads, of one silo for one group: those that are <em>under way</em>, and those that wait
-/// <em>in line</em> for a place among them (docs/overload.md). It is used under the lock of its group client.
+/// <em>in line</em> for a place among them (docs/monitoring.md#overload). It is used under the lock of its group client.
 /// </summary>
 /// <remarks>
 /// <para>

@@ -2,7 +2,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Replication;
 
-/// <summary>Lets all background work of a silo yield to the cluster's callers (docs/overload.md#background-work).</summary>
+/// <summary>Lets all background work of a silo yield to the cluster's callers (docs/monitoring.md#background-work).</summary>
 /// <remarks>
 /// <para>
 /// Each silo's <see cref="CallerLatencyMonitor"/> asks for some <b>restraint</b>, the channels announce it, and the

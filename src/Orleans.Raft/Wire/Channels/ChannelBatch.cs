@@ -79,7 +79,7 @@ internal readonly record struct ChannelHeader(
 /// was a restored copy; 0 if it never did.</param>
 internal readonly record struct LogSequences(long Opened, long Durable, long ListedIn);
 
-/// <summary>How far a silo's disk and state store are behind (docs/overload.md).</summary>
+/// <summary>How far a silo's disk and state store are behind (docs/monitoring.md#overload).</summary>
 /// <param name="Debt">0 while the state store keeps up, <see cref="MostDebt"/> when it stalls.</param>
 /// <param name="DiskWait">Milliseconds that a write to the log has waited lately; 0 if they were few.</param>
 internal readonly record struct SiloLoad(int Debt, int DiskWait)
