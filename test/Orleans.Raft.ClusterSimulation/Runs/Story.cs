@@ -116,7 +116,7 @@ internal sealed class Story
         await restores.CheckAsync(workloads);
     }
 
-    // Callers can outrun pages of a few rows, and a split then waits until the load falls (docs/autopilot.md#splitting-groups). Under
+    // Callers can outrun pages of a few rows, and a split then waits until the load falls. Under
     // load it also rests after each page that it deletes, which adds up to many minutes with such pages.
     private void OnSplitStep(SplitProgress progress)
     {

@@ -40,7 +40,7 @@ internal sealed partial class RaftMembershipTable(
 
     /// <summary>
     /// Waits until the group exists and answers, without a time limit: the first start of a cluster waits for all
-    /// voters, later starts for a majority (docs/safety/history.md#bootstrap, docs/safety/voters.md#concurrent-start). Logs now and then which
+    /// voters, later starts for a majority (docs/safety/voters.md#concurrent-start). Logs now and then which
     /// voters are missing.
     /// </summary>
     /// <exception cref="OrleansConfigurationException">The group does not exist yet, and most of the voters are

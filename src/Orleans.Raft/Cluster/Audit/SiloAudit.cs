@@ -3,7 +3,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// A silo's part in finding and repairing damage (docs/recovery.md#audit-and-repair). There are two kinds, and each has its own repair.
+/// A silo's part in finding and repairing damage (docs/recovery.md#audit-and-repair). There are two kinds, and
+/// each has its own repair.
 /// <para>
 /// <b>A replica is damaged</b> if its state differs from that of the others, or if it can't read its own log or state.
 /// The <see cref="Auditor"/> on the control group's leader has each silo's <see cref="ReplicaDigestWorker"/> compute a

@@ -6,9 +6,10 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Measures how far this silo's disk and state store are behind, for the channels to announce (docs/monitoring.md#overload). If
-/// a majority is in debt, <see cref="Admission"/> slows the callers down. If this silo alone is, its groups go on at
-/// full speed, and so it must not lead them: a leader answers a command only when it has applied it.
+/// Measures how far this silo's disk and state store are behind, for the channels to announce
+/// (docs/monitoring.md#overload). If a majority is in debt, <see cref="Admission"/> slows the callers down. If this silo
+/// alone is, its groups go on at full speed, and so it must not lead them: a leader answers a command only when it has
+/// applied it.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="states">Its state store.</param>

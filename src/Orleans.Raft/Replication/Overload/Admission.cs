@@ -1,8 +1,8 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Slows a silo's callers down when the cluster can't keep up with them (docs/monitoring.md#overload). All group clients of the
-/// silo share one instance.
+/// Slows a silo's callers down when the cluster can't keep up with them (docs/monitoring.md#overload).
+/// All group clients of the silo share one instance.
 /// </summary>
 /// <remarks>
 /// <para>

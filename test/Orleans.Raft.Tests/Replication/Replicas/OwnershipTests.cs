@@ -6,7 +6,8 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// Abandoned replicas, waiting callers and stalled ticks (docs/safety/disk.md#owner-numbers, docs/safety/commands.md#waiters, docs/safety/liveness.md#ticks).
+/// Abandoned replicas, waiting callers and stalled ticks (docs/safety/disk.md#owner-numbers,
+/// docs/safety/commands.md#waiters, docs/safety/liveness.md#ticks).
 /// </summary>
 public sealed class OwnershipTests
 {

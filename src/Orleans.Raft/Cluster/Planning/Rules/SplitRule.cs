@@ -3,8 +3,9 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Decides which groups are split (docs/autopilot.md#splitting-groups). A split halves a group's slots. The new group's replicas are on the
-/// same silos at first, so that both groups have a majority together; <see cref="BalanceRule"/> spreads them later.
+/// Decides which groups are split (docs/autopilot.md#splitting-groups). A split halves a group's slots.
+/// The new group's replicas are on the same silos at first, so that both groups have a majority together;
+/// <see cref="BalanceRule"/> spreads them later.
 /// </summary>
 internal static class SplitRule
 {
