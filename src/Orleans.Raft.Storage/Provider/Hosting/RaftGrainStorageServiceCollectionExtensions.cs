@@ -129,13 +129,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         {
             services.AddSummarizedLog<RaftGrainStorage>(["Name", "GrainType"]);
             services.AddSummarizedLog<BackedStateMachine>(["Backing", "Group"]);
-            services.AddSingleton<IConfigureGrainContextProvider>(static provider =>
-            {
-                var options = provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>();
-                return new MigrationVeto(
-                    provider.GetServices<Added>().Any(one => options.Get(one.Name).DeactivateOnFailedWrite)
-                );
-            });
+            services.AddSingleton<IConfigureGrainContextProvider>(new MigrationVeto());
             services.AddSingleton<BackingStorageStartGate>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
                 provider.GetRequiredService<BackingStorageStartGate>()

@@ -5,13 +5,15 @@ using Orleans.Raft.Hosting;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Keeps the states of an activation out of its migration (docs/safety/states.md#failed-changes). Orleans asks the
-/// participants of a migration for their data in the order in which they were added, and asks no further one after an
-/// exception. This class adds a participant before the grain's constructor adds the states, and that one throws. The next
-/// activation then reads its states from the storage.
+/// Keeps the states of an activation out of its migration, if they must not be taken for the stored ones: before they have
+/// been read (docs/safety/states.md#unread-states), and after a failed write (docs/safety/states.md#failed-changes).
 /// </summary>
-/// <param name="isNeeded">Whether any provider of the silo has <c>DeactivateOnFailedWrite</c>.</param>
-internal sealed class MigrationVeto(bool isNeeded) : IConfigureGrainContextProvider, IConfigureGrainContext
+/// <remarks>
+/// Orleans asks the participants of a migration for their data in the order in which they were added, and asks no further
+/// one after an exception. This class adds a participant before the grain's constructor adds the states, and that one
+/// throws. The next activation then reads its states from the storage.
+/// </remarks>
+internal sealed class MigrationVeto : IConfigureGrainContextProvider, IConfigureGrainContext
 {
     /// <summary>From now on, a migration of this activation takes no state along.</summary>
     public static void Raise(IGrainContext activation) => activation.SetComponent(new Raised());
@@ -23,32 +25,53 @@ internal sealed class MigrationVeto(bool isNeeded) : IConfigureGrainContextProvi
         [NotNullWhen(true)] out IConfigureGrainContext? configurator
     )
     {
-        configurator = isNeeded && !ActivationTracker.IsStatelessWorker(properties) ? this : null;
+        configurator = ActivationTracker.IsStatelessWorker(properties) ? null : this;
         return configurator is not null;
     }
 
     /// <inheritdoc/>
-    public void Configure(IGrainContext context) =>
-        context.ObservableLifecycle.AddMigrationParticipant(new Participant(context));
+    public void Configure(IGrainContext context)
+    {
+        var participant = new Participant(context);
+        context.ObservableLifecycle.AddMigrationParticipant(participant);
+        context.ObservableLifecycle.Subscribe(nameof(MigrationVeto), GrainLifecycleStage.SetupState + 1, participant);
+    }
 
     private sealed class Raised;
 
-    private sealed class Participant(IGrainContext activation) : IGrainMigrationParticipant
+    private sealed class Participant(IGrainContext activation) : IGrainMigrationParticipant, ILifecycleObserver
     {
-        public void OnDehydrate(IDehydrationContext dehydrationContext)
+        private const string Key = "raft-has-states";
+
+        private bool _hasStates;
+
+        public Task OnStart(CancellationToken cancellationToken)
         {
-            if (activation.GetComponent<Raised>() is not null)
-            {
-                throw new RaftException(
-                    $"The grain {activation.GrainId} migrates without its states, because a write has failed. Its next "
-                        + "activation reads them from the storage. This needs no action."
-                );
-            }
+            _hasStates |= !cancellationToken.IsCancellationRequested;
+            return Task.CompletedTask;
         }
 
-        public void OnRehydrate(IRehydrationContext rehydrationContext)
+        public Task OnStop(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public void OnDehydrate(IDehydrationContext dehydrationContext)
         {
-            // It has no data of its own.
+            var reason =
+                !_hasStates ? "it has not read them yet"
+                : activation.GetComponent<Raised>() is not null ? "a write has failed"
+                : null;
+            if (reason is not null)
+            {
+                throw new RaftException(
+                    $"The grain {activation.GrainId} migrates without its states, because {reason}. Its next activation "
+                        + "reads them from the storage. This needs no action."
+                );
+            }
+
+            dehydrationContext.TryAddValue(Key, true);
         }
+
+        // An activation that has got its states from a migration may pass them on before it has started.
+        public void OnRehydrate(IRehydrationContext rehydrationContext) =>
+            _hasStates = rehydrationContext.TryGetValue<bool>(Key, out _);
     }
 }
