@@ -15,8 +15,10 @@ public interface IWorkGrain : IGrainWithStringKey
 
     Task WorkOnDeactivationAsync(int bytes);
 
-    /// <summary>Registers a daily reminder, and deactivates.</summary>
-    Task WorkOnReminderAsync(DateTimeOffset due);
+    /// <summary>Registers a daily reminder, and deactivates. False if its first tick was due before that had ended.</summary>
+    Task<bool> WorkOnReminderAsync(DateTimeOffset due);
+
+    Task<bool> HasWorkedAsync();
 
     /// <summary>Schedules a durable job, and deactivates.</summary>
     Task WorkOnJobAsync(DateTimeOffset due);
@@ -71,20 +73,16 @@ internal class WorkGrain(IGrainContext context, WorkStore store) : Grain, IWorkG
         return Task.CompletedTask;
     }
 
-    public async Task WorkOnReminderAsync(DateTimeOffset due)
+    public async Task<bool> WorkOnReminderAsync(DateTimeOffset due)
     {
-        // A registration that meets the burst can outlast the notice, and is then repeated with a longer one.
-        var notice = ShortestNotice;
-        do
-        {
-            var now = DateTimeOffset.UtcNow;
-            due = due - now > notice ? due : now + notice;
-            notice *= 2;
-            await this.RegisterOrUpdateReminder("work", due - now, TimeSpan.FromDays(1));
-        } while (DateTimeOffset.UtcNow >= due);
-
+        var now = DateTimeOffset.UtcNow;
+        due = due - now > ShortestNotice ? due : now + ShortestNotice;
+        await this.RegisterOrUpdateReminder("work", due - now, TimeSpan.FromDays(1));
         DeactivateOnIdle();
+        return DateTimeOffset.UtcNow < due;
     }
+
+    public Task<bool> HasWorkedAsync() => Task.FromResult(_state.RecordExists);
 
     public async Task WorkOnJobAsync(DateTimeOffset due)
     {

@@ -74,7 +74,9 @@ internal sealed class BurstBenchmark : IBenchmark
         Statistics.Median(rounds.Select(static round => round.Time.TotalSeconds));
 
     private static string Cells(List<BurstResult> rounds) =>
-        $"{rounds.Min(static round => round.Stored):n0} | {Seconds(rounds):f1} s";
+        rounds.MinBy(static round => round.Stored) is { Skipped: > 0 } worst
+            ? $"{worst.Stored:n0}, and {worst.Skipped:n0} registered too late | {Seconds(rounds):f1} s"
+            : $"{rounds.Min(static round => round.Stored):n0} | {Seconds(rounds):f1} s";
 
     private static async Task<BurstResult> MeasureAsync(Burst burst, string storage, BenchmarkArguments arguments)
     {

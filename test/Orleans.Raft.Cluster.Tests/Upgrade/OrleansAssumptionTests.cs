@@ -10,6 +10,7 @@ using Orleans.Hosting;
 using Orleans.Messaging;
 using Orleans.Placement;
 using Orleans.Raft.Cluster.Tests.Provider;
+using Orleans.Raft.Cluster.Tests.Reminders;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Storage.Moves;
@@ -129,6 +130,34 @@ public sealed class OrleansAssumptionTests
             grains.GetGrain<IAssumedGrain>(missing).IsCalledFromOutsideAsync()
         );
         Assert.True(OrleansTexts.IsMissingService(rejection), rejection.Message);
+    }
+
+    [Fact]
+    public async Task Orleans_own_reminder_provider_also_skips_a_first_tick_that_is_due_during_the_registration()
+    {
+        var period = TimeSpan.FromSeconds(1);
+        await using var silos = new LocalSilos(1);
+        await silos.StartAsync([0], (orleans, _) => orleans
+                .UseInMemoryReminderService()
+                .Configure<ReminderOptions>(options => options.MinimumReminderPeriod = period)
+                .AddIncomingGrainCallFilter(async call =>
+                {
+                    if (
+                        call.MethodName is nameof(IReminderTable.UpsertRow)
+                        && call.Request.GetArgument(0) is ReminderEntry row
+                    )
+                    {
+                        await Until.TrueAsync(() => TimeProvider.System.GetUtcNow() > row.StartAt + (period / 10));
+                    }
+
+                    await call.Invoke();
+                }));
+        var key = $"{Guid.NewGuid()}";
+        await silos[0].GetRequiredService<IGrainFactory>().GetGrain<IAlarmGrain>(key).SetAsync(period);
+
+        await Until.TrueAsync(() => AlarmGrain.Ticks.GetValueOrDefault(key) is { IsEmpty: false });
+        var first = AlarmGrain.Ticks[key].First();
+        Assert.InRange(first.CurrentTickTime - first.FirstTickTime, 0.9 * period, TimeSpan.MaxValue);
     }
 
     [Fact]

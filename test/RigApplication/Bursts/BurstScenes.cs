@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using Orleans.Raft;
 
@@ -35,8 +36,23 @@ internal sealed class BurstScenes(SiloRig rig, string type)
         return await MeasureAsync(batch, count, () => CallAsync(count, number => batch[number].WorkAsync(bytes)));
     }
 
-    public Task<BurstResult> RemindAsync(int count) =>
-        ScheduleAsync(count, WorkGrain.ShortestNotice, static (grain, due) => grain.WorkOnReminderAsync(due));
+    /// <summary>
+    /// With any provider, Orleans skips a first tick that falls due during the registration. That can hit the last
+    /// grains, which register while the burst is under way.
+    /// </summary>
+    public async Task<BurstResult> RemindAsync(int count)
+    {
+        var late = new ConcurrentBag<IWorkGrain>();
+        var result = await ScheduleAsync(count, WorkGrain.ShortestNotice, async (grain, due) =>
+        {
+            if (!await grain.WorkOnReminderAsync(due))
+            {
+                late.Add(grain);
+            }
+        });
+        var worked = await Task.WhenAll(late.Select(static grain => grain.HasWorkedAsync()));
+        return result with { Skipped = worked.Count(static one => !one) };
+    }
 
     public Task<BurstResult> RunJobsAsync(int count) =>
         ScheduleAsync(count, TimeSpan.FromSeconds(1), static (grain, due) => grain.WorkOnJobAsync(due));
