@@ -48,7 +48,7 @@ internal sealed partial class GroupClient
 
     private Exception? Reject_Locked(bool isWrite, Caller caller, QueuedRequest? request)
     {
-        if (_tasks is null)
+        if (_tasks is null && request is null)
         {
             return null;
         }
