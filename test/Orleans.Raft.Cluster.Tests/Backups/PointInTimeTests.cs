@@ -52,6 +52,9 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
             );
             await AddAsync(old, "alice", "milk");
             early = await RestorePoints.NextAsync(Sink);
+
+            // A silo that stops before the catalog has recorded an increment continues the chain beside that one.
+            await RestorePoints.NextAsync(Sink);
             await RestartAsync(old, ("first", _first), ("second", _second));
             await AddAsync(old, "alice", "poison");
             await old.ExpectAsync("state clear basket bob --yes");
