@@ -14,12 +14,13 @@ public sealed class MutantTests(MutantTests.Table table) : IClassFixture<MutantT
     private const string CommitByMinority = "commit-by-minority";
     private const string VoteTwiceInTerm = "vote-twice-in-term";
 
-    [Theory]
+    [SkippableTheory]
     [InlineData(AckBeforeDurable)]
     [InlineData(CommitByMinority)]
     [InlineData(VoteTwiceInTerm)]
     public void A_planted_bug_is_found_by_a_seed_that_passes_without_it(string bug)
     {
+        Skip.IfNot(Nightly.AreWanted, Nightly.WhySkipped);
         var row = table
             .Printed.Split('\n')
             .SingleOrDefault(line => line.StartsWith($"| {bug} |", StringComparison.Ordinal));
@@ -34,7 +35,7 @@ public sealed class MutantTests(MutantTests.Table table) : IClassFixture<MutantT
         public string Printed { get; private set; } = "";
 
         public async Task InitializeAsync() =>
-            Printed = await RunAsync(AckBeforeDurable, CommitByMinority, VoteTwiceInTerm);
+            Printed = Nightly.AreWanted ? await RunAsync(AckBeforeDurable, CommitByMinority, VoteTwiceInTerm) : "";
 
         public static async Task<string> RunAsync(params string[] arguments)
         {

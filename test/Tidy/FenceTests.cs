@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Orleans.Raft.Testing;
 using Xunit;
 
 namespace Orleans.Raft.Tidy;
@@ -9,7 +10,9 @@ namespace Orleans.Raft.Tidy;
 [Trait("Suite", "Nightly")]
 public sealed class FenceTests
 {
-    [Theory]
+    public FenceTests() => Skip.IfNot(Nightly.AreWanted, Nightly.WhySkipped);
+
+    [SkippableTheory]
     [InlineData("Core.Fence", "Core", "CS0")]
     [InlineData("Core.Fence", "CoreBanned", "RS0030")]
     [InlineData("Engine.Fence", "Engine", "CS0")]
@@ -34,7 +37,7 @@ public sealed class FenceTests
         );
     }
 
-    [Fact]
+    [SkippableFact]
     public async Task Each_symbol_that_would_spoil_a_replay_is_refused()
     {
         var entries = File.ReadLines(Path.Combine(Repository.Current.Root, "src/BannedSymbols.txt"))

@@ -8,7 +8,8 @@ namespace Orleans.Raft.Testing;
 /// <summary>
 /// xunit with a <see cref="TestWatch"/> for each collection of tests. <c>test/Directory.Build.targets</c> selects it.
 /// <c>test/run</c> names the folder of the <see cref="RunRecord"/> in <c>ORLEANS_RAFT_TEST_RECORD</c>, and the one case
-/// that it repeats in <c>ORLEANS_RAFT_TEST_CASE</c>.
+/// that it repeats in <c>ORLEANS_RAFT_TEST_CASE</c>. Nightly tests are skipped, with their fixtures, unless they are
+/// <see cref="Nightly.AreWanted"/>.
 /// </summary>
 public sealed class WatchingFramework(IMessageSink messageSink) : XunitTestFramework(messageSink)
 {
@@ -62,15 +63,38 @@ public sealed class WatchingFramework(IMessageSink messageSink) : XunitTestFrame
             CancellationTokenSource cancellationTokenSource
         )
         {
+            var skipped = testCases.Where(IsUnwanted).ToList();
+            skipped.ForEach(testCase => ReportSkipped(messageBus, testCase));
+            testCases = [.. testCases.Except(skipped)];
+            if (!testCases.Any())
+            {
+                return new RunSummary { Total = skipped.Count, Skipped = skipped.Count };
+            }
+
             var watch = TestWatch.Current = new TestWatch();
             using var bus = new WatchingBus(messageBus, watch, _record);
-            return await base.RunTestCollectionAsync(bus, testCollection, testCases, cancellationTokenSource);
+            var summary = await base.RunTestCollectionAsync(bus, testCollection, testCases, cancellationTokenSource);
+            summary.Aggregate(new RunSummary { Total = skipped.Count, Skipped = skipped.Count });
+            return summary;
         }
 
         protected override Task BeforeTestAssemblyFinishedAsync()
         {
             _record.Finish();
             return base.BeforeTestAssemblyFinishedAsync();
+        }
+
+        private static bool IsUnwanted(IXunitTestCase testCase) =>
+            !Nightly.AreWanted && testCase.Traits.GetValueOrDefault("Suite")?.Contains("Nightly") is true;
+
+        private static void ReportSkipped(IMessageBus bus, IXunitTestCase testCase)
+        {
+            var test = new XunitTest(testCase, testCase.DisplayName);
+            bus.QueueMessage(new TestCaseStarting(testCase));
+            bus.QueueMessage(new TestStarting(test));
+            bus.QueueMessage(new TestSkipped(test, Nightly.WhySkipped));
+            bus.QueueMessage(new TestFinished(test, 0, ""));
+            bus.QueueMessage(new TestCaseFinished(testCase, 0, testsRun: 1, testsFailed: 0, testsSkipped: 1));
         }
     }
 }
