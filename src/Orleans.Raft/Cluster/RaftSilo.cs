@@ -28,7 +28,7 @@ internal sealed partial class RaftSilo
     private readonly FailingCalls _calls;
     private readonly StallMonitor _stalls;
     private readonly ReplicaKeeper _keeper;
-    private readonly RestoredDirectory _restored;
+    private readonly RestoredCopyRecovery _restored;
     private readonly HighWaterMarkKeeper _highWaterMarks;
     private readonly CatalogFollower _follower;
     private readonly PlacementController _placement;
@@ -98,7 +98,7 @@ internal sealed partial class RaftSilo
             Peers,
             progress
         );
-        _restored = new RestoredDirectory(settings, store, Record, Catalog, Control, groups, progress);
+        _restored = new RestoredCopyRecovery(settings, store, Record, Catalog, Control, groups, progress);
         _highWaterMarks = new HighWaterMarkKeeper(settings, Record, Catalog, Channels, progress);
         _keeper = new ReplicaKeeper(settings, store, states, Record, Catalog, groups, finder, Replicas, progress);
 

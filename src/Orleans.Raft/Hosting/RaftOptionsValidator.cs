@@ -135,7 +135,7 @@ internal sealed class RaftOptionsValidator(
             value.InitialSilos.Count > 0
                 ? ("RaftOptions.InitialSilos", value.InitialSilos)
                 : ("RaftClusteringOptions.Voters", [.. voters.SelectMany(static voters => voters.Names)]);
-        if (!value.InMemory && names.Count > 0 && SingleSiloName.IsRandom(silo.Value.SiloName))
+        if (!value.InMemory && names.Count > 0 && SingleSiloNameConfigurator.IsRandom(silo.Value.SiloName))
         {
             throw new OrleansConfigurationException(
                 $"SiloOptions.SiloName is {silo.Value.SiloName}, which is Orleans' random default: with a new name at "

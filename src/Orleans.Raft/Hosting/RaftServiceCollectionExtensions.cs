@@ -45,7 +45,7 @@ public static class RaftServiceCollectionExtensions
         services.AddSummarizedLog<RaftHost>(RepeatingEvents.Subjects, RepeatingEvents.Contains);
         services.AddTransient<IConfigurationValidator, RaftOptionsValidator>();
         services.AddTransient<IConfigurationValidator>(RaftSectionValidator.OfRaft);
-        services.AddSingleton<IPostConfigureOptions<SiloOptions>, SingleSiloName>();
+        services.AddSingleton<IPostConfigureOptions<SiloOptions>, SingleSiloNameConfigurator>();
         services.AddSingleton(static provider =>
             RaftSettings.Of(provider.GetRequiredService<IOptions<RaftOptions>>().Value, provider)
         );

@@ -25,7 +25,7 @@ internal sealed partial class CatalogFollower(
     SiloRecord record,
     CatalogView catalog,
     StoreRegistration introduction,
-    RestoredDirectory restored,
+    RestoredCopyRecovery restored,
     HighWaterMarkKeeper highWaterMarks,
     ReplicaKeeper keeper,
     CommandSkipper skipper,

@@ -33,7 +33,7 @@ internal sealed partial class DiskMonitor(
 
     private readonly ILogger _logger = settings.Logger;
 
-    private readonly HandOverPolicy _policy = new(settings.ElectionTimeout / 2);
+    private readonly HandOverBackoff _backoff = new(settings.ElectionTimeout / 2);
     private volatile string? _failure;
 
     // Used by the ticker only, like the policy.
@@ -83,7 +83,7 @@ internal sealed partial class DiskMonitor(
         }
 
         var fullFor = now - (_fullSince ?? now);
-        if (!_policy.IsOver(fullFor > status.OldestPendingAge ? fullFor : status.OldestPendingAge, now))
+        if (!_backoff.IsOver(fullFor > status.OldestPendingAge ? fullFor : status.OldestPendingAge, now))
         {
             return;
         }
@@ -120,11 +120,11 @@ internal sealed partial class DiskMonitor(
         var reason = _fullSince is null ? "its silo's disk hangs" : "its silo's disk is full";
         if (successors.HandOverByLoad(groups, isBetter, reason) > 0)
         {
-            _policy.HandedOver(now);
+            _backoff.HandedOver(now);
         }
         else
         {
-            _policy.Postpone(now);
+            _backoff.Postpone(now);
         }
     }
 

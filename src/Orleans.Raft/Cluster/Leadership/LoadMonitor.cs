@@ -32,7 +32,7 @@ internal sealed partial class LoadMonitor(
     private const long UnappliedMost = 256 << 20;
 
     private readonly ILogger _logger = settings.Logger;
-    private readonly HandOverPolicy _policy = new(settings.ElectionTimeout / 2);
+    private readonly HandOverBackoff _backoff = new(settings.ElectionTimeout / 2);
 
     // Used by the ticker only.
     private TimeSpan _lastTick = settings.Clock.Now;
@@ -96,7 +96,7 @@ internal sealed partial class LoadMonitor(
         };
 
         _stalledSince = Own.Debt >= SiloLoad.MostDebt ? _stalledSince ?? now : null;
-        if (_stalledSince is { } since && _policy.IsOver(now - since, now))
+        if (_stalledSince is { } since && _backoff.IsOver(now - since, now))
         {
             HandOver(now);
         }
@@ -154,11 +154,11 @@ internal sealed partial class LoadMonitor(
                 : successors.HandOverByLoad(groups, load => load.Debt <= most, "its silo's state store stalls");
         if (count == 0)
         {
-            _policy.Postpone(now);
+            _backoff.Postpone(now);
             return;
         }
 
-        _policy.HandedOver(now);
+        _backoff.HandedOver(now);
         LogStateStoreStalls(settings.Silo, count);
     }
 

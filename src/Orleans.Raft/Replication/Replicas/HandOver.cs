@@ -9,7 +9,7 @@ namespace Orleans.Raft.Replication;
 /// </summary>
 internal sealed class HandOver(ReplicaContext context)
 {
-    private readonly HandOverPolicy _policy = new(context.Silo.StallLimit);
+    private readonly HandOverBackoff _backoff = new(context.Silo.StallLimit);
 
     // The term of the last hand-over that began here; 0 before the first.
     private long _givenAwayTerm;
@@ -30,11 +30,11 @@ internal sealed class HandOver(ReplicaContext context)
     {
         if (isApplyBlocked)
         {
-            _policy.Postpone(context.Now);
+            _backoff.Postpone(context.Now);
         }
         else
         {
-            _policy.Restart(context.Now);
+            _backoff.Restart(context.Now);
         }
     }
 
@@ -46,8 +46,8 @@ internal sealed class HandOver(ReplicaContext context)
     public void OnTick(string? applyBlockedReason, TimeSpan? stalledFor, long backlog)
     {
         var isDue = applyBlockedReason is not null
-            ? _policy.IsRested(context.Now)
-            : stalledFor is { } time && _policy.IsOver(time, context.Now);
+            ? _backoff.IsRested(context.Now)
+            : stalledFor is { } time && _backoff.IsOver(time, context.Now);
         if (!isDue || context.Soft.Role != RaftRole.Leader)
         {
             return;
@@ -59,11 +59,11 @@ internal sealed class HandOver(ReplicaContext context)
         )
         {
             ReplicaEvents.LogHeldUp(context.Logger, context.Group, context.Id, context.Node.Term, backlog);
-            _policy.HandedOver(context.Now);
+            _backoff.HandedOver(context.Now);
         }
         else
         {
-            _policy.Postpone(context.Now);
+            _backoff.Postpone(context.Now);
         }
     }
 

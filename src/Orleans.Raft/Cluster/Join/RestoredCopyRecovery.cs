@@ -32,7 +32,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="control">Takes the changes of placements.</param>
 /// <param name="groups">The silo's groups.</param>
 /// <param name="progress">Shows the void replicas to the rest of the silo.</param>
-internal sealed partial class RestoredDirectory(
+internal sealed partial class RestoredCopyRecovery(
     RaftSiloSettings settings,
     ILogStore store,
     SiloRecord record,

@@ -9,7 +9,7 @@ namespace Orleans.Raft.Core;
 /// after a long time without a stall.
 /// </summary>
 /// <param name="least">The first wait.</param>
-internal sealed class HandOverPolicy(TimeSpan least)
+internal sealed class HandOverBackoff(TimeSpan least)
 {
     private const int MaxDoublings = 6;
 

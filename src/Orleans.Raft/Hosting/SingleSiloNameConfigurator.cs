@@ -9,8 +9,10 @@ namespace Orleans.Raft.Hosting;
 /// Gives a single silo without a configured name the fixed name <c>silo</c>: Orleans' own default is random in every
 /// process, and with it every restart would look like another silo.
 /// </summary>
-internal sealed partial class SingleSiloName(IOptions<RaftOptions> raft, IEnumerable<ClusteringVoters> voters)
-    : IPostConfigureOptions<SiloOptions>
+internal sealed partial class SingleSiloNameConfigurator(
+    IOptions<RaftOptions> raft,
+    IEnumerable<ClusteringVoters> voters
+) : IPostConfigureOptions<SiloOptions>
 {
     /// <inheritdoc/>
     public void PostConfigure(string? name, SiloOptions options)

@@ -3,19 +3,19 @@ using Xunit;
 
 namespace Orleans.Raft.Tests.Core;
 
-public sealed class HandOverPolicyTests
+public sealed class HandOverBackoffTests
 {
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan Least = TimeSpan.FromMilliseconds(500);
 
-    private readonly HandOverPolicy _policy = new(Least);
+    private readonly HandOverBackoff _backoff = new(Least);
     private TimeSpan _now = TimeSpan.FromHours(1);
 
     [Fact]
     public void A_leader_whose_disk_hangs_for_the_first_time_hands_over_at_once()
     {
-        Assert.False(_policy.IsOver(Least - Tick, _now));
-        Assert.True(_policy.IsOver(Least, _now));
+        Assert.False(_backoff.IsOver(Least - Tick, _now));
+        Assert.True(_backoff.IsOver(Least, _now));
     }
 
     // The oldest write is the one that the disk is at, or, under load, one that came just after it was begun.
@@ -24,7 +24,7 @@ public sealed class HandOverPolicyTests
     [InlineData(600)]
     public void Where_each_write_takes_600_ms_on_every_silo_leadership_comes_to_rest(int leastAge)
     {
-        HandOverPolicy[] silos = [new(Least), new(Least), new(Least)];
+        HandOverBackoff[] silos = [new(Least), new(Least), new(Least)];
         var (leader, handOvers) = (0, 0);
         for (var end = _now + TimeSpan.FromMinutes(10); _now < end; _now += Tick)
         {
@@ -49,9 +49,9 @@ public sealed class HandOverPolicyTests
         var tries = new List<double>();
         for (var age = TimeSpan.Zero; age < TimeSpan.FromSeconds(20); age += Tick)
         {
-            if (_policy.IsOver(age, _now + age))
+            if (_backoff.IsOver(age, _now + age))
             {
-                _policy.HandedOver(_now + age);
+                _backoff.HandedOver(_now + age);
                 tries.Add(age.TotalSeconds);
             }
         }
@@ -65,9 +65,9 @@ public sealed class HandOverPolicyTests
         var tries = 0;
         for (var age = TimeSpan.Zero; age < TimeSpan.FromSeconds(31); age += Tick)
         {
-            if (_policy.IsOver(age, _now + age))
+            if (_backoff.IsOver(age, _now + age))
             {
-                _policy.Postpone(_now + age);
+                _backoff.Postpone(_now + age);
                 tries++;
             }
         }
@@ -78,11 +78,11 @@ public sealed class HandOverPolicyTests
     [Fact]
     public void After_a_healthy_while_a_disk_that_hangs_does_so_for_the_first_time_again()
     {
-        Assert.True(_policy.IsOver(Least, _now));
-        _policy.HandedOver(_now);
+        Assert.True(_backoff.IsOver(Least, _now));
+        _backoff.HandedOver(_now);
         _now += TimeSpan.FromSeconds(10);
-        Assert.False(_policy.IsOver(Least, _now));
+        Assert.False(_backoff.IsOver(Least, _now));
         _now += TimeSpan.FromSeconds(65);
-        Assert.True(_policy.IsOver(Least, _now));
+        Assert.True(_backoff.IsOver(Least, _now));
     }
 }

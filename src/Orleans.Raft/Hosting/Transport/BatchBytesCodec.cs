@@ -13,7 +13,7 @@ namespace Orleans.Raft.Hosting;
 /// </summary>
 [RegisterSerializer]
 [RegisterCopier]
-internal sealed class BatchCodec : ShallowCopier<BatchBytes>, IFieldCodec<BatchBytes>
+internal sealed class BatchBytesCodec : ShallowCopier<BatchBytes>, IFieldCodec<BatchBytes>
 {
     // A pool of its own, because the shared one would keep an array of each size for every thread.
     private static readonly ArrayPool<byte> Buffers = ArrayPool<byte>.Create(8 << 20, maxArraysPerBucket: 2);
