@@ -10,13 +10,4 @@ internal static class SiloPrograms
     public static string Application { get; } = Programs.Silo("ReleaseSilo");
 
     public static string Web { get; } = Programs.Sample("WebSilo");
-
-    /// <summary>Starts the sample in its own folder, where its settings file is.</summary>
-    public static Child StartWeb(IEnumerable<KeyValuePair<string, string>> variables) =>
-        new(Programs.Command(Web, "", variables, Path.GetDirectoryName(Web)!))
-        {
-            Name = "WebSilo",
-            IsSilo = true,
-            Limit = TimeSpan.FromSeconds(60),
-        };
 }

@@ -11,13 +11,13 @@ using Orleans.Journaling.Json;
 
 namespace Orleans.Raft.Journaling.Tests;
 
-/// <summary>A silo that takes its settings from the command line, and answers each line of its input.</summary>
+/// <summary>A silo that takes its settings from the rig's file, and answers each line of its input.</summary>
 internal static class Program
 {
-    private static async Task Main(string[] arguments)
+    private static async Task Main()
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Configuration.AddCommandLine(arguments);
+        builder.Configuration.AddJsonFile(Path.GetFullPath("appsettings.json"));
         builder.Logging.AddSimpleConsole(static console => console.SingleLine = true).SetMinimumLevel(LogLevel.Warning);
         builder.UseOrleans(static silo => silo.UseJsonJournalFormat(LedgerJson.Default).UseRaftDurableJobs());
         builder.Services.Configure<ClusterMembershipOptions>(builder.Configuration.GetSection("Membership"));

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Orleans.Streams;
 using Xunit;
 using static Orleans.Raft.Streams.Tests.StreamSilo;
@@ -13,18 +12,15 @@ public sealed partial class KilledClusterTests
     [Fact]
     public async Task Streams_and_changes_equal_the_states_and_a_bank_keeps_its_money_through_splits_kills_and_a_restore()
     {
-        _moreSettings =
-        [
-            "Orleans:GrainStorage:raft:ProviderType=Raft",
-            "Orleans:GrainStorage:raft:Groups=2",
-            "Orleans:GrainStorage:raft:ChangeFeedProvider=events",
-            "Orleans:GrainStorage:PubSubStore:ProviderType=Raft",
-            "Orleans:GrainStorage:PubSubStore:Groups=1",
-        ];
-        await StartAsync(0, 1, 2);
-        using var client = await ConnectAsync();
-        var grains = client.Services.GetRequiredService<IGrainFactory>();
-        await MigrateWithAnEventAsync(client);
+        _rig.Settings["Orleans:GrainStorage:raft:ProviderType"] = "Raft";
+        _rig.Settings["Orleans:GrainStorage:raft:Groups"] = "2";
+        _rig.Settings["Orleans:GrainStorage:raft:ChangeFeedProvider"] = "events";
+        _rig.Settings["Orleans:GrainStorage:PubSubStore:ProviderType"] = "Raft";
+        _rig.Settings["Orleans:GrainStorage:PubSubStore:Groups"] = "1";
+        await StartAsync(1, 2, 3);
+        await _rig.ConnectAsync();
+        var grains = _rig.Client;
+        await MigrateWithAnEventAsync(Client);
         Writer[] writers =
         [
             .. Enumerable.Range(0, 6).Select(n => new Writer(grains.GetGrain<IPlainListGrain>($"plain{n}"))),
@@ -41,7 +37,7 @@ public sealed partial class KilledClusterTests
         try
         {
             await SplitAndKillAsync(grains.GetGrain<IRaftManagementGrain>(0), writers);
-            Assert.Equal("yes", await _silos[0].AskAsync($"backup {backups.Path}"));
+            Assert.Equal("yes", await _rig[1].AskAsync($"backup {backups.Path}"));
         }
         finally
         {
@@ -49,13 +45,13 @@ public sealed partial class KilledClusterTests
             await writing;
         }
 
-        await Task.WhenAll(writers.Select(writer => writer.CheckAsync(client)));
+        await Task.WhenAll(writers.Select(writer => writer.CheckAsync(Client)));
         output.WriteLine(
             $"{writers.Sum(static one => one.Done.Count)} writes were done, and {writers.Sum(static one => one.Failed)} calls failed."
         );
         await Bank.ExpectAllMoneyAsync(grains);
-        await client.StopAsync();
-        Array.ForEach(_silos, static silo => silo.Kill());
+        await _rig.DisconnectAsync();
+        await _rig.KillAsync(1, 2, 3);
 
         // The backup was taken while transfers were under way.
         var restored = await Bank.StartAsync(queues: 3);
@@ -66,9 +62,9 @@ public sealed partial class KilledClusterTests
         await restored.DisposeAsync();
     }
 
-    private static async Task MigrateWithAnEventAsync(IHost client)
+    private static async Task MigrateWithAnEventAsync(IServiceProvider client)
     {
-        var grains = client.Services.GetRequiredService<IGrainFactory>();
+        var grains = client.GetRequiredService<IGrainFactory>();
         var grain = grains.GetGrain<IPlainListGrain>("migrant");
         await RetryAsync(grain.GetAsync);
         await grain.StageAsync("before", Events);
@@ -81,9 +77,7 @@ public sealed partial class KilledClusterTests
         await grain.MigrateAsync(other);
         await Until.TrueAsync(async () => await grain.MigrateAsync(null) != home, () => "The grain stays.");
         await grain.CommitAsync("after");
-        var events = await new Replay<string>().UntilAsync(StreamOf(client.Services, "migrant"), static one =>
-            one == "after"
-        );
+        var events = await new Replay<string>().UntilAsync(StreamOf(client, "migrant"), static one => one == "after");
         Assert.Equal(await grain.GetAsync(), events);
         Assert.Equal(["before", "after"], events);
     }
@@ -92,11 +86,9 @@ public sealed partial class KilledClusterTests
     {
         await GoOnAsync("the start");
         Assert.Equal(2, await management.SplitGroupAsync("raft", 0));
-        _silos[0].Kill();
-        await StartAsync(0);
+        await StartAsync(1);
         await GoOnAsync("the kill of one");
-        Array.ForEach(_silos, static silo => silo.Kill());
-        await StartAsync(0, 1, 2);
+        await StartAsync(1, 2, 3);
         await GoOnAsync("the kill of all");
         await RetryAsync(async () =>
             Assert.DoesNotContain((await management.GetPlanAsync()).UnderWay, static step =>
@@ -134,20 +126,19 @@ public sealed partial class KilledClusterTests
             }
         }
 
-        public async Task CheckAsync(IHost client)
+        public async Task CheckAsync(IServiceProvider client)
         {
             await Until.TrueAsync(TryAppendAsync, () => $"{grain} takes no last item.");
             var (state, last, id) = (await grain.GetAsync(), Done.Last(), grain.GetGrainId());
             state = state[..(state.IndexOf(last) + 1)];
             Assert.Empty(Done.Except(state));
-            var events = await new Replay<string>().UntilAsync(
-                StreamOf(client.Services, grain.GetPrimaryKeyString()),
-                one => one == last
+            var events = await new Replay<string>().UntilAsync(StreamOf(client, grain.GetPrimaryKeyString()), one =>
+                one == last
             );
             Assert.Equal(state, events.Take(state.Count));
 
             var feed = client
-                .Services.GetRequiredService<IClusterClient>()
+                .GetRequiredService<IClusterClient>()
                 .GetStreamProvider(Events)
                 .GetStream<RaftStateChange>(RaftStateChange.StreamOf(id.Type));
             var changes = await new Replay<RaftStateChange>().UntilAsync(feed, one =>

@@ -8,7 +8,7 @@ using Orleans.Configuration;
 namespace Orleans.Raft.Streams.Tests;
 
 /// <summary>
-/// A silo that takes all its settings from the command line. It prints each event that a subscriber gets, and answers a
+/// A silo that takes all its settings from the rig's file. It prints each event that a subscriber gets, and answers a
 /// line of its input: "ready" once it has started, "backup PATH" once it has taken one, and "stop" once it has stopped.
 /// </summary>
 internal static class Program
@@ -17,10 +17,10 @@ internal static class Program
     public static string Describe(string subscriber, Received one) =>
         $"got {Stopwatch.GetTimestamp()} {subscriber} {one.Text} {one.Token.SequenceNumber}.{one.Token.EventIndex}";
 
-    private static async Task Main(string[] arguments)
+    private static async Task Main()
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Configuration.AddCommandLine(arguments);
+        builder.Configuration.AddJsonFile(Path.GetFullPath("appsettings.json"));
         builder.Logging.AddSimpleConsole(static console => console.SingleLine = true).SetMinimumLevel(LogLevel.Error);
         builder.UseOrleans();
         builder.Services.Configure<ClusterMembershipOptions>(builder.Configuration.GetSection("Membership"));

@@ -18,7 +18,7 @@ public sealed class BackupSpeedTests(ITestOutputHelper output)
     [Fact]
     public async Task A_backup_of_the_cluster_has_the_same_states_as_one_of_its_provider()
     {
-        var count = ProviderCluster.Setting("ORLEANS_RAFT_BACKUP_STATES", 2_000);
+        var count = HistoryScene.Setting("ORLEANS_RAFT_BACKUP_STATES", 2_000);
         using var directory = new TemporaryDirectory();
         await using var scene = new BackupScene(silos: 3, groups: 16, isOnDisk: true);
         await scene.StartAsync();

@@ -13,7 +13,7 @@ namespace Orleans.Raft.Cluster.Tests.Backups;
 /// </summary>
 /// <param name="cluster">Has the accounts.</param>
 /// <param name="pace">The least time between the starts of two transfers of a teller; null for none.</param>
-internal sealed class Bank(ProviderCluster cluster, TimeSpan? pace = null)
+internal sealed class Bank(HistoryScene cluster, TimeSpan? pace = null)
 {
     private const int Tellers = 8;
     private const int Accounts = 6;

@@ -53,7 +53,7 @@ public sealed class ChainTransferTests(ITestOutputHelper output) : IDisposable
         var newest = await sink.FindBackupAtAsync(DateTimeOffset.MaxValue);
         var links = (await BackupChain.ReadAsync(sink, newest!.Name, null, null, default)).Links.Reverse().ToList();
         var model = links.Last(link => link.Parts.Any(part => part.Records > 0));
-        while (links.Count <= ProviderCluster.Setting("ORLEANS_RAFT_INCREMENTS", 20))
+        while (links.Count <= HistoryScene.Setting("ORLEANS_RAFT_INCREMENTS", 20))
         {
             var time = links[^1].Time.AddTicks(1);
             var link = model with

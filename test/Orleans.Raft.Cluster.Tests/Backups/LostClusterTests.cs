@@ -98,7 +98,7 @@ public sealed class LostClusterTests(ITestOutputHelper output)
     )
     {
         var options = string.Join(' ', settings.Select(one => $"{one.Key}={one.Value}"));
-        await using var cluster = new ProviderCluster(output, $"groups=2 reminders=2 settle=0 budget=3 {options}");
+        await using var cluster = new HistoryScene(output, $"groups=2 reminders=2 settle=0 budget=3 {options}");
         var (silos, bank) = (cluster.Silos, new Bank(cluster, TimeSpan.FromMilliseconds(400)));
         var (moments, watch) = (new List<(RaftBackup Mark, int[], int[])>(), Stopwatch.StartNew());
 

@@ -13,11 +13,11 @@ public sealed class TransferTests(ITestOutputHelper output)
     {
         using var directory = new TemporaryDirectory();
         var backups = new List<(string Name, int[] Completed)>();
-        await using (var cluster = new ProviderCluster(output, "groups=12"))
+        await using (var cluster = new HistoryScene(output, "groups=12"))
         {
             output.WriteLine($"seed {cluster.Seed}");
             await Task.WhenAll(cluster.Silos.Select(silo => silo.StartAsync()));
-            await ProviderCluster.IsDoneAsync(cluster.Silos[0], "whole");
+            await HistoryScene.IsDoneAsync(cluster.Silos[0], "whole");
             var bank = new Bank(cluster);
             await bank.RunAsync(async () =>
             {

@@ -25,12 +25,12 @@ internal sealed class Cables : IAsyncDisposable
     public static string Name(int voter) => $"s{voter + 1}";
 
     /// <summary>What a voter's process is started with.</summary>
-    public string Arguments(int voter, string data)
+    public string Arguments(int voter, SiloRig rig)
     {
         var voters = Ports.Select(
             (_, to) => $"{Name(to)}={(to == voter ? "127.0.0.1:9" : _cables[(voter, to)].Address)}"
         );
-        return $"voter {Name(voter)} {Ports[voter]} \"{Path.Combine(data, Name(voter))}\" {string.Join(',', voters)}";
+        return $"voter {Name(voter)} {Ports[voter]} \"{rig[Name(voter)].DataDirectory}\" {string.Join(',', voters)}";
     }
 
     /// <summary>Cuts a voter off from all others, in one direction or both.</summary>

@@ -19,49 +19,27 @@ public sealed class OtherMembershipTests
     public async Task Groups_are_born_go_on_when_a_silo_is_killed_and_come_back_when_all_were(string kind)
     {
         await using var server = await DatabaseServer.StartAsync(kind);
-        using var data = new TemporaryDirectory();
-        var ports = SiloSet.FreePorts(6);
-        var names = Enumerable.Range(1, 3).ToDictionary(i => $"s{i}", _ => "");
-        ProviderSilo[] silos =
-        [
-            .. Enumerable
-                .Range(0, 3)
-                .Select(i => new ProviderSilo(
-                    new SiloArguments(
-                        $"s{i + 1}",
-                        ports[2 * i],
-                        ports[(2 * i) + 1],
-                        Path.Combine(data.Path, $"s{i + 1}"),
-                        names
-                    )
-                    {
-                        Membership = $"{kind}:{server.Connection}",
-                    }
-                )),
-        ];
-        try
-        {
-            await Task.WhenAll(silos.Select(silo => silo.StartAsync()));
-            var etag = (await DoneAsync(silos[0], "write", null, "one")).ETag;
-            Assert.Equal("one", (await DoneAsync(silos[1], "read", null, null)).Text);
-
-            await silos[2].KillAsync();
-            etag = (await DoneAsync(silos[1], "write", etag, "two")).ETag;
-            Assert.Equal("two", (await DoneAsync(silos[0], "read", null, null)).Text);
-
-            // Membership still shows all three as active.
-            await Task.WhenAll(silos[..2].Select(silo => silo.KillAsync()));
-            await Task.WhenAll(silos.Select(silo => silo.StartAsync()));
-            Assert.Equal("two", (await DoneAsync(silos[2], "read", null, null)).Text);
-            await DoneAsync(silos[2], "write", etag, "three");
-        }
-        finally
-        {
-            foreach (var silo in silos)
+        await using var rig = new SiloRig();
+        var silos = Array.ConvertAll(rig.Voters, number => new ProviderSilo(
+            rig,
+            rig.ArgumentsOf($"s{number}") with
             {
-                await silo.DisposeAsync();
+                Membership = $"{kind}:{server.Connection}",
             }
-        }
+        ));
+        await Task.WhenAll(silos.Select(silo => silo.StartAsync()));
+        var etag = (await DoneAsync(silos[0], "write", null, "one")).ETag;
+        Assert.Equal("one", (await DoneAsync(silos[1], "read", null, null)).Text);
+
+        await silos[2].KillAsync();
+        etag = (await DoneAsync(silos[1], "write", etag, "two")).ETag;
+        Assert.Equal("two", (await DoneAsync(silos[0], "read", null, null)).Text);
+
+        // Membership still shows all three as active.
+        await Task.WhenAll(silos[..2].Select(silo => silo.KillAsync()));
+        await Task.WhenAll(silos.Select(silo => silo.StartAsync()));
+        Assert.Equal("two", (await DoneAsync(silos[2], "read", null, null)).Text);
+        await DoneAsync(silos[2], "write", etag, "three");
     }
 
     // What was not done is asked again, as a caller would.

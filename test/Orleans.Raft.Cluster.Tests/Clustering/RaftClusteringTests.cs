@@ -13,19 +13,24 @@ using Xunit.Abstractions;
 namespace Orleans.Raft.Cluster.Tests.Clustering;
 
 /// <summary>Silos that need nothing but themselves: in this process, and as processes that are killed.</summary>
-public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
+public sealed class RaftClusteringTests(ITestOutputHelper output) : IAsyncLifetime
 {
-    private readonly TemporaryDirectory _data = new();
-    private readonly SiloArguments[] _silos = new SiloArguments[4];
+    private readonly SiloRig _rig = new();
+    private SiloArguments[] _silos = [];
 
-    public void Dispose() => _data.Dispose();
+    public Task InitializeAsync()
+    {
+        _silos = [.. Enumerable.Range(1, 4).Select(number => _rig.ArgumentsOf($"s{number}"))];
+        return Task.CompletedTask;
+    }
+
+    public async Task DisposeAsync() => await _rig.DisposeAsync();
 
     [Fact]
     [Trait("Pace", "Light")]
     [Trait("Suite", "Quick")]
     public async Task Three_silos_in_one_process_start_at_once_serve_grains_and_a_client_and_the_last_one_stops_soon()
     {
-        Place();
         var hosts = _silos.Take(3).Select(Build).ToList();
         await StartAsync([.. hosts]);
         foreach (var host in hosts)
@@ -68,7 +73,6 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
     [Trait("Pace", "Light")]
     public async Task A_voter_a_silo_that_is_none_and_a_client_work_over_tls_and_a_stranger_with_the_secret_alone_does_not()
     {
-        Place();
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using var certificate = new CertificateRequest("CN=clustering", key, HashAlgorithmName.SHA256).CreateSelfSigned(
             DateTimeOffset.UtcNow.AddDays(-1),
@@ -120,10 +124,9 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
     [Fact]
     public async Task What_a_silo_records_of_its_end_while_no_voter_answers_is_not_taken_for_the_table_by_the_others()
     {
-        Place();
         var voters = new Dictionary<string, string> { ["s1"] = _silos[0].Voters["s1"] };
         var silos = _silos.Select(silo => silo with { Voters = voters }).ToArray();
-        await using var voter = new SiloProcess(silos[0]);
+        var voter = Launch(silos[0]);
         await voter.WaitUntilActiveAsync();
         var hosts = silos[1..3].Select(Build).ToArray();
         await StartAsync(hosts);
@@ -136,7 +139,7 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
         await StopAsync(hosts[0]);
         Assert.Equal(version, witness.CurrentSnapshot.Version);
 
-        await using var again = new SiloProcess(silos[0]);
+        var again = Launch(silos[0]);
         await again.WaitUntilActiveAsync();
         await Until.AsyncTrue(
             () => Task.FromResult(witness.CurrentSnapshot.Members.Values.Single(static member => member.Name == "s2")),
@@ -152,54 +155,42 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
     [Fact]
     public async Task A_silo_process_that_is_killed_is_noticed_and_comes_back_and_any_of_them_may_be_the_one()
     {
-        Place();
-        var processes = _silos.Take(3).Select(silo => new SiloProcess(silo)).ToArray();
-        try
+        var processes = _silos.Take(3).Select(Launch).ToArray();
+        await Task.WhenAll(processes.Select(process => process.WaitUntilActiveAsync()));
+        for (var victim = 0; victim < 3; victim++)
         {
-            await Task.WhenAll(processes.Select(process => process.WaitUntilActiveAsync()));
-            for (var victim = 0; victim < 3; victim++)
+            var (witness, other) = (processes[(victim + 1) % 3], processes[(victim + 2) % 3]);
+            await Task.WhenAll(
+                witness.WaitForAsync(line => IsActive(line, 3)),
+                other.WaitForAsync(line => IsActive(line, 3))
+            );
+            await processes[victim].KillAsync();
+            var watch = Stopwatch.StartNew();
+            await Task.WhenAll(
+                witness.WaitForAsync(line => IsActive(line, 2)),
+                other.WaitForAsync(line => IsActive(line, 2))
+            );
+            output.WriteLine($"{processes[victim].Name} was noticed to be dead after {watch.Elapsed}");
+            for (var key = 0; key < 10; key++)
             {
-                var (witness, other) = (processes[(victim + 1) % 3], processes[(victim + 2) % 3]);
-                await Task.WhenAll(
-                    witness.WaitForAsync(line => IsActive(line, 3)),
-                    other.WaitForAsync(line => IsActive(line, 3))
+                var place = await Until.AsyncTrue(
+                    () => witness.CallAsync($"k{key}"),
+                    answer => !answer.StartsWith("failed", StringComparison.Ordinal)
                 );
-                await processes[victim].KillAsync();
-                var watch = Stopwatch.StartNew();
-                await Task.WhenAll(
-                    witness.WaitForAsync(line => IsActive(line, 2)),
-                    other.WaitForAsync(line => IsActive(line, 2))
-                );
-                output.WriteLine($"{processes[victim].Name} was noticed to be dead after {watch.Elapsed}");
-                for (var key = 0; key < 10; key++)
-                {
-                    var place = await Until.AsyncTrue(
-                        () => witness.CallAsync($"k{key}"),
-                        answer => !answer.StartsWith("failed", StringComparison.Ordinal)
-                    );
-                    Assert.Contains(place, new[] { witness.Name, other.Name });
-                }
-
-                output.WriteLine($"its grains were served elsewhere after {watch.Elapsed}");
-                await processes[victim].DisposeAsync();
-                processes[victim] = new SiloProcess(_silos[victim]);
-                watch.Restart();
-                await processes[victim].WaitUntilActiveAsync();
-                output.WriteLine($"it was back after {watch.Elapsed}");
+                Assert.Contains(place, new[] { witness.Name, other.Name });
             }
 
-            // One after the other, until nobody is left.
-            foreach (var process in processes)
-            {
-                output.WriteLine($"{process.Name} stopped in {await process.StopAsync()}");
-            }
+            output.WriteLine($"its grains were served elsewhere after {watch.Elapsed}");
+            processes[victim] = Launch(_silos[victim]);
+            watch.Restart();
+            await processes[victim].WaitUntilActiveAsync();
+            output.WriteLine($"it was back after {watch.Elapsed}");
         }
-        finally
+
+        // One after the other, until nobody is left.
+        foreach (var process in processes)
         {
-            foreach (var process in processes)
-            {
-                await process.DisposeAsync();
-            }
+            output.WriteLine($"{process.Name} stopped in {await process.StopAsync()}");
         }
     }
 
@@ -207,21 +198,7 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
         line.StartsWith("members ", StringComparison.Ordinal)
         && line.Split(' ').Count(static member => member.EndsWith(":Active", StringComparison.Ordinal)) == count;
 
-    private void Place()
-    {
-        var ports = SiloSet.FreePorts(3 * _silos.Length);
-        var voters = Enumerable.Range(0, 3).ToDictionary(i => $"s{i + 1}", i => $"127.0.0.1:{ports[(3 * i) + 2]}");
-        for (var i = 0; i < _silos.Length; i++)
-        {
-            _silos[i] = new SiloArguments(
-                $"s{i + 1}",
-                ports[3 * i],
-                ports[(3 * i) + 1],
-                Path.Combine(_data.Path, $"s{i + 1}"),
-                voters
-            );
-        }
-    }
+    private Child Launch(SiloArguments silo) => _rig[silo.Name].LaunchClustering($"{silo}");
 
     private static IHost Build(SiloArguments silo) => SiloHost.Build(silo, static _ => { });
 

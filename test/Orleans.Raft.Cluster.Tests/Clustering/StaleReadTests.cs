@@ -21,8 +21,7 @@ public sealed class StaleReadTests(ITestOutputHelper output) : IAsyncLifetime
     // Each round sits it out. Longer than the two election timeouts after which a leader that is cut off steps down.
     private const int RequestSeconds = 3;
 
-    private readonly TemporaryDirectory _data = new();
-    private readonly List<SiloProcess> _processes = [];
+    private readonly SiloRig _rig = new();
     private readonly List<Link> _links = [];
     private readonly Cables _cables = new(Voters);
 
@@ -34,7 +33,7 @@ public sealed class StaleReadTests(ITestOutputHelper output) : IAsyncLifetime
         for (var i = 0; i < Voters; i++)
         {
             var (name, address) = (Cables.Name(i), $"127.0.0.1:{_cables.Ports[i]}");
-            _processes.Add(new SiloProcess(name, $"{_cables.Arguments(i, _data.Path)} {RequestSeconds}"));
+            _rig[name].LaunchClustering($"{_cables.Arguments(i, _rig)} {RequestSeconds}");
             _links.Add(new Link(name, handshake, _ => [address], null, TimeProvider.System, NullLogger.Instance));
             _links[i].Start();
         }
@@ -49,13 +48,8 @@ public sealed class StaleReadTests(ITestOutputHelper output) : IAsyncLifetime
             await link.DisposeAsync();
         }
 
-        foreach (var process in _processes)
-        {
-            await process.DisposeAsync();
-        }
-
+        await _rig.DisposeAsync();
         await _cables.DisposeAsync();
-        _data.Dispose();
     }
 
     [Fact]
@@ -68,7 +62,7 @@ public sealed class StaleReadTests(ITestOutputHelper output) : IAsyncLifetime
             var view = (await everyone.ReadAsync(true, limit.Token));
             var leader = await LeaderAsync(limit.Token);
             var others = _links.Where((_, i) => i != leader).ToList();
-            await _processes[leader].PauseAsync();
+            await _rig[leader + 1].Process.PauseAsync();
             _cables.CutOff(leader);
             var reads = Enumerable.Range(0, 20).Select(_ => TryReadAsync(_links[leader], limit.Token)).ToList();
             var insert = new TableCommand
@@ -82,7 +76,7 @@ public sealed class StaleReadTests(ITestOutputHelper output) : IAsyncLifetime
                 TableResult.Done,
                 await new TableClient(() => others, TimeProvider.System).ChangeAsync(insert, limit.Token)
             );
-            await _processes[leader].ResumeAsync();
+            await _rig[leader + 1].Process.ResumeAsync();
             var answers = await Task.WhenAll(reads);
             _cables.Mend();
             output.WriteLine(

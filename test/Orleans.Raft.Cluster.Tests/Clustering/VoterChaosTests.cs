@@ -22,9 +22,8 @@ public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
     private static readonly TimeSpan Duration = TimeSpan.FromSeconds(Number("ORLEANS_RAFT_CHAOS_SECONDS", 14));
 
     private readonly int _seed = Number("ORLEANS_RAFT_CHAOS_SEED", Environment.TickCount);
-    private readonly TemporaryDirectory _data = new();
+    private readonly SiloRig _rig = new();
     private readonly Cables _cables = new(Voters);
-    private readonly SiloProcess?[] _processes = new SiloProcess[Voters];
     private readonly TableHistory _history = new();
     private readonly List<ClusteringNode> _clients = [];
     private readonly ConcurrentQueue<string> _story = [];
@@ -61,13 +60,8 @@ public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
             await client.DisposeAsync();
         }
 
-        foreach (var process in _processes)
-        {
-            await (process?.DisposeAsync() ?? default);
-        }
-
+        await _rig.DisposeAsync();
         await _cables.DisposeAsync();
-        _data.Dispose();
     }
 
     [Fact]
@@ -100,8 +94,8 @@ public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
         var view = await _history.ReadWhenPossibleAsync(_clients[0].Client);
         silos.ForEach(silo => silo.Check(view));
         Assert.InRange(_history.Writes, LeastWrites, int.MaxValue);
-        Assert.All(_processes, static process =>
-            Assert.DoesNotContain("takes no part any more", process!.Output, StringComparison.Ordinal)
+        Assert.All(Enumerable.Range(0, Voters), voter =>
+            Assert.DoesNotContain("takes no part any more", ProcessOf(voter).Output, StringComparison.Ordinal)
         );
     }
 
@@ -176,14 +170,14 @@ public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
                 CutOff(voter, random);
                 break;
             case Blow.Pause:
-                await _processes[voter]!.PauseAsync();
+                await ProcessOf(voter).PauseAsync();
                 break;
             case Blow.Kill:
-                await _processes[voter]!.KillAsync();
+                await ProcessOf(voter).KillAsync();
                 break;
             case Blow.Wipe:
-                await _processes[voter]!.KillAsync();
-                Directory.Delete(Path.Combine(_data.Path, Cables.Name(voter)), recursive: true);
+                await ProcessOf(voter).KillAsync();
+                _rig.Wipe([voter + 1]);
                 _replacing = ReplaceAsync(Cables.Name(voter));
                 break;
         }
@@ -237,14 +231,14 @@ public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
         _cables.Mend();
         for (var voter = 0; voter < Voters; voter++)
         {
-            if (_processes[voter] is { HasExited: true } ended)
+            if (ProcessOf(voter) is { HasExited: true } ended)
             {
                 Assert.True(ended.WasKilled, $"{ended.Name} ended by itself:\n{ended.Output}");
                 Start(voter);
             }
             else
             {
-                await _processes[voter]!.ResumeAsync();
+                await ProcessOf(voter).ResumeAsync();
             }
         }
     }
@@ -257,6 +251,7 @@ public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
         Wipe,
     }
 
-    private void Start(int voter) =>
-        _processes[voter] = new SiloProcess(Cables.Name(voter), _cables.Arguments(voter, _data.Path));
+    private Child ProcessOf(int voter) => _rig[voter + 1].Process;
+
+    private void Start(int voter) => _rig[voter + 1].LaunchClustering(_cables.Arguments(voter, _rig));
 }

@@ -6,14 +6,14 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Deploy;
 
 /// <summary>
-/// Runs the containers of a deployment as processes. Each host and port becomes a free port on loopback, each volume a
+/// Runs the containers of a deployment as silos of a rig. Each host and port becomes a free port on loopback, each volume a
 /// temporary folder, and the bucket that of a server on loopback. All other settings are used as the files have them.
 /// </summary>
 internal sealed partial class LocalContainers : IAsyncDisposable
 {
     private const string Loopback = "127.0.0.1";
 
-    private readonly TemporaryDirectory _volumes = new();
+    private readonly SiloRig _rig = new();
     private readonly Dictionary<(string Host, string Port), int> _ports = [];
     private readonly Container[] _containers;
     private readonly string? _tlsFolder;
@@ -25,7 +25,15 @@ internal sealed partial class LocalContainers : IAsyncDisposable
     {
         (_containers, _tlsFolder) = (containers, tlsFolder);
         var settings = Array.ConvertAll(containers, container => VariablesOf(container, store));
-        Processes = Array.ConvertAll(settings, SiloPrograms.StartWeb);
+
+        // The program runs in its own folder, where its settings file is.
+        var folder = Path.GetDirectoryName(SiloPrograms.Web)!;
+        Processes =
+        [
+            .. containers.Zip(settings, (container, variables) =>
+                _rig[container.Host].Launch(Programs.Command(SiloPrograms.Web, "", variables, folder))
+            ),
+        ];
     }
 
     public Child[] Processes { get; }
@@ -52,15 +60,7 @@ internal sealed partial class LocalContainers : IAsyncDisposable
         return process.ExitCode;
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        foreach (var process in Processes)
-        {
-            await process.DisposeAsync();
-        }
-
-        _volumes.Dispose();
-    }
+    public ValueTask DisposeAsync() => _rig.DisposeAsync();
 
     /// <summary>The environment of a container, with its addresses and paths mapped.</summary>
     public Dictionary<string, string> VariablesOf(Container container, S3Server? store = null)
@@ -95,7 +95,7 @@ internal sealed partial class LocalContainers : IAsyncDisposable
         }
 
         Assert.StartsWith($"{container.Volume}/", path, StringComparison.Ordinal);
-        return Path.Join(_volumes.Path, container.Host, path);
+        return Path.Join(_rig.PathOf(container.Host), path);
     }
 
     private int PortOf(string host, string port)

@@ -9,16 +9,12 @@ namespace Orleans.Raft.Cluster.Tests.History;
 /// Three processes under SIGKILL and SIGSTOP, clients on all of them, and a checker that judges what the clients were
 /// told. <c>ORLEANS_RAFT_CHAOS_SECONDS</c> says for how long, <c>ORLEANS_RAFT_CHAOS_SEED</c> repeats a run's choices.
 /// </summary>
-public sealed class ChaosTests(ITestOutputHelper output) : IDisposable
+public sealed class ChaosTests(ITestOutputHelper output)
 {
     private const int Clients = 6;
     private const int DefaultSeconds = 14;
 
     private static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(90);
-
-    private readonly string _data = Directory.CreateTempSubdirectory("key-value-chaos-").FullName;
-
-    public void Dispose() => Directory.Delete(_data, recursive: true);
 
     [Fact]
     public async Task Histories_of_clients_stay_linearizable_while_nodes_are_killed_and_paused()
@@ -26,7 +22,7 @@ public sealed class ChaosTests(ITestOutputHelper output) : IDisposable
         var seed = Number("ORLEANS_RAFT_CHAOS_SEED", Random.Shared.Next());
         var length = TimeSpan.FromSeconds(Number("ORLEANS_RAFT_CHAOS_SECONDS", DefaultSeconds));
         output.WriteLine($"seed {seed}, {length}");
-        await using var nodes = new NodeSet(_data);
+        await using var nodes = new SampleNodes();
         await nodes.StartAsync();
 
         var log = new HistoryLog();
@@ -57,7 +53,7 @@ public sealed class ChaosTests(ITestOutputHelper output) : IDisposable
         log.AssertLinearizable(output, seed);
     }
 
-    private async Task HarmAsync(NodeSet nodes, Random random, TimeSpan length, HistoryLog log)
+    private async Task HarmAsync(SampleNodes nodes, Random random, TimeSpan length, HistoryLog log)
     {
         while (log.Now < length.TotalMicroseconds)
         {
@@ -71,17 +67,16 @@ public sealed class ChaosTests(ITestOutputHelper output) : IDisposable
             );
             if (!isKill)
             {
-                await Task.WhenAll(victims.Select(victim => nodes[victim].PauseAsync()));
+                await Task.WhenAll(victims.Select(victim => nodes[victim].Process.PauseAsync()));
                 await WaitAsync(TimeSpan.FromSeconds(0.5 + (7 * random.NextDouble())));
-                await Task.WhenAll(victims.Select(victim => nodes[victim].ResumeAsync()));
+                await Task.WhenAll(victims.Select(victim => nodes[victim].Process.ResumeAsync()));
                 continue;
             }
 
-            await Task.WhenAll(victims.Select(victim => nodes[victim].KillAsync()));
+            await Task.WhenAll(victims.Select(victim => nodes[victim].Process.KillAsync()));
             await WaitAsync(TimeSpan.FromSeconds(4 * random.NextDouble()));
             foreach (var victim in victims)
             {
-                await nodes[victim].DisposeAsync();
                 nodes.Start(victim);
             }
 

@@ -17,14 +17,14 @@ public sealed class ProviderHistoryTests(ITestOutputHelper output)
     [Fact]
     public async Task Reads_writes_and_clears_with_ETags_stay_linearizable_while_silos_are_killed_and_paused()
     {
-        await using var cluster = new ProviderCluster(output);
+        await using var cluster = new HistoryScene(output);
         await cluster.RunAsync(stateClients: 6, reminderClients: 0, () => HarmAsync(cluster));
     }
 
     [Fact]
     public async Task Reads_upserts_and_removals_of_reminders_stay_linearizable_while_silos_are_killed_and_paused()
     {
-        await using var cluster = new ProviderCluster(output, "reminders=2");
+        await using var cluster = new HistoryScene(output, "reminders=2");
         await cluster.RunAsync(stateClients: 0, reminderClients: 6, () => HarmAsync(cluster));
     }
 
@@ -36,7 +36,7 @@ public sealed class ProviderHistoryTests(ITestOutputHelper output)
     {
         using var next = new NextRelease();
         await next.BuildAsync();
-        await using var cluster = new ProviderCluster(output);
+        await using var cluster = new HistoryScene(output);
         var silos = cluster.Silos;
         await cluster.RunAsync(stateClients: 6, reminderClients: 0, async () =>
         {
@@ -47,16 +47,16 @@ public sealed class ProviderHistoryTests(ITestOutputHelper output)
             }
 
             await Until.AsyncTrue(
-                () => ProviderCluster.LevelAsync(silos[0]),
+                () => HistoryScene.LevelAsync(silos[0]),
                 static level => level == FeatureLevels.Known + 1
             );
             await cluster.RestartAsync(silos[0], next.Silo);
         });
     }
 
-    private async Task HarmAsync(ProviderCluster cluster)
+    private async Task HarmAsync(HistoryScene cluster)
     {
-        var length = TimeSpan.FromSeconds(ProviderCluster.Setting("ORLEANS_RAFT_CHAOS_SECONDS", DefaultSeconds));
+        var length = TimeSpan.FromSeconds(HistoryScene.Setting("ORLEANS_RAFT_CHAOS_SECONDS", DefaultSeconds));
         var (silos, log, random) = (cluster.Silos, cluster.Log, new Random(cluster.Seed));
         while (log.Now < length.TotalMicroseconds)
         {

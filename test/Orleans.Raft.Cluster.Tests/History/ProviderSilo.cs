@@ -1,16 +1,18 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using ClusteringSilo;
 
 namespace Orleans.Raft.Cluster.Tests.History;
 
-/// <summary>A silo as a process, whose grain storage is called line by line.</summary>
-internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
+/// <summary>Calls the grain storage of a rig's silo line by line, with many calls at once.</summary>
+/// <param name="silo">Runs the processes.</param>
+/// <param name="command">Arguments that make the program answer as <c>ProviderHost</c> does.</param>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore's wait handle is never used.")]
+internal sealed class ProviderSilo(RigSilo silo, string command) : IStorageTarget
 {
     private static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(120);
 
-    private readonly string _command;
-    private readonly ConcurrentQueue<Child> _started = new();
     private readonly SemaphoreSlim _writing = new(1);
     private Child? _process;
     private TaskCompletionSource _active = new();
@@ -19,12 +21,8 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
     private ConcurrentDictionary<long, TaskCompletionSource<ProviderAnswer>> _open = new();
     private long _last;
 
-    public ProviderSilo(SiloArguments arguments)
-        : this(arguments.Name, $"provider {arguments}") { }
-
-    /// <param name="name">The silo's name.</param>
-    /// <param name="command">Arguments that make the program answer as <c>ProviderHost</c> does.</param>
-    public ProviderSilo(string name, string command) => (Name, _command) = (name, command);
+    public ProviderSilo(SiloRig rig, SiloArguments arguments)
+        : this(rig[arguments.Name], $"provider {arguments}") { }
 
     /// <summary>Options that all its processes get.</summary>
     public string Options { get; init; } = "";
@@ -47,12 +45,13 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
     /// <summary>The test starts it again after an eviction, even if it was not paused.</summary>
     public bool MayBeEvicted { get; set; }
 
-    public string Name { get; }
+    public string Name => silo.Name;
 
-    public string Output => $"--- {Name}\n{string.Concat(_started.Select(static process => process.Output))}";
+    /// <inheritdoc cref="RigSilo.Output"/>
+    public string Output => silo.Output;
 
-    /// <summary>What the present process has logged.</summary>
-    public string Log => _started.LastOrDefault()?.Output ?? "";
+    /// <inheritdoc cref="RigSilo.Log"/>
+    public string Log => silo.Log;
 
     /// <summary>The process has ended by itself.</summary>
     public bool HasEnded => _process is { HasExited: true };
@@ -61,21 +60,16 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
     {
         var active = _active = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var open = _open = new ConcurrentDictionary<long, TaskCompletionSource<ProviderAnswer>>();
-        var process = new Child(Programs.Command(Assembly, $"{_command} {Options} {options}", Variables), line =>
+        var process = silo.Launch(Programs.Command(Assembly, $"{command} {Options} {options}", Variables), line =>
             OnAnswer(active, open, line)
-        )
-        {
-            Name = Name,
-            IsSilo = true,
-            IsStarting = true,
-            MayBeEvicted = MayBeEvicted,
-        };
+        );
+        process.IsStarting = true;
+        process.MayBeEvicted = MayBeEvicted;
         if (IsSupervised)
         {
             process.ExpectEnd();
         }
 
-        _started.Enqueue(process);
         _ = OnEndAsync(process, active, open);
 
         // Clients look at the former process meanwhile.
@@ -132,21 +126,6 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
 
     /// <summary>SIGSTOP or SIGCONT.</summary>
     public Task SignalAsync(string signal) => _process!.SignalAsync(signal);
-
-    public async ValueTask DisposeAsync()
-    {
-        if (_process is not null)
-        {
-            await KillAsync();
-        }
-
-        foreach (var process in _started)
-        {
-            await process.DisposeAsync();
-        }
-
-        _writing.Dispose();
-    }
 
     private static void OnAnswer(
         TaskCompletionSource active,

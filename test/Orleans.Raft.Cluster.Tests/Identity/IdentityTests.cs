@@ -12,20 +12,16 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 /// with words that a person can act on.
 /// </summary>
 [Trait("Pace", "Alone")]
-public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
+public sealed class IdentityTests(ITestOutputHelper output)
 {
-    private readonly string _data = Directory.CreateTempSubdirectory("identity-").FullName;
-
-    public void Dispose() => Directory.Delete(_data, recursive: true);
-
     [Fact]
     [Trait("Remedy", "last-resort: recover")]
     public async Task There_is_one_history_whatever_becomes_of_directories_names_and_configuration()
     {
-        await using var silos = new ProcessSet(_data);
+        await using var silos = new IdentityScene();
         var watch = TimeProvider.System.GetTimestamp();
         foreach (
-            var scene in (Func<ProcessSet, Task>[])
+            var scene in (Func<IdentityScene, Task>[])
                 [
                     IsBornOnce,
                     SecondsOfANameGoBeforeTheySpeak,
@@ -40,7 +36,7 @@ public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    private static async Task IsBornOnce(ProcessSet silos)
+    private static async Task IsBornOnce(IdentityScene silos)
     {
         // Before the birth: the third is away, and the second loses its directory. Then the third comes with another
         // list.
@@ -73,7 +69,7 @@ public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
         await silos.AssertAllThereAsync("s1");
     }
 
-    private static async Task SecondsOfANameGoBeforeTheySpeak(ProcessSet silos)
+    private static async Task SecondsOfANameGoBeforeTheySpeak(IdentityScene silos)
     {
         // On a copy that is taken while the silo runs, and on a directory of its own.
         await silos.CopyAsync("s3", "copy");
@@ -82,7 +78,7 @@ public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
         await silos.AssertAllThereAsync("s3");
     }
 
-    private static async Task AnOldCopyIsToldByWhatItForgot(ProcessSet silos)
+    private static async Task AnOldCopyIsToldByWhatItForgot(IdentityScene silos)
     {
         // A rolling change of the number of groups and of the list: the silo says what counts, and finds what others
         // wrote.
@@ -109,7 +105,7 @@ public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
         await silos.AssertAllThereAsync("s3");
     }
 
-    private static async Task TwoNeverOverruleTheThird(ProcessSet silos)
+    private static async Task TwoNeverOverruleTheThird(IdentityScene silos)
     {
         await silos.KillAsync("s1", "s2", "s3");
         await silos.CopyAsync("s1", "found");
@@ -138,7 +134,7 @@ public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
         await silos.BecomeWholeAsync("s1");
     }
 
-    private static async Task WhatTurnsUpLaterIsRefusedAndLeftAlone(ProcessSet silos)
+    private static async Task WhatTurnsUpLaterIsRefusedAndLeftAlone(IdentityScene silos)
     {
         await silos.KillAndWipeAsync("s1");
         await silos.CopyAsync("found", "s1");
@@ -155,7 +151,7 @@ public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
                 .Select(line => line.Split(", state")[0]);
     }
 
-    private static async Task<(int Code, string Text)> RecoverAsync(ProcessSet silos, string silo, string typed)
+    private static async Task<(int Code, string Text)> RecoverAsync(IdentityScene silos, string silo, string typed)
     {
         using var shown = new StringWriter();
         var code = await CommandLine.RunAsync(

@@ -17,7 +17,7 @@ public sealed class QueryHistoryTests(ITestOutputHelper output)
     [Trait("Pace", "Alone")]
     public async Task Queries_keep_their_promise_through_a_rolling_deployment_kills_and_splits()
     {
-        await using var cluster = new ProviderCluster(output, "reminders=2 settle=0 budget=3");
+        await using var cluster = new HistoryScene(output, "reminders=2 settle=0 budget=3");
         var (silos, deployed) = (cluster.Silos, 1);
         var model = new NoteModel(silos, Notes);
         await cluster.RunAsync(stateClients: 1, reminderClients: 0, async () =>

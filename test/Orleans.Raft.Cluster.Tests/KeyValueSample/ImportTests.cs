@@ -61,7 +61,7 @@ public sealed class ImportTests(SharedSample shared) : IDisposable
         await AssertRawAsync(sample);
         await AssertCodePagesAsync(sample);
         await AssertFailuresAsync(sample);
-        Assert.DoesNotContain("error", sample.Output, StringComparison.Ordinal);
+        Assert.DoesNotContain("error", sample.Process.Output, StringComparison.Ordinal);
     }
 
     [Fact]

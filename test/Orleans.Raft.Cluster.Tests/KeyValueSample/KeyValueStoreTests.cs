@@ -23,7 +23,7 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
         {
             await PutAsync(sample, "gone", "value");
             Assert.Equal(HttpStatusCode.NoContent, await DeleteAsync(sample, "gone", "first"));
-            acknowledged = await ImportUntilAsync(sample, records.Count / 3, sample.KillAsync);
+            acknowledged = await ImportUntilAsync(sample, records.Count / 3, sample.Process.KillAsync);
         }
 
         Assert.InRange(acknowledged.Count, records.Count / 3, records.Count - 1);
@@ -115,7 +115,7 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
             Assert.Contains("in use", Assert.Single(report.Problems), StringComparison.Ordinal);
         }
 
-        Assert.Equal(0, await sample.TerminateAsync());
+        Assert.Equal(0, await sample.Process.TerminateAsync());
         Assert.All(Directories("n1", "n2", "n3"), AssertWhole);
     }
 

@@ -7,7 +7,7 @@ using Xunit.Abstractions;
 
 namespace Orleans.Raft.Cluster.Tests.KeyValueSample;
 
-public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposable
+public sealed class OneProcessPerNodeTests(ITestOutputHelper output)
 {
     private const int Keys = 30;
 
@@ -18,27 +18,22 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
     // Less than the half minute that a message to a dead silo may wait.
     private static readonly TimeSpan AnswerLimit = TimeSpan.FromSeconds(15) * 1.6;
 
-    private readonly string _data = Directory.CreateTempSubdirectory("key-value-nodes-").FullName;
-
-    public void Dispose() => Directory.Delete(_data, recursive: true);
-
     [Fact]
     [Trait("Pace", "Alone")]
     [Trait("Verdict", "Safety")]
     public async Task Keys_of_a_killed_and_of_a_paused_node_are_served_by_the_others_and_the_last_node_ends_in_time()
     {
-        await using var nodes = new NodeSet(_data);
+        await using var nodes = new SampleNodes();
         await nodes.StartAsync();
         for (var key = 0; key < Keys; key++)
         {
             await PutAsync(nodes[key % 3], key, "first");
         }
 
-        await nodes[0].KillAsync();
+        await nodes[0].Process.KillAsync();
         output.WriteLine(
             $"after SIGKILL all keys are served after {await TimeUntilServedAsync(nodes, [1, 2], "first", KilledLimit)}"
         );
-        await nodes[0].DisposeAsync();
         await nodes.Start(0).WaitUntilRunningAsync();
         Assert.Equal("first", await nodes[0].Client.GetStringAsync("/kv/key0"));
 
@@ -48,12 +43,12 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
             .Range(0, 4)
             .Select(client => AskAsync(nodes[client % 2 * 2], client, enough.Token))
             .ToArray();
-        await nodes[1].PauseAsync();
+        await nodes[1].Process.PauseAsync();
         output.WriteLine(
             $"after SIGSTOP all keys are served after "
                 + $"{await TimeUntilServedAsync(nodes, [0, 2], "second", PausedLimit)}"
         );
-        await nodes[1].ResumeAsync();
+        await nodes[1].Process.ResumeAsync();
         await enough.CancelAsync();
         output.WriteLine(
             $"the slowest of the requests meanwhile was answered after {(await Task.WhenAll(asking)).Max()}"
@@ -61,7 +56,7 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
 
         // It finds out that it was declared dead and starts again by itself.
         await Until.AsyncTrue(() => StatusAsync(nodes[1], "/kv/key1"), status => status == HttpStatusCode.OK);
-        Assert.True(nodes[1].IsRunning, nodes[1].Output);
+        Assert.False(nodes[1].Process.HasExited, nodes[1].Process.Output);
 
         var refused = 0;
         foreach (var node in new[] { 2, 0, 1 })
@@ -72,10 +67,10 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
                     ? new[] { nodes[1].Client.GetAsync("/kv/key1"), nodes[1].Client.DeleteAsync("/kv/key2") }
                     : [];
             var clock = Stopwatch.StartNew();
-            await nodes[node].BeginStopAsync();
+            await nodes[node].Process.SignalAsync("TERM");
             refused += await AssertRefusesFromNowOnAsync(nodes[node]);
-            var exitCode = await nodes[node].WaitForExitAsync();
-            Assert.True(exitCode == 0, $"n{node + 1} ended with {exitCode}: {nodes[node].Output}");
+            var exitCode = await nodes[node].Process.WaitForExitAsync();
+            Assert.True(exitCode == 0, $"n{node + 1} ended with {exitCode}: {nodes[node].Process.Output}");
             output.WriteLine($"n{node + 1} ended {clock.Elapsed} after SIGTERM");
             Assert.InRange(clock.Elapsed, TimeSpan.Zero, TimeSpan.FromSeconds(10));
             foreach (var response in await Task.WhenAll(asked))
@@ -91,13 +86,12 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
     [Trait("Suite", "Nightly")]
     public async Task A_founder_that_lost_its_folder_serves_at_once_and_gets_its_vote_in_the_membership_table_back_by_one_call()
     {
-        await using var nodes = new NodeSet(_data);
+        await using var nodes = new SampleNodes();
         await nodes.StartAsync();
         await PutAsync(nodes[0], 1, "kept");
         var before = await VotersAsync(nodes[0]);
-        await nodes[1].KillAsync();
-        await nodes[1].DisposeAsync();
-        Directory.Delete(Path.Combine(_data, "n2"), recursive: true);
+        await nodes[1].Process.KillAsync();
+        nodes.Wipe(1);
 
         await nodes.Start(1).WaitUntilRunningAsync();
         Assert.Equal("kept", await nodes[1].Client.GetStringAsync("/kv/key1"));
@@ -183,7 +177,7 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
     [Trait("Suite", "Nightly")]
     public async Task A_fourth_node_joins_and_takes_the_place_of_another()
     {
-        await using var nodes = new NodeSet(_data);
+        await using var nodes = new SampleNodes();
         await nodes.StartAsync();
         await PutAsync(nodes[0], 1, "value");
         await nodes.Join().WaitUntilRunningAsync();
@@ -209,25 +203,25 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
     [Trait("Pace", "Waiting")]
     public async Task A_list_that_is_not_the_clusters_is_refused()
     {
-        await using var nodes = new NodeSet(_data);
+        await using var nodes = new SampleNodes();
         var two = nodes.Founders[..nodes.Founders.LastIndexOf(',')];
 
         // At birth: who waits alone says for whom and ends quietly; a list that most others don't have is refused, and
         // they wait on.
-        var waiting = await nodes.Start(1).WaitForLineAsync("Not connected: n1");
+        var waiting = await nodes.Start(1).Process.WaitForLineAsync("Not connected: n1");
         Assert.EndsWith("Start these, or check their addresses in Voters.", waiting, StringComparison.Ordinal);
-        Assert.Equal(0, await nodes[1].TerminateAsync());
+        Assert.Equal(0, await nodes[1].Process.TerminateAsync());
         Assert.All(LinesOf(nodes[1]), line =>
             Assert.Matches("^Starting n2|^Stopping|^Membership table waits|^Raft on n2: waits", line)
         );
         nodes.Start(0);
         nodes.Start(1);
         var oneAndThree = string.Join(',', nodes.Founders.Split(',').Where((_, node) => node != 1));
-        Assert.Equal(2, await nodes.StartWith(2, $"--node n3 --cluster {oneAndThree}").WaitForExitAsync());
+        Assert.Equal(2, await nodes.StartWith(2, $"--node n3 --cluster {oneAndThree}").Process.WaitForExitAsync());
         Assert.StartsWith("--cluster names two founders, n1,n3: ", LinesOf(nodes[2]).Last(), StringComparison.Ordinal);
         Assert.Equal(
             2,
-            await nodes.StartWith(2, $"--node n3 --cluster {nodes.Founders},{nodes.Fourth}").WaitForExitAsync()
+            await nodes.StartWith(2, $"--node n3 --cluster {nodes.Founders},{nodes.Fourth}").Process.WaitForExitAsync()
         );
         Assert.Equal(
             "--cluster names n1,n2,n3,n4; most of the others were started with n1,n2,n3. Give each node the same "
@@ -236,7 +230,10 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
         );
         await nodes.Start(2).WaitUntilRunningAsync();
 
-        Assert.Equal(2, await nodes.StartWith(3, $"--join --node {nodes.Fourth} --cluster {two}").WaitForExitAsync());
+        Assert.Equal(
+            2,
+            await nodes.StartWith(3, $"--join --node {nodes.Fourth} --cluster {two}").Process.WaitForExitAsync()
+        );
 
         // The roll call answers if the first question for the stored list fails.
         Assert.Matches(
@@ -268,9 +265,14 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
         return slowest;
     }
 
-    private static string[] LinesOf(SampleProcess node) => node.Output.TrimEnd().Split('\n');
+    private static string[] LinesOf(SampleProcess node) => node.Process.Output.TrimEnd().Split('\n');
 
-    private async Task<TimeSpan> TimeUntilServedAsync(NodeSet nodes, int[] alive, string value, TimeSpan limit)
+    private static async Task<TimeSpan> TimeUntilServedAsync(
+        SampleNodes nodes,
+        int[] alive,
+        string value,
+        TimeSpan limit
+    )
     {
         var clock = Stopwatch.StartNew();
         for (var key = 0; key < Keys; key++)
@@ -287,8 +289,7 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
                 Assert.Equal(HttpStatusCode.ServiceUnavailable, response.StatusCode);
                 Assert.True(
                     clock.Elapsed < limit,
-                    $"key{key} is not served after {clock.Elapsed}: "
-                        + $"{await response.Content.ReadAsStringAsync()}\n{nodes.Describe()}"
+                    $"key{key} is not served after {clock.Elapsed}: " + await response.Content.ReadAsStringAsync()
                 );
             }
         }

@@ -110,7 +110,7 @@ public sealed class RaftOverHttpTests : IDisposable
     {
         // Exists, and gives an error to whoever reads it.
         await using var sample = await SampleProcess.StartAsync(_data, "--import /proc/self/mem");
-        await sample.WaitForLineAsync("--import /proc/self/mem: ");
+        await sample.Process.WaitForLineAsync("--import /proc/self/mem: ");
         await Until.AsyncTrue(
             () => AskAsync(sample, HttpMethod.Get, "/health/ready"),
             answer => answer.Status == HttpStatusCode.OK

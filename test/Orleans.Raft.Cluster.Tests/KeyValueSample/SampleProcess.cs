@@ -1,14 +1,23 @@
+using System.Diagnostics;
+
 namespace Orleans.Raft.Cluster.Tests.KeyValueSample;
 
-/// <summary>The built sample, running as a process of its own on ports and a folder of its own.</summary>
-internal sealed class SampleProcess : Child
+/// <summary>A process of the built sample in a rig, and a client of its HTTP interface.</summary>
+internal sealed class SampleProcess : IAsyncDisposable
 {
-    private SampleProcess(string arguments, Uri address)
-        : base(Programs.Command(Programs.Sample("KeyValueStore"), arguments))
+    private readonly SiloRig? _ownRig;
+
+    /// <summary>Starts one node of a cluster; it need not be ready when this returns.</summary>
+    public SampleProcess(RigSilo silo, string arguments, Uri address)
     {
-        (Name, IsSilo, Limit) = ($"the sample at {address}", true, TimeSpan.FromSeconds(90));
+        Process = silo.Launch(Command($"--urls {address.GetLeftPart(UriPartial.Authority)} {arguments}"));
         Client = new HttpClient { BaseAddress = address, Timeout = TimeSpan.FromSeconds(60) };
     }
+
+    private SampleProcess(SiloRig ownRig, string arguments, Uri address)
+        : this(ownRig["sample"], arguments, address) => _ownRig = ownRig;
+
+    public Child Process { get; }
 
     /// <summary>The real data that the sample imports.</summary>
     public static string DataFile => Path.Combine(Programs.Repository, "samples/data/debian-packages.tsv");
@@ -20,38 +29,25 @@ internal sealed class SampleProcess : Child
     public static async Task<SampleProcess> StartAsync(string data, string more = "")
     {
         var ports = FreePorts();
-        var address = new Uri($"http://127.0.0.1:{ports.Http}");
-        var process = new SampleProcess(
-            $"--data \"{data}\" --urls {address.GetLeftPart(UriPartial.Authority)} --silo-port {ports.Silo} {more}",
-            address
-        );
-        await process.WaitUntilRunningAsync();
-        return process;
+        var arguments = $"--data \"{data}\" --silo-port {ports.Silo} {more}";
+        var sample = new SampleProcess(new SiloRig(), arguments, new Uri($"http://127.0.0.1:{ports.Http}"));
+        await sample.WaitUntilRunningAsync();
+        return sample;
     }
 
-    /// <summary>Starts one node of a cluster; it need not be ready when this returns.</summary>
-    public static SampleProcess StartNode(string arguments, Uri address) =>
-        new($"--urls {address.GetLeftPart(UriPartial.Authority)} {arguments}", address);
-
-    /// <summary>Whether the process lives.</summary>
-    public bool IsRunning => !HasExited;
-
     /// <summary>Waits until it says that it runs.</summary>
-    public Task WaitUntilRunningAsync() => WaitForLineAsync("curl");
+    public Task WaitUntilRunningAsync() => Process.WaitForLineAsync("curl");
 
     /// <summary>Starts the sample with arguments that it refuses; gives exit code and output.</summary>
     public static async Task<(int ExitCode, string Output)> RunToEndAsync(string arguments)
     {
-        await using var process = new SampleProcess(arguments, new Uri("http://127.0.0.1:1"));
+        await using var process = new Child(Command(arguments));
         return (await process.WaitForExitAsync(), process.Output);
     }
 
-    /// <summary>SIGTERM, without waiting for its end.</summary>
-    public Task BeginStopAsync() => SignalAsync("TERM");
-
-    public override async ValueTask DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
-        await base.DisposeAsync().ConfigureAwait(false);
+        await (_ownRig?.DisposeAsync() ?? default);
         Client.Dispose();
     }
 
@@ -61,4 +57,7 @@ internal sealed class SampleProcess : Child
         var silo = LoopbackPorts.TakeAt([0, 1, 2, 3, 50, 51, 52, 53, 100, 101, 102, 103, 200, 201, 202, 203]);
         return (silo, silo + 50);
     }
+
+    private static ProcessStartInfo Command(string arguments) =>
+        Programs.Command(Programs.Sample("KeyValueStore"), arguments);
 }

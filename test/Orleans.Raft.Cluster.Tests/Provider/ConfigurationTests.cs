@@ -69,10 +69,11 @@ public sealed class ConfigurationTests : IDisposable
     [Fact]
     public async Task A_silo_without_a_name_or_an_option_is_called_silo_and_finds_its_data_in_raft_data_silo_again()
     {
+        await using var rig = new SiloRig();
         for (var start = 1; start <= 2; start++)
         {
             var ports = SiloSet.FreePorts(2);
-            await using var silo = new SiloProcess("lone", $"lone {ports[0]} {ports[1]}", folder: _data);
+            var silo = rig["lone"].LaunchClustering($"lone {ports[0]} {ports[1]}", folder: _data);
             Assert.Equal($"silo {start}", await silo.WaitForAsync(_ => true));
             await silo.StopAsync();
             var directory = Assert.Single(Directory.GetDirectories(Path.Combine(_data, "raft-data")));

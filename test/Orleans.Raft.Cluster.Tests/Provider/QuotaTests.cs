@@ -1,4 +1,5 @@
 using ClusteringSilo;
+using Orleans.Raft.Cluster.Tests.Clustering;
 using Orleans.Raft.Cluster.Tests.History;
 using Orleans.Raft.Cluster.Tests.Upgrade;
 using Xunit;
@@ -27,36 +28,28 @@ public sealed class QuotaTests(ITestOutputHelper output)
         Assert.True(code == 0, errors);
 
         using var disk = new SmallDisk(150 << 10);
-        var ports = LoopbackPorts.Take(3);
-        var voters = new Dictionary<string, string> { ["s1"] = $"127.0.0.1:{ports[2]}" };
-        await using var silo = new ProviderSilo(new SiloArguments("s1", ports[0], ports[1], disk.Directory, voters))
+        await using var rig = new SiloRig(output.WriteLine) { Voters = [1] };
+        var silo = new ProviderSilo(rig, rig.ArgumentsOf("s1") with { Data = disk.Directory })
         {
             Options = "budget=2",
             Variables = { ["LD_PRELOAD"] = library },
         };
-        try
-        {
-            await silo.StartAsync();
-            await WriteUntilAsync(silo, isDone: true);
+        await silo.StartAsync();
+        await WriteUntilAsync(silo, isDone: true);
 
-            await ExceedAsync(silo, disk);
-            Assert.Contains("disk quota", silo.Log, StringComparison.Ordinal);
-            disk.Empty();
-            await WriteUntilAsync(silo, isDone: true);
+        await ExceedAsync(silo, disk);
+        Assert.Contains("disk quota", silo.Log, StringComparison.Ordinal);
+        disk.Empty();
+        await WriteUntilAsync(silo, isDone: true);
 
-            await ExceedAsync(silo, disk);
-            await silo.KillAsync();
-            await silo.StartAsync();
-            await AssertReadableAsync(silo);
-            disk.Empty();
-            await WriteUntilAsync(silo, isDone: true);
-            await silo.StopAsync();
-            Assert.DoesNotContain("store stopped", silo.Output, StringComparison.Ordinal);
-        }
-        finally
-        {
-            output.WriteLine(silo.Output);
-        }
+        await ExceedAsync(silo, disk);
+        await silo.KillAsync();
+        await silo.StartAsync();
+        await AssertReadableAsync(silo);
+        disk.Empty();
+        await WriteUntilAsync(silo, isDone: true);
+        await silo.StopAsync();
+        Assert.DoesNotContain("store stopped", silo.Output, StringComparison.Ordinal);
     }
 
     // The log has room in its present file, so the state store is the first to meet the quota.

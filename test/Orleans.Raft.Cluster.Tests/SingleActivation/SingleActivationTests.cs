@@ -50,7 +50,7 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
         Schedule schedule
     )
     {
-        await using var silos = new ActivationSilos(Lease);
+        await using var silos = new ActivationScene(Lease);
         await silos.AllServeAsync(seconds: 1);
         await (
             schedule switch
@@ -66,7 +66,7 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
     [Fact]
     public async Task Without_the_lease_calls_begin_on_activations_that_were_replaced()
     {
-        await using var silos = new ActivationSilos(TimeSpan.Zero);
+        await using var silos = new ActivationScene(TimeSpan.Zero);
         await silos.AllServeAsync(seconds: 1);
         var busiest = silos.History.Busiest;
         await HarmAsync(silos, busiest, Harm.CutFromAll, () =>
@@ -75,7 +75,7 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
         Report(silos.History, "cut off");
     }
 
-    private async Task PauseKillAndCutAsync(ActivationSilos silos)
+    private async Task PauseKillAndCutAsync(ActivationScene silos)
     {
         var before = silos.Processes;
 
@@ -89,7 +89,7 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
         // Orleans may take those that are slow to come back for dead; the cluster goes on.
         var ended = await silos.AllServeAsync();
         Report(silos.History, $"majority paused, {ended} silos ended");
-        Assert.InRange(silos.Processes.Intersect(before).Count(), Seconds > 0 ? 2 : 1, ActivationSilos.Count);
+        Assert.InRange(silos.Processes.Intersect(before).Count(), Seconds > 0 ? 2 : 1, ActivationScene.Count);
         await silos[silos.History.Busiest].KillAsync();
         await silos.AllServeAsync(seconds: 1);
         await ReplaceAsync(silos, silos.History.Busiest, Harm.CutFromAll);
@@ -110,7 +110,7 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
         await pause.WaitForNextTickAsync();
     }
 
-    private static async Task HarmAsync(ActivationSilos silos, int silo, Harm harm, Func<Task> meanwhile)
+    private static async Task HarmAsync(ActivationScene silos, int silo, Harm harm, Func<Task> meanwhile)
     {
         switch (harm)
         {
@@ -148,7 +148,7 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
         await meanwhile();
     }
 
-    private static async Task FreezeWhileStoppingAsync(ActivationSilos silos, int silo, Func<Task> meanwhile)
+    private static async Task FreezeWhileStoppingAsync(ActivationScene silos, int silo, Func<Task> meanwhile)
     {
         var stopping = silos[silo].StopAsync();
         await PassAsync(TimeSpan.FromMilliseconds(60));
@@ -163,7 +163,7 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
     }
 
     /// <summary>Harms a silo until half of its grains have been called on others.</summary>
-    private Task ReplaceAsync(ActivationSilos silos, int silo, Harm harm) => HarmAsync(silos, silo, harm, async () =>
+    private Task ReplaceAsync(ActivationScene silos, int silo, Harm harm) => HarmAsync(silos, silo, harm, async () =>
         {
             var harmed = TimeProvider.System.GetTimestamp();
             var history = await silos.UntilAsync(silo, history =>
@@ -179,10 +179,10 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
     /// The directory asks a silo for its grains, as it takes over from a dead one. That silo does not answer within
     /// <c>SystemResponseTimeout</c>, nor does the table then within <c>OperationTimeout</c>.
     /// </summary>
-    private async Task LoseMajorityInRecoveryAsync(ActivationSilos silos)
+    private async Task LoseMajorityInRecoveryAsync(ActivationScene silos)
     {
         var (busiest, before) = (silos.History.Busiest, silos.Declarations);
-        await silos[(busiest + 1) % ActivationSilos.Count].KillAsync();
+        await silos[(busiest + 1) % ActivationScene.Count].KillAsync();
         await Until.AsyncTrue(() => Task.FromResult(silos.Declarations), now => now > before);
         await PassAsync(Lease - TimeSpan.FromSeconds(0.3));
         silos.TreatCalls(busiest, CableState.Hangs);
@@ -193,7 +193,7 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
         Report(silos.History, $"majority lost while the directory recovered, {started} silos started again");
     }
 
-    private async Task CutPartiallyAsync(ActivationSilos silos)
+    private async Task CutPartiallyAsync(ActivationScene silos)
     {
         foreach (var harm in (Harm[])[Harm.CutFromVoters, Harm.CutIncoming, Harm.CutOutgoing, Harm.CutFromOthers])
         {
@@ -206,7 +206,7 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
         }
     }
 
-    private async Task HarmLongAsync(ActivationSilos silos)
+    private async Task HarmLongAsync(ActivationScene silos)
     {
         // A silo is still cut off, and goes on calling the grains that it had.
         await PassAsync(TimeSpan.FromSeconds(15));
@@ -225,7 +225,7 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
         {
             await silos.AllServeAsync();
             var harms = Enumerable
-                .Range(0, ActivationSilos.Count)
+                .Range(0, ActivationScene.Count)
                 .OrderBy(_ => random.Next())
                 .Take(random.Next(1, 3))
                 .Select(silo =>

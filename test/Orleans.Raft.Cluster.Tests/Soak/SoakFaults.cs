@@ -3,10 +3,10 @@ using Orleans.Raft.Cluster.Tests.Clustering;
 namespace Orleans.Raft.Cluster.Tests.Soak;
 
 /// <summary>
-/// What happens to a <see cref="SoakCluster"/>. Each fault begins at full strength and destroys at most one silo's data,
+/// What happens to a <see cref="SoakScene"/>. Each fault begins at full strength and destroys at most one silo's data,
 /// so the cluster can always repair itself. Kills and cut links, which destroy nothing, also strike during repairs.
 /// </summary>
-internal sealed class SoakFaults(SoakCluster cluster, Random random, Action<string> say)
+internal sealed class SoakFaults(SoakScene cluster, Random random, Action<string> say)
 {
     private const int MostSilos = 6;
     private const int BlockBytes = 1024;
@@ -42,7 +42,7 @@ internal sealed class SoakFaults(SoakCluster cluster, Random random, Action<stri
         }
     }
 
-    private static bool IsCandidate(SoakSilo silo) => SoakCluster.Candidates.Contains(silo.Name);
+    private static bool IsCandidate(SoakSilo silo) => SoakScene.Candidates.Contains(silo.Name);
 
     private static string[] Files(SoakSilo silo, string folder, string pattern) =>
         Directory.GetFiles(Path.Combine(silo.Disk, folder), pattern);

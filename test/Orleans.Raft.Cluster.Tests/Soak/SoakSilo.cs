@@ -1,30 +1,17 @@
-using System.Text.Json;
 using Orleans.Raft.Cluster.Tests.History;
 
 namespace Orleans.Raft.Cluster.Tests.Soak;
 
-/// <summary>A machine with one silo: its settings file, its disk, and a supervisor that restarts its process.</summary>
-internal sealed class SoakSilo : IAsyncDisposable
+/// <summary>A silo of a rig, with a supervisor that restarts its process.</summary>
+internal sealed class SoakSilo(RigSilo silo)
 {
-    private readonly string _file;
-    private readonly Dictionary<string, string> _settings;
     private volatile Task? _start;
 
-    public SoakSilo(string name, string folder, Dictionary<string, string> settings)
-    {
-        // Not beside the disks: the silo watches the file's folder with all that is below it.
-        var watched = Directory.CreateDirectory(Path.Combine(folder, "settings")).FullName;
-        (_file, _settings) = (Path.Combine(watched, $"{name}.json"), settings);
-        Disk = Path.Combine(folder, name);
-        Process = new ProviderSilo(name, $"soak \"{_file}\"") { IsSupervised = true };
-        Set("Orleans:Raft:DataDirectory", Disk);
-    }
+    public string Name => silo.Name;
 
-    public string Name => Process.Name;
+    public string Disk => silo.DataDirectory;
 
-    public string Disk { get; }
-
-    public ProviderSilo Process { get; }
+    public ProviderSilo Process { get; } = new(silo, $"soak \"{silo.SettingsFile}\"") { IsSupervised = true };
 
     /// <summary>True from <see cref="SwitchOn"/> until <see cref="SwitchOffAsync"/>.</summary>
     public bool IsOn => _start is not null;
@@ -34,9 +21,8 @@ internal sealed class SoakSilo : IAsyncDisposable
 
     public void Set(string key, string value)
     {
-        _settings[key] = value;
-        File.WriteAllText($"{_file}.new", JsonSerializer.Serialize(_settings));
-        File.Move($"{_file}.new", _file, overwrite: true);
+        silo.Settings[key] = value;
+        silo.Configure();
     }
 
     public void SwitchOn() => _start = Process.StartAsync();
@@ -74,6 +60,4 @@ internal sealed class SoakSilo : IAsyncDisposable
         SwitchOn();
         return log;
     }
-
-    public ValueTask DisposeAsync() => Process.DisposeAsync();
 }

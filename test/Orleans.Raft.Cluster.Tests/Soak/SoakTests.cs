@@ -20,9 +20,9 @@ public sealed class SoakTests(ITestOutputHelper output)
     [Fact]
     public async Task A_cluster_without_an_operator_returns_to_full_strength_after_each_fault_and_loses_no_write()
     {
-        var seed = ProviderCluster.Setting("ORLEANS_RAFT_CHAOS_SEED", Random.Shared.Next());
+        var seed = HistoryScene.Setting("ORLEANS_RAFT_CHAOS_SEED", Random.Shared.Next());
         Say($"seed {seed}");
-        await using var cluster = new SoakCluster(Say);
+        await using var cluster = new SoakScene(Say);
         try
         {
             await RunAsync(cluster, seed);
@@ -43,7 +43,7 @@ public sealed class SoakTests(ITestOutputHelper output)
 
     // Every key is read once more, so that the loss of its last acknowledged write shows.
     private static async Task ReadAllAsync(
-        SoakCluster cluster,
+        SoakScene cluster,
         HistoryLog log,
         IHistoryClient states,
         IHistoryClient reminders
@@ -56,9 +56,9 @@ public sealed class SoakTests(ITestOutputHelper output)
         }
     }
 
-    private async Task RunAsync(SoakCluster cluster, int seed)
+    private async Task RunAsync(SoakScene cluster, int seed)
     {
-        Array.ForEach(SoakCluster.Candidates, _ => cluster.Add());
+        Array.ForEach(SoakScene.Candidates, _ => cluster.Add());
         await cluster.UntilStrongAsync();
         Say("the cluster has started");
         var log = new HistoryLog();
@@ -89,9 +89,9 @@ public sealed class SoakTests(ITestOutputHelper output)
         Say("every group is at full strength, its replicas agree, and all histories are linearizable");
     }
 
-    private async Task HarmAsync(SoakCluster cluster, SoakFaults faults, HistoryLog log)
+    private async Task HarmAsync(SoakScene cluster, SoakFaults faults, HistoryLog log)
     {
-        var length = TimeSpan.FromMinutes(ProviderCluster.Setting("ORLEANS_RAFT_SOAK_MINUTES", 0));
+        var length = TimeSpan.FromMinutes(HistoryScene.Setting("ORLEANS_RAFT_SOAK_MINUTES", 0));
         var isSlice = length == TimeSpan.Zero;
         var all = isSlice
             ? faults.Slice

@@ -11,13 +11,13 @@ public sealed class SplitHistoryTests(ITestOutputHelper output)
     [Fact]
     public async Task Histories_stay_linearizable_while_two_groups_become_sixteen_and_silos_are_killed()
     {
-        await using var cluster = new ProviderCluster(output, "reminders=2 settle=0");
+        await using var cluster = new HistoryScene(output, "reminders=2 settle=0");
         var (silos, random) = (cluster.Silos, new Random(cluster.Seed));
         await cluster.RunAsync(stateClients: 5, reminderClients: 3, async () =>
         {
             // These are written once, so that each group has rows that only the copy carries over.
             var quiet = Enumerable.Range(0, 200).Select(static number => $"q{number}/a").ToArray();
-            await ProviderCluster.IsDoneAsync(silos[0], "whole");
+            await HistoryScene.IsDoneAsync(silos[0], "whole");
             var written = await Task.WhenAll(quiet.Select(key => silos[0].DoAsync("write", key, null, key)));
             Assert.All(written, static answer => Assert.Equal("done", answer.Outcome));
 

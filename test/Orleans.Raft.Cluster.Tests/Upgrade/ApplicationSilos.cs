@@ -1,5 +1,5 @@
-using ClusteringSilo;
 using Orleans.Raft.Cluster.Tests.Backups;
+using Orleans.Raft.Cluster.Tests.Clustering;
 using Orleans.Raft.Cluster.Tests.History;
 using Xunit.Abstractions;
 
@@ -41,17 +41,10 @@ internal static class ApplicationSilos
     )
     {
         // The ports differ from those in the data, as on other machines.
-        var ports = names.ToDictionary(static name => name, static _ => LoopbackPorts.Take(3));
-        var voters = ports.ToDictionary(static silo => silo.Key, static silo => $"127.0.0.1:{silo.Value[2]}");
+        await using var rig = new SiloRig(output.WriteLine);
         var silos = names
-            .Select(name => new SiloArguments(
-                name,
-                ports[name][0],
-                ports[name][1],
-                Path.Combine(directory, name),
-                voters
-            ))
-            .Select(arguments => new ProviderSilo(arguments)
+            .Select(name => rig.ArgumentsOf(name, voters: names) with { Data = Path.Combine(directory, name) })
+            .Select(arguments => new ProviderSilo(rig, arguments)
             {
                 Assembly = assembly ?? SiloPrograms.Application,
                 Options = options,
@@ -62,18 +55,7 @@ internal static class ApplicationSilos
             silos.ForEach(silo => silo.Variables[name] = value);
         }
 
-        try
-        {
-            await Task.WhenAll(silos.Select(static silo => silo.StartAsync()));
-            await use(silos[0]);
-        }
-        finally
-        {
-            foreach (var silo in silos)
-            {
-                await silo.DisposeAsync();
-                output.WriteLine(silo.Output);
-            }
-        }
+        await Task.WhenAll(silos.Select(static silo => silo.StartAsync()));
+        await use(silos[0]);
     }
 }

@@ -22,7 +22,7 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
     {
         var release = Release.FirstWithEvents;
         var (old, current) = (await release.BuildApplicationAsync(), SiloPrograms.Application);
-        await using var cluster = new ProviderCluster(output, build: old);
+        await using var cluster = new HistoryScene(output, build: old);
         var silos = cluster.Silos;
         await cluster.RunAsync(stateClients: 1, reminderClients: 1, async () =>
         {
@@ -37,7 +37,7 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
                 {
                     await cluster.RestartAsync(silos[silo], build);
                     await load.AdvancesAsync(Events);
-                    Assert.Equal(release.FeatureLevel, await ProviderCluster.LevelAsync(silos[silo]));
+                    Assert.Equal(release.FeatureLevel, await HistoryScene.LevelAsync(silos[silo]));
                 }
 
                 await cluster.RestartAsync(silos[0], current);

@@ -37,7 +37,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
     {
         var old = await Release.FirstWithMoves.BuildApplicationAsync();
         using var files = new TemporaryDirectory();
-        await using var cluster = new ProviderCluster(output, "labels", old);
+        await using var cluster = new HistoryScene(output, "labels", old);
         var silos = cluster.Silos;
         foreach (var silo in silos)
         {
@@ -67,7 +67,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
         using var data = new TemporaryDirectory();
         var sink = new RaftBackupDirectory(Path.Combine(data.Path, "backups"));
         var (sent, issued, edited, held, restorePoint) = (0, 0, 0, "", "");
-        await using (var cluster = new ProviderCluster(output, "vouchers", old))
+        await using (var cluster = new HistoryScene(output, "vouchers", old))
         {
             var silos = cluster.Silos;
             foreach (var (name, value) in Schedule(sink))
@@ -123,7 +123,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
     }
 
     private static async Task<(int Sent, int Issued, int Edited, string Held)> UpgradeUnderLoadAsync(
-        ProviderCluster cluster,
+        HistoryScene cluster,
         RaftBackupDirectory sink,
         Release release,
         string old,

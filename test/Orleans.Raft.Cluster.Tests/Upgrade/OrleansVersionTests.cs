@@ -165,7 +165,7 @@ public sealed partial class OrleansVersionTests(PackagedSilos packages, ITestOut
             builds[version] = await packages.BuildAsync(version);
         }
 
-        await using var cluster = new ProviderCluster(output, "vouchers", builds[first]);
+        await using var cluster = new HistoryScene(output, "vouchers", builds[first]);
         var silos = cluster.Silos;
         await cluster.RunAsync(stateClients: 1, reminderClients: 1, async () =>
         {

@@ -25,16 +25,16 @@ public sealed class RestoredSiloTests(ITestOutputHelper output)
         var old = await Release.FirstRolling.BuildAsync();
 
         // The old silos take one for stale that does not report as often as they do.
-        await using var cluster = new ProviderCluster(output, "groups=4 evict=soon") { MayRestoreCopies = true };
+        await using var cluster = new HistoryScene(output, "groups=4 evict=soon") { MayRestoreCopies = true };
         var silos = cluster.Silos;
         Array.ForEach(silos[..released], silo => silo.Assembly = old);
         var (restored, directory, copy) = (silos[2], cluster.DirectoryOf("s3"), cluster.DirectoryOf("copy"));
         await cluster.RunAsync(stateClients: 2, reminderClients: 0, async () =>
         {
             // A copy from before the silo's introduction would be refused like one from before its start.
-            await ProviderCluster.IsDoneAsync(restored, "introduced");
+            await HistoryScene.IsDoneAsync(restored, "introduced");
             await cluster.WaitForWritesAsync();
-            await ProviderCluster.IsDoneAsync(restored, "whole");
+            await HistoryScene.IsDoneAsync(restored, "whole");
             await restored.SignalAsync("STOP");
             await RestoredCopyTests.CopyAsync(directory, copy);
             await restored.SignalAsync("CONT");
@@ -59,8 +59,8 @@ public sealed class RestoredSiloTests(ITestOutputHelper output)
                 () => Task.FromResult(restored.Log),
                 log => Says(log, "RaftHost") && (released == 2 || Says(log, "Voter"))
             );
-            await ProviderCluster.IsDoneAsync(restored, "votes");
-            await ProviderCluster.IsDoneAsync(restored, "whole");
+            await HistoryScene.IsDoneAsync(restored, "votes");
+            await HistoryScene.IsDoneAsync(restored, "whole");
             Note("its replicas are replaced");
             await silos[0].KillAsync();
             await cluster.WaitForWritesAsync();

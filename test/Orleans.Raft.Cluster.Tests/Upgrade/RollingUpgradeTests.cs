@@ -17,14 +17,14 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     public async Task Silos_are_upgraded_one_by_one_and_one_goes_back_midway_without_losing_an_acknowledged_write()
     {
         var release = Release.FirstRolling;
-        var (old, current) = (await release.BuildAsync(), ProviderCluster.ThisBuild);
+        var (old, current) = (await release.BuildAsync(), HistoryScene.ThisBuild);
 
         // The old silos take one for stale that does not report as often as they do.
-        await using var cluster = new ProviderCluster(output, "reminders=2 evict=soon", old);
+        await using var cluster = new HistoryScene(output, "reminders=2 evict=soon", old);
         var silos = cluster.Silos;
         await cluster.RunAsync(stateClients: 3, reminderClients: 1, async () =>
         {
-            await ProviderCluster.IsDoneAsync(silos[0], "whole");
+            await HistoryScene.IsDoneAsync(silos[0], "whole");
             await cluster.WaitForWritesAsync();
 
             // A worker that leaves before the upgrade must not hold the level down.
@@ -34,23 +34,23 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
                 () => Task.FromResult(worker.Log),
                 static log => log.Contains("Channel web-a to s", StringComparison.Ordinal)
             );
-            await Until.AsyncTrue(() => ProviderCluster.LevelAsync(worker), level => level == release.FeatureLevel);
+            await Until.AsyncTrue(() => HistoryScene.LevelAsync(worker), level => level == release.FeatureLevel);
             await worker.StopAsync();
 
             await cluster.RestartAsync(silos[0], current);
             await cluster.RestartAsync(silos[1], current);
 
             // While one silo runs the release, the feature level stays, and any silo can go back.
-            Assert.Equal(release.FeatureLevel, await ProviderCluster.LevelAsync(silos[1]));
+            Assert.Equal(release.FeatureLevel, await HistoryScene.LevelAsync(silos[1]));
             await cluster.RestartAsync(silos[0], old);
             await cluster.RestartAsync(silos[2], current);
-            Assert.Equal(release.FeatureLevel, await ProviderCluster.LevelAsync(silos[2]));
+            Assert.Equal(release.FeatureLevel, await HistoryScene.LevelAsync(silos[2]));
 
             await cluster.RestartAsync(silos[0], current);
             foreach (var silo in silos)
             {
                 await Until.AsyncTrue(
-                    () => ProviderCluster.LevelAsync(silo),
+                    () => HistoryScene.LevelAsync(silo),
                     static level => level == FeatureLevels.Known
                 );
             }
@@ -66,7 +66,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
 
     // The release stops at the new commands or at the saved catalog, and gives no grain the bytes of a packed state.
     // It has spoiled nothing when it is upgraded again.
-    private async Task GoBackTooLateAsync(ProviderCluster cluster, ProviderSilo silo, string old)
+    private async Task GoBackTooLateAsync(HistoryScene cluster, ProviderSilo silo, string old)
     {
         const string Key = "packed/large";
         var written = await silo.DoAsync("write", Key, null, "first");
@@ -91,7 +91,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         Assert.Equal("failed", refused.Outcome);
         await cluster.WaitForWritesAsync();
 
-        await cluster.RestartAsync(silo, ProviderCluster.ThisBuild);
+        await cluster.RestartAsync(silo, HistoryScene.ThisBuild);
         Assert.Equal("second", (await silo.DoAsync("read", Key, null, null)).Text);
     }
 }

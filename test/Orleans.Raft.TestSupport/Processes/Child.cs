@@ -7,9 +7,9 @@ namespace Orleans.Raft.Testing;
 /// their answers with "> ". Waiting for a line reads on from where the previous wait ended. The process counts as ended
 /// only when all its output has been read. Disposing of it kills it and its descendants.
 /// </summary>
-internal class Child : IWatched, IDisposable, IAsyncDisposable
+internal sealed class Child : IWatched, IDisposable, IAsyncDisposable
 {
-    protected const string AnswerMark = "> ";
+    public const string AnswerMark = "> ";
 
     // Orleans' words.
     private const string Evicted = "been told I am dead";
@@ -235,7 +235,7 @@ internal class Child : IWatched, IDisposable, IAsyncDisposable
 
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
-    public virtual async ValueTask DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         if (!HasExited)
         {

@@ -1,10 +1,13 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Globalization;
 using System.Net;
 using System.Text.Json;
 
 namespace Orleans.Raft.Testing;
 
 /// <summary>One silo of a <see cref="SiloRig"/>: its addresses, its files and its present process.</summary>
-internal sealed class RigSilo(SiloRig rig, int number, Action<string> say)
+internal sealed class RigSilo(SiloRig rig, string name, Action<string>? say)
 {
     // A silo under overload logs several errors for each call.
     private const int LinesAtEachEnd = 200;
@@ -12,13 +15,20 @@ internal sealed class RigSilo(SiloRig rig, int number, Action<string> say)
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false });
 
     private readonly int[] _ports = LoopbackPorts.Take(5);
+    private readonly ConcurrentQueue<Child> _started = new();
     private Child? _process;
 
-    public string Name => $"s{number}";
+    public string Name => name;
+
+    public int SiloPort => _ports[0];
+
+    public int GatewayPort => _ports[1];
+
+    public int VoterPort => _ports[2];
 
     public string DataDirectory => rig.PathOf(Name);
 
-    public string VoterAddress => $"{Address}:{_ports[2]}";
+    public string VoterAddress => $"{Address}:{VoterPort}";
 
     /// <summary>Where a program with <c>AddRaftAdmin</c> has its console.</summary>
     public string AdminUrl => $"http://{Address}:{_ports[3]}";
@@ -34,7 +44,17 @@ internal sealed class RigSilo(SiloRig rig, int number, Action<string> say)
     /// <summary>The present process, to pause, resume or read.</summary>
     public Child Process => _process ?? throw new InvalidOperationException($"{Name} has no process.");
 
-    private string Address => rig.Network?.AddressOf(number) ?? "127.0.0.1";
+    /// <summary>What its latest process has logged, which may have ended.</summary>
+    public string Log => _started.LastOrDefault()?.Output ?? "";
+
+    /// <summary>What all its processes have logged.</summary>
+    public string Output => $"--- {Name}\n{string.Concat(_started.Select(static process => process.Output))}";
+
+    public string SettingsFile => Path.Combine(WorkingDirectory, "appsettings.json");
+
+    private int Number => int.Parse(Name[1..], CultureInfo.InvariantCulture);
+
+    private string Address => rig.Network?.AddressOf(Number) ?? "127.0.0.1";
 
     // Not beside the data: the silo watches this folder with all that is below it.
     private string WorkingDirectory => rig.PathOf($"{Name}-settings");
@@ -46,29 +66,44 @@ internal sealed class RigSilo(SiloRig rig, int number, Action<string> say)
         {
             ["Orleans:Name"] = Name,
             ["Orleans:Endpoints:AdvertisedIPAddress"] = Address,
-            ["Orleans:Endpoints:SiloPort"] = $"{_ports[0]}",
-            ["Orleans:Endpoints:GatewayPort"] = $"{_ports[1]}",
+            ["Orleans:Endpoints:SiloPort"] = $"{SiloPort}",
+            ["Orleans:Endpoints:GatewayPort"] = $"{GatewayPort}",
             ["Orleans:Raft:DataDirectory"] = DataDirectory,
             ["Orleans:Raft:Admin:Url"] = AdminUrl,
             ["Urls"] = WebUrl,
         };
         var all = Settings.Concat(rig.CommonSettings()).Concat(own).DistinctBy(static one => one.Key).ToDictionary();
-        var file = Path.Combine(Directory.CreateDirectory(WorkingDirectory).FullName, "appsettings.json");
-        File.WriteAllText($"{file}.new", JsonSerializer.Serialize(all));
-        File.Move($"{file}.new", file, overwrite: true);
+        Directory.CreateDirectory(WorkingDirectory);
+        File.WriteAllText($"{SettingsFile}.new", JsonSerializer.Serialize(all));
+        File.Move($"{SettingsFile}.new", SettingsFile, overwrite: true);
     }
 
+    /// <summary>Starts the rig's program on the settings file.</summary>
     public void Launch()
     {
-        if (_process is not null)
+        Configure();
+        Launch(Programs.Command(rig.Program, rig.Arguments, rig.Variables, WorkingDirectory));
+    }
+
+    /// <summary>Starts any command as this silo, in place of a process that has ended.</summary>
+    /// <param name="command">What to start.</param>
+    /// <param name="onAnswer">Takes its answers as they come.</param>
+    public Child Launch(ProcessStartInfo command, Action<string>? onAnswer = null)
+    {
+        if (IsRunning)
         {
-            throw new InvalidOperationException($"{Name} still has a process. Stop or kill it first.");
+            throw new InvalidOperationException($"{Name} still runs. Stop or kill it first.");
         }
 
-        Configure();
-        var command = Programs.Command(rig.Program, rig.Arguments, rig.Variables, WorkingDirectory);
-        rig.Network?.MoveToMachine(number, command);
-        _process = new Child(command) { Name = Name, IsSilo = true };
+        if (_process is { } ended)
+        {
+            ended.Dispose();
+            Report(ended);
+        }
+
+        rig.Network?.MoveToMachine(Number, command);
+        _started.Enqueue(_process = new Child(command, onAnswer) { Name = Name, IsSilo = true });
+        return _process;
     }
 
     /// <summary>Sends SIGTERM, and returns the exit code and all that the process has logged.</summary>
@@ -88,7 +123,7 @@ internal sealed class RigSilo(SiloRig rig, int number, Action<string> say)
         }
 
         await process.DisposeAsync();
-        say($"--- {Name}\n{TestWatch.Excerpt(process.Lines, LinesAtEachEnd, LinesAtEachEnd)}");
+        Report(process);
     }
 
     /// <summary>Asks a program that answers the lines of its input, one question at a time.</summary>
@@ -118,4 +153,7 @@ internal sealed class RigSilo(SiloRig rig, int number, Action<string> say)
             }
         }
     }
+
+    private void Report(Child ended) =>
+        say?.Invoke($"--- {Name}\n{TestWatch.Excerpt(ended.Lines, LinesAtEachEnd, LinesAtEachEnd)}");
 }

@@ -9,18 +9,19 @@ namespace Orleans.Raft.Testing;
 /// starts in a folder of its own with an <c>appsettings.json</c>, so any program that reads this file can be a silo.
 /// The file has names, addresses and secrets, Raft clustering and a storage <c>raft</c>; every other option keeps its
 /// default unless it is added to <see cref="Settings"/>. The rig restarts no silo and repeats no grain call.
+/// A program that takes a command line instead gets its ports and its folder from the rig all the same.
 /// Benchmarks use it too, so it must not call xunit.
 /// </summary>
-/// <param name="say">Takes the log of each process that has ended.</param>
+/// <param name="say">Takes the log of each process that has ended. A test that fails shows the logs anyway.</param>
 /// <param name="parent">Where the rig makes its folder; by default, in the temporary directory.</param>
-internal sealed class SiloRig(Action<string> say, string? parent = null) : IAsyncDisposable
+internal sealed class SiloRig(Action<string>? say = null, string? parent = null) : IAsyncDisposable
 {
     public const string AdminToken = "token-with-all-rights";
 
     private readonly DirectoryInfo _folder = Directory.CreateDirectory(
         Path.Combine(parent ?? Path.GetTempPath(), $"orleans-raft-{Guid.NewGuid():N}")
     );
-    private readonly SortedDictionary<int, RigSilo> _silos = [];
+    private readonly SortedDictionary<string, RigSilo> _silos = new(StringComparer.Ordinal);
     private IHost? _client;
 
     /// <summary>What silos run from their next start on.</summary>
@@ -69,8 +70,11 @@ internal sealed class SiloRig(Action<string> say, string? parent = null) : IAsyn
     public RigSilo[] Running => [.. _silos.Values.Where(static silo => silo.IsRunning)];
 
     /// <summary>A silo by its number, from 1. It keeps its address and its data directory across restarts.</summary>
-    public RigSilo this[int number] =>
-        _silos.TryGetValue(number, out var silo) ? silo : _silos[number] = new RigSilo(this, number, say);
+    public RigSilo this[int number] => this[$"s{number}"];
+
+    /// <summary>A silo by its name. Only the numbered ones have a machine in the <see cref="Network"/>.</summary>
+    public RigSilo this[string name] =>
+        _silos.TryGetValue(name, out var silo) ? silo : _silos[name] = new RigSilo(this, name, say);
 
     /// <summary>A path in the rig's folder, which is deleted at the end.</summary>
     public string PathOf(string name) => Path.Combine(_folder.FullName, name);
@@ -150,12 +154,13 @@ internal sealed class SiloRig(Action<string> say, string? parent = null) : IAsyn
         }
         finally
         {
-            await KillAsync([.. _silos.Keys]);
+            await Task.WhenAll(_silos.Values.Select(static silo => silo.KillAsync()));
             _folder.Delete(recursive: true);
         }
     }
 
-    private async Task DisconnectAsync()
+    /// <summary>Stops the client, if there is one.</summary>
+    public async Task DisconnectAsync()
     {
         using var client = Interlocked.Exchange(ref _client, null);
         if (client is not null)

@@ -24,15 +24,15 @@ public sealed class BackingKillTests(ITestOutputHelper output)
     public async Task After_each_kill_in_mid_apply_every_state_is_one_that_was_acknowledged_or_tried_since(string kind)
     {
         await using var server = await DatabaseServer.StartAsync(kind);
-        using var directory = new TemporaryDirectory();
+        await using var rig = new SiloRig();
         var seed = Environment.TickCount;
         var random = new Random(seed);
         output.WriteLine($"seed {seed}, {Kills} kills");
         Dictionary<int, List<int>>? possible = null;
         for (var kill = 0; kill <= Kills; kill++)
         {
-            await using var silo = new BackedSiloProcess(directory.Path, server, Keys, 50 + random.Next(400));
-            await silo.RunAndKillAsync();
+            var silo = new BackedSiloReport(50 + random.Next(400));
+            await silo.RunAndKillAsync(rig[1], server, Keys);
             Assert.Equal(Keys, silo.Read.Count);
             foreach (var (key, number) in silo.Read)
             {

@@ -7,11 +7,11 @@ using Orleans.Raft.Cluster.Tests.History;
 namespace Orleans.Raft.Cluster.Tests.Soak;
 
 /// <summary>
-/// Silo processes that are configured by settings alone, with short times for the autopilot. Clients use it like one
+/// Silos of a rig that are configured by settings alone, with short times for the autopilot. Clients use it like one
 /// storage: each call goes to any silo that has started. While a test waits, silos that have ended are restarted, as
 /// systemd or Kubernetes would do.
 /// </summary>
-internal sealed class SoakCluster(Action<string> say) : IStorageTarget, IAsyncDisposable
+internal sealed class SoakScene(Action<string> say) : IStorageTarget, IAsyncDisposable
 {
     /// <summary>The candidates for the three votes.</summary>
     public static readonly string[] Candidates = ["s1", "s2", "s3", "s4"];
@@ -20,11 +20,6 @@ internal sealed class SoakCluster(Action<string> say) : IStorageTarget, IAsyncDi
 
     private static readonly Dictionary<string, string> Settings = new()
     {
-        ["Logging:LogLevel:Default"] = "Warning",
-        ["Logging:LogLevel:Orleans.Raft"] = "Information",
-        ["Orleans:ClusterId"] = "soak",
-        ["Orleans:ServiceId"] = "soak",
-        ["Orleans:Clustering:ProviderType"] = "Raft",
         ["Orleans:Clustering:VoterCount"] = "3",
         ["Membership:ProbeTimeout"] = "00:00:01",
         ["Membership:MinProbeTimeout"] = "00:00:01",
@@ -32,7 +27,6 @@ internal sealed class SoakCluster(Action<string> say) : IStorageTarget, IAsyncDi
         ["Membership:NumMissedProbesLimit"] = "3",
         ["Membership:TableRefreshTimeout"] = "00:00:05",
         ["Membership:IAmAliveTablePublishTimeout"] = "00:00:02",
-        ["Orleans:GrainStorage:raft:ProviderType"] = "Raft",
         ["Orleans:GrainStorage:raft:Groups"] = "6",
         ["Orleans:GrainStorage:raft:DeleteStateOnClear"] = "true",
         ["Orleans:Reminders:ProviderType"] = "Raft",
@@ -49,7 +43,8 @@ internal sealed class SoakCluster(Action<string> say) : IStorageTarget, IAsyncDi
         ["Orleans:Raft:CompactionTailEntries"] = "20",
     };
 
-    private readonly TemporaryDirectory _data = new();
+    // The network gives each silo its own addresses of the voters.
+    private readonly SiloRig _rig = new() { Voters = [] };
     private ImmutableList<SoakSilo> _all = [];
     private int _failedCalls;
 
@@ -67,12 +62,10 @@ internal sealed class SoakCluster(Action<string> say) : IStorageTarget, IAsyncDi
     /// <summary>Starts a silo with a new name and an empty disk.</summary>
     public SoakSilo Add()
     {
-        var name = $"s{_all.Count + 1}";
-        var silo = new SoakSilo(
-            name,
-            _data.Path,
-            new([.. Settings, .. Network.Connect(name), new("Orleans:Name", name)])
-        );
+        var machine = _rig[_all.Count + 1];
+        machine.Settings = new([.. Settings, .. Network.Connect(machine.Name)]);
+        machine.Configure();
+        var silo = new SoakSilo(machine);
         silo.SwitchOn();
         _all = _all.Add(silo);
         return silo;
@@ -135,13 +128,8 @@ internal sealed class SoakCluster(Action<string> say) : IStorageTarget, IAsyncDi
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var silo in _all)
-        {
-            await silo.DisposeAsync();
-        }
-
+        await _rig.DisposeAsync();
         await Network.DisposeAsync();
-        _data.Dispose();
     }
 
     private Task<ProviderAnswer> SendAsync(string verb, string key, string? etag, string? text) =>

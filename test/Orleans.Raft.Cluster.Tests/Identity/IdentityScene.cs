@@ -7,35 +7,32 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Identity;
 
 /// <summary>
-/// Silos as processes, whose directories the test takes away and puts back. Membership is kept by a process of its own,
+/// Silos of a rig, whose directories the test takes away and puts back. Membership is kept by a process of its own,
 /// so that it is never lost with them. All that was acknowledged is remembered with its ETag.
 /// </summary>
-internal sealed class ProcessSet : IAsyncDisposable
+internal sealed class IdentityScene : IAsyncDisposable
 {
     /// <summary>What silos are started with.</summary>
     public const string Options = "initial=s1,s2,s3 budget=3";
 
-    private readonly string _data;
-    private readonly Dictionary<string, string> _table;
-    private readonly SiloProcess _voter;
+    private const string Table = "table";
+
+    private readonly SiloRig _rig = new();
     private readonly Dictionary<string, ProviderSilo> _silos = new(StringComparer.Ordinal);
     private readonly Dictionary<string, ProviderAnswer> _acknowledged = new(StringComparer.Ordinal);
 
-    public ProcessSet(string data)
+    public IdentityScene()
     {
-        _data = data;
-        var port = SiloSet.FreePorts(1)[0];
-        _table = new Dictionary<string, string>(StringComparer.Ordinal) { ["table"] = $"127.0.0.1:{port}" };
-        _voter = new SiloProcess(
-            "table",
-            $"voter table {port} \"{Path.Combine(data, "table")}\" table={_table["table"]}"
+        var table = _rig[Table];
+        table.LaunchClustering(
+            $"voter {Table} {table.VoterPort} \"{table.DataDirectory}\" {Table}={table.VoterAddress}"
         );
     }
 
     public ProviderSilo this[string place] => _silos[place];
 
     /// <summary>Where a silo's groups are.</summary>
-    public string DirectoryOf(string place) => Path.Combine(_data, place, "raft");
+    public string DirectoryOf(string place) => Path.Combine(_rig.PathOf(place), "raft");
 
     /// <summary>Starts silos together.</summary>
     public Task StartAsync(params string[] names) => Task.WhenAll(names.Select(name => StartWithAsync(name, Options)));
@@ -49,10 +46,8 @@ internal sealed class ProcessSet : IAsyncDisposable
         place ??= name;
         if (!_silos.TryGetValue(place, out var silo))
         {
-            var ports = SiloSet.FreePorts(2);
-            silo = _silos[place] = new ProviderSilo(
-                new SiloArguments(name, ports[0], ports[1], Path.Combine(_data, place), _table)
-            )
+            var arguments = _rig.ArgumentsOf(place, voters: [Table]) with { Name = name };
+            silo = _silos[place] = new ProviderSilo(_rig[place], $"provider {arguments}")
             {
                 // A silo joins only once those that were killed are evicted or stale.
                 Options = "evict=soon",
@@ -142,15 +137,7 @@ internal sealed class ProcessSet : IAsyncDisposable
         );
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        foreach (var silo in _silos.Values)
-        {
-            await silo.DisposeAsync();
-        }
-
-        await _voter.DisposeAsync();
-    }
+    public ValueTask DisposeAsync() => _rig.DisposeAsync();
 
     private ProviderAnswer Known(string key)
     {

@@ -2,21 +2,13 @@ using System.Globalization;
 
 namespace Orleans.Raft.Cluster.Tests.Provider.Backing;
 
-/// <summary>The program BackedSilo, and what it may leave when it is killed.</summary>
-internal sealed class BackedSiloProcess : IAsyncDisposable
+/// <summary>What one process of the program BackedSilo reports, and so what it may leave when it is killed.</summary>
+/// <param name="changes">How many writes are acknowledged before the kill.</param>
+internal sealed class BackedSiloReport(int changes)
 {
-    private readonly Child _process;
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _written = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly int _changes;
     private int _done;
-
-    public BackedSiloProcess(string directory, DatabaseServer server, int keys, int changes)
-    {
-        _changes = changes;
-        var arguments = $"{directory} {server.Kind} \"{server.Connection}\" 4 {keys}";
-        _process = new Child(Programs.Command(SiloPrograms.Backed, arguments), OnAnswer) { IsSilo = true };
-    }
 
     /// <summary>States as read at the start.</summary>
     public Dictionary<int, int> Read { get; } = [];
@@ -24,22 +16,22 @@ internal sealed class BackedSiloProcess : IAsyncDisposable
     /// <summary>What each key may hold: what was acknowledged last, and what was tried since.</summary>
     public Dictionary<int, List<int>> Possible { get; } = [];
 
-    /// <summary>Waits until it has read everything and written for a while, and kills it in the middle.</summary>
-    public async Task RunAndKillAsync()
+    /// <summary>Runs the program until it has read everything and written for a while, and kills it in the middle.</summary>
+    public async Task RunAndKillAsync(RigSilo silo, DatabaseServer server, int keys)
     {
+        var arguments = $"{silo.DataDirectory} {server.Kind} \"{server.Connection}\" 4 {keys}";
+        var process = silo.Launch(Programs.Command(SiloPrograms.Backed, arguments), OnAnswer);
         foreach (var step in (Task[])[_ready.Task, _written.Task])
         {
-            await Task.WhenAny(step, _process.Ended).WaitAsync(TimeSpan.FromSeconds(90));
+            await Task.WhenAny(step, process.Ended).WaitAsync(TimeSpan.FromSeconds(90));
             if (!step.IsCompleted)
             {
-                throw new InvalidOperationException($"The silo has ended:\n{_process}");
+                throw new InvalidOperationException($"The silo has ended:\n{process}");
             }
         }
 
-        await _process.KillAsync();
+        await process.KillAsync();
     }
-
-    public ValueTask DisposeAsync() => _process.DisposeAsync();
 
     private void OnAnswer(string line)
     {
@@ -65,7 +57,7 @@ internal sealed class BackedSiloProcess : IAsyncDisposable
                 break;
             default:
                 Possible[key] = [number];
-                if (++_done == _changes)
+                if (++_done == changes)
                 {
                     _written.TrySetResult();
                 }

@@ -5,10 +5,10 @@ using Orleans.Raft.Cluster.Tests.Clustering;
 namespace Orleans.Raft.Cluster.Tests.SingleActivation;
 
 /// <summary>
-/// Three silos as processes that call each other's grains all the time. Between each two is a cable for Orleans' calls and
+/// Three silos of a rig that call each other's grains all the time. Between each two is a cable for Orleans' calls and
 /// one for the membership's votes, one for each way.
 /// </summary>
-internal sealed class ActivationSilos : IAsyncDisposable
+internal sealed class ActivationScene : IAsyncDisposable
 {
     public const int Count = 3;
 
@@ -16,16 +16,14 @@ internal sealed class ActivationSilos : IAsyncDisposable
 
     private static readonly int[] All = [.. Enumerable.Range(0, Count)];
 
-    private readonly TemporaryDirectory _data = new();
+    private readonly SiloRig _rig = new();
     private readonly Dictionary<(int From, int To), Cable> _calls = [];
     private readonly Dictionary<(int From, int To), Cable> _votes = [];
     private readonly List<CutProxy> _ends = [];
     private readonly string[] _arguments;
-    private readonly SiloProcess[] _silos;
 
-    public ActivationSilos(TimeSpan lease)
+    public ActivationScene(TimeSpan lease)
     {
-        var ports = SiloSet.FreePorts(3 * Count);
         foreach (var way in All.SelectMany(static _ => All, static (from, to) => (from, to)))
         {
             (_calls[way], _votes[way]) = (new Cable(), new Cable());
@@ -36,7 +34,7 @@ internal sealed class ActivationSilos : IAsyncDisposable
             .. All.Select(silo =>
             {
                 var known = Open(
-                    new CutProxy(ports[3 * silo], cableOf: name =>
+                    new CutProxy(_rig[silo + 1].SiloPort, cableOf: name =>
                         _calls[(All.Single(other => Name(other) == name), silo)]
                     )
                 );
@@ -45,22 +43,16 @@ internal sealed class ActivationSilos : IAsyncDisposable
                 var voters = All.ToDictionary(Name, voter =>
                     voter == silo
                         ? "127.0.0.1:9"
-                        : Open(new CutProxy(ports[(3 * voter) + 2], _votes[(silo, voter)])).Address
+                        : Open(new CutProxy(_rig[voter + 1].VoterPort, _votes[(silo, voter)])).Address
                 );
-                var place = new SiloArguments(
-                    Name(silo),
-                    ports[3 * silo],
-                    ports[(3 * silo) + 1],
-                    Path.Combine(_data.Path, Name(silo)),
-                    voters
-                );
+                var place = _rig.ArgumentsOf(Name(silo)) with { Voters = voters };
                 return string.Create(
                     CultureInfo.InvariantCulture,
-                    $"activation {known.Port} {ports[(3 * silo) + 2]} {lease.TotalSeconds} \"{Notes(silo)}\" {place}"
+                    $"activation {known.Port} {_rig[silo + 1].VoterPort} {lease.TotalSeconds} \"{Notes(silo)}\" {place}"
                 );
             }),
         ];
-        _silos = [.. All.Select(Start)];
+        Array.ForEach(All, Start);
     }
 
     /// <summary>What the silos have noted until now.</summary>
@@ -70,7 +62,7 @@ internal sealed class ActivationSilos : IAsyncDisposable
     public string Output =>
         string.Join(
             '\n',
-            _silos.SelectMany(static silo =>
+            Processes.SelectMany(static silo =>
                 silo.Output.Split('\n')
                     .Where(static line => !line.StartsWith("> called", StringComparison.Ordinal))
                     .Select(line => $"{silo.Name} {line}")
@@ -81,9 +73,9 @@ internal sealed class ActivationSilos : IAsyncDisposable
     public int Declarations => Output.AsSpan().Count("was declared dead. Its grains");
 
     /// <summary>The silos' present processes.</summary>
-    public IReadOnlyList<SiloProcess> Processes => [.. _silos];
+    public IReadOnlyList<Child> Processes => Array.ConvertAll(All, silo => this[silo]);
 
-    public SiloProcess this[int silo] => _silos[silo];
+    public Child this[int silo] => _rig[silo + 1].Process;
 
     /// <summary>
     /// Waits until the history is so while a silo is harmed. On a busy machine Orleans may have evicted another one, too;
@@ -91,10 +83,10 @@ internal sealed class ActivationSilos : IAsyncDisposable
     /// </summary>
     public Task<ActivationHistory> UntilAsync(int harmed, Func<ActivationHistory, bool> isSo) =>
         Until.AsyncTrue(
-            async () =>
+            () =>
             {
-                await StartEndedAsync(All.Where(silo => silo != harmed));
-                return History;
+                StartEnded(All.Where(silo => silo != harmed));
+                return Task.FromResult(History);
             },
             isSo
         );
@@ -131,8 +123,8 @@ internal sealed class ActivationSilos : IAsyncDisposable
         {
             await pace.WaitForNextTickAsync();
             var before = starts;
-            var reports = _silos.Select(Report).ToList();
-            starts += await StartEndedAsync(All);
+            var reports = Processes.Select(Report).ToList();
+            starts += StartEnded(All);
             var serve =
                 starts == before
                 && All.All(silo => reports[silo].Members == Count && reports[silo].Called > called[silo]);
@@ -149,17 +141,11 @@ internal sealed class ActivationSilos : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var silo in _silos)
-        {
-            await silo.DisposeAsync();
-        }
-
+        await _rig.DisposeAsync();
         foreach (var end in _ends)
         {
             await end.DisposeAsync();
         }
-
-        _data.Dispose();
     }
 
     private static string Name(int silo) => $"s{silo + 1}";
@@ -182,9 +168,9 @@ internal sealed class ActivationSilos : IAsyncDisposable
     }
 
     /// <summary>What a silo has said last; nothing before it serves.</summary>
-    private static (long Called, int Members) Report(SiloProcess silo)
+    private static (long Called, int Members) Report(Child silo)
     {
-        if (silo.Last("called ") is not { } line)
+        if (silo.LastEvent("called ") is not { } line)
         {
             return default;
         }
@@ -193,27 +179,17 @@ internal sealed class ActivationSilos : IAsyncDisposable
         return (long.Parse(words[1], CultureInfo.InvariantCulture), int.Parse(words[3], CultureInfo.InvariantCulture));
     }
 
-    private async Task<int> StartEndedAsync(IEnumerable<int> silos)
+    private int StartEnded(IEnumerable<int> silos)
     {
-        var ended = silos.Where(silo => _silos[silo].HasExited).ToList();
-        foreach (var silo in ended)
-        {
-            await _silos[silo].DisposeAsync();
-            _silos[silo] = Start(silo);
-        }
-
+        var ended = silos.Where(silo => this[silo].HasExited).ToList();
+        ended.ForEach(Start);
         return ended.Count;
     }
 
-    private string Notes(int silo) => Path.Combine(_data.Path, $"{Name(silo)}.notes");
+    private string Notes(int silo) => _rig.PathOf($"{Name(silo)}.notes");
 
-    private SiloProcess Start(int silo)
-    {
-        // Each silo that ends is started again.
-        var process = new SiloProcess(Name(silo), _arguments[silo]);
-        process.ExpectEnd();
-        return process;
-    }
+    // Each silo that ends is started again.
+    private void Start(int silo) => _rig[silo + 1].LaunchClustering(_arguments[silo]).ExpectEnd();
 
     private CutProxy Open(CutProxy end)
     {

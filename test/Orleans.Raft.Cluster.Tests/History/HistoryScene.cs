@@ -1,43 +1,36 @@
 using System.Globalization;
-using ClusteringSilo;
+using Orleans.Raft.Cluster.Tests.Clustering;
 using Xunit;
 using Xunit.Abstractions;
 
 namespace Orleans.Raft.Cluster.Tests.History;
 
 /// <summary>
-/// Three silo processes, which are the voters and the initial silos, under the load of clients that note what they are
+/// Three silos of a rig, which are the voters and the initial silos, under the load of clients that note what they are
 /// told. A test gives <see cref="RunAsync"/> a scene that kills, pauses or upgrades silos. Afterwards every key is read
 /// through every silo, and all histories must be linearizable, so no acknowledged write is lost.
 /// <c>ORLEANS_RAFT_CHAOS_SEED</c> repeats a run's choices.
 /// </summary>
-internal sealed class ProviderCluster : IAsyncDisposable
+internal sealed class HistoryScene : IAsyncDisposable
 {
-    private const int Founders = 3;
-
     // Orleans' words.
     private const string DeclaredDead = "been told I am dead";
 
     private static readonly TimeSpan ReadLimit = TimeSpan.FromSeconds(120);
     private static readonly TimeSpan LastAnswersLimit = TimeSpan.FromSeconds(15);
 
-    private readonly TemporaryDirectory _data = new();
+    private readonly SiloRig _rig = new();
     private readonly ITestOutputHelper _output;
     private readonly string _options;
-    private readonly Dictionary<string, string> _voters;
     private readonly List<ProviderSilo> _all = [];
 
     /// <param name="output">The test's output.</param>
     /// <param name="options">Options of all silos, see <c>ProviderHost</c>.</param>
     /// <param name="build">The build that the founders run first; null for this one.</param>
-    public ProviderCluster(ITestOutputHelper output, string options = "", string? build = null)
+    public HistoryScene(ITestOutputHelper output, string options = "", string? build = null)
     {
         (_output, _options) = (output, options);
-        _voters = LoopbackPorts
-            .Take(Founders)
-            .Index()
-            .ToDictionary(static port => $"s{port.Index + 1}", static port => $"127.0.0.1:{port.Item}");
-        Silos = [.. _voters.Keys.Select(name => NewSilo(name, build))];
+        Silos = Array.ConvertAll(_rig.Voters, voter => NewSilo($"s{voter}", build));
     }
 
     /// <summary>The silo's assembly of this build.</summary>
@@ -76,18 +69,13 @@ internal sealed class ProviderCluster : IAsyncDisposable
     /// <summary>A further silo, which the test starts. It is no voter, and ends with the cluster.</summary>
     public ProviderSilo NewSilo(string name, string? build = null)
     {
-        var ports = LoopbackPorts.Take(2);
-        var silo = new ProviderSilo(new SiloArguments(name, ports[0], ports[1], DirectoryOf(name), _voters))
-        {
-            Options = _options,
-            Assembly = build ?? ThisBuild,
-        };
+        var silo = new ProviderSilo(_rig, _rig.ArgumentsOf(name)) { Options = _options, Assembly = build ?? ThisBuild };
         _all.Add(silo);
         return silo;
     }
 
     /// <summary>The directory with all data of a silo.</summary>
-    public string DirectoryOf(string silo) => Path.Combine(_data.Path, silo);
+    public string DirectoryOf(string silo) => _rig.PathOf(silo);
 
     /// <summary>Starts the founders, runs the scene under load, and judges the histories.</summary>
     public async Task RunAsync(int stateClients, int reminderClients, Func<Task> scene)
@@ -179,15 +167,7 @@ internal sealed class ProviderCluster : IAsyncDisposable
         }
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        foreach (var silo in _all)
-        {
-            await silo.DisposeAsync();
-        }
-
-        _data.Dispose();
-    }
+    public ValueTask DisposeAsync() => _rig.DisposeAsync();
 
     private int CountWrites() =>
         Log
