@@ -28,6 +28,10 @@ public sealed class MigrationTests
         MigrantGrain.Targets[grain.GetGrainId()] = [.. test.Cluster.Silos.Select(static one => one.SiloAddress)];
         serializer.FailsOnce = true;
         RequestContext.Set(nameof(MigrantGrain), true);
+
+        // If the migration cancels the first read, the next one fails, and with it this call.
+        await Record.ExceptionAsync(grain.GetSiloAsync);
+        serializer.FailsOnce = false;
         var cents = 0;
         await RaftTestCluster.RetryAsync(async () => cents = await grain.GetCentsAsync());
         Assert.Equal(10, cents);
@@ -35,11 +39,14 @@ public sealed class MigrationTests
         await grain.DepositAsync();
         Assert.Equal(20, (await test.ReadStateAsync<Wallet>(grain))!.Cents);
 
-        // Once it has its state, a migration takes the changes along that are not written yet.
+        // Once it has its state, a migration takes the changes along that are not written yet. This needs another
+        // grain: Orleans drops a migration to a silo that still lists an aborted activation.
+        grain = test.Client.GetGrain<IMigrantGrain>($"{Guid.NewGuid()}");
+        await grain.DepositAsync();
         var home = test.SiloOf(grain);
         await grain.ChangeAndMigrateAsync(test.Cluster.Silos.First(one => one.Name != home).SiloAddress);
         await Until.AsyncTrue(grain.GetSiloAsync, silo => silo != home);
-        Assert.Equal(21, await grain.GetCentsAsync());
+        Assert.Equal(11, await grain.GetCentsAsync());
     }
 
     // A slow read has the same effect, but may end before the migration.
