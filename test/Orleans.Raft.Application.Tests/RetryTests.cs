@@ -18,7 +18,7 @@ public sealed class RetryTests(ITestOutputHelper output)
         var code = File.ReadAllText($"{Programs.Repository}/test/RigApplication/Retries/{file}.cs");
         Assert.Contains(
             code[code.IndexOf("public", StringComparison.Ordinal)..],
-            File.ReadAllText($"{Programs.Repository}/docs/guarantees.md#retrying-a-call"),
+            File.ReadAllText($"{Programs.Repository}/docs/guarantees.md"),
             StringComparison.Ordinal
         );
     }
