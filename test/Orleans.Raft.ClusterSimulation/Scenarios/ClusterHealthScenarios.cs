@@ -18,8 +18,12 @@ internal static class ClusterHealthScenarios
         await silos.StartAsync(0, 1, 2);
         await silos.BecomeWholeAsync(SiloServices.Storage);
         silos.Cluster.Network.Lagging.Add((silos.Cluster.Machines[3], CatalogGroups.MetaId));
+
+        // The check of the state classes would otherwise read the catalog over a channel.
+        silos.Cluster.Network.WithoutBatches.Add(silos.Cluster.Machines[3]);
         await silos.StartAsync(3);
         await silos.UntilAsync(NamesRemedy);
+        silos.Cluster.Network.WithoutBatches.Clear();
         silos.Cluster.Network.Lagging.Clear();
         await silos.UntilAsync(() => !NamesRemedy());
 
