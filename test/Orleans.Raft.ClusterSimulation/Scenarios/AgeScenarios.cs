@@ -21,6 +21,9 @@ internal static class AgeScenarios
     [
         "SessionTable._sessions",
         "Session.Answers",
+
+        // The dead entries of Orleans' membership, which removes them after a week.
+        "LiveSilos.Dead",
         $"table {StoredTags.QueueRows.Deleted} of {Queues}",
         $"table {StoredTags.QueueRows.DeletedOrder} of {Queues}",
     ];
