@@ -206,7 +206,8 @@ internal sealed partial class ReleaseSamples(
                 ? "  - Undo the change. Keep each [Id], the order of a record's parameters, the numbers of enum values, and the keyword "
                     + $"class or record. Give a new member a number that was never used.{Environment.NewLine}"
                     + "  - Or convert the states first: deploy the previous classes with "
-                    + $"RaftGrainStorageOptions.GrainStorageSerializer set to JSON, {rewrite}, and then deploy this change with JSON."
+                    + $"RaftGrainStorageOptions.GrainStorageSerializer set to JSON, {rewrite}, and then deploy this change with JSON. "
+                    + "The steps are under 'Making a change that is refused' in the manual."
             : "  - Undo the change. Keep the stored names and types of members and classes, and the numbers of enum values.";
         return $"{keep}{Environment.NewLine}  - Or give the stored values up: add \"{StateShapes.NameOf(state.Class)}\" to RaftGrainStorageOptions.{nameof(options.AcceptStateLoss)}.";
     }

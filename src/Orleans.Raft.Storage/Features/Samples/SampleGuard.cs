@@ -114,10 +114,12 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
                 .Where(one => one.SerializerId == serializer)
                 .Select(static one => new RaftStateId(one.GrainId, one.StateName))
         );
+
+        // On one line, because the tool escapes the line breaks in a silo's answer.
         return check.Refusal is { } refusal
             ? throw new RaftException(
                 $"This release would misread states that the backup has for '{provider}'. Restore it with the release that "
-                    + $"wrote it, or change this one.{Environment.NewLine}{refusal}{Environment.NewLine}Nothing was restored."
+                    + $"wrote it, or change this one. {refusal.ReplaceLineEndings(" ")} Nothing was restored."
             )
             : check.History;
     }

@@ -343,9 +343,9 @@ internal static class Remedies
     public static Remedy FewCopies(string silo) =>
         new(
             "few-copies",
-            $"If {silo} has a persistent volume, run 'orleans-raft silo add {silo}' or call AddSiloAsync. If it is a "
-                + "holder and the autopilot is on, it usually gets its copies after SettleTime. 'orleans-raft autopilot "
-                + "plan' shows what is in their way.",
+            "If the autopilot is on, wait: a new holder usually gets its copies after SettleTime. If "
+                + $"{silo} is no holder and has a persistent volume, or the autopilot is off, run 'orleans-raft silo add "
+                + $"{silo}' or call AddSiloAsync. 'orleans-raft autopilot plan' shows what is in the way of the copies.",
             silo
         );
 
