@@ -24,8 +24,8 @@ namespace ClusteringSilo;
 /// Behind these may stand <c>initial=name,…</c>, where the groups' founders are not the voters, <c>groups=N</c>,
 /// <c>budget=SECONDS</c> for a request, <c>settle=SECONDS</c>, and <c>reminders=N</c> for reminders in N groups, see
 /// <see cref="ReminderCaller"/>. With <c>index=true</c>, <c>ID query TAG TOKEN -</c> reads <see cref="NoteQueries"/>.
-/// An option that begins with <c>Orleans:</c> is a key of the silo's configuration, and <c>evict=soon</c> applies
-/// <see cref="SiloHost.EvictSoon"/>.
+/// <c>chains=true</c> adds <see cref="MovingChains"/>. An option that begins with <c>Orleans:</c> is a key of the
+/// silo's configuration, and <c>evict=soon</c> applies <see cref="SiloHost.EvictSoon"/>.
 /// </summary>
 internal static class ProviderHost
 {
@@ -92,6 +92,12 @@ internal static class ProviderHost
                 "configure" => Task.FromResult(Configure(reloaded, words[2])),
                 "splits" => DescribeSplitsAsync(host.Services, int.Parse(words[2], CultureInfo.InvariantCulture)),
                 "query" => NoteQueries.ReadPageAsync(host.Services, words[2], words[3] == Nothing ? null : words[3]),
+                "send" or "chain" or "migrated" => MovingChains.AnswerAsync(
+                    host.Services,
+                    words[1],
+                    words[2],
+                    words[4]
+                ),
                 _ => null,
             });
 
@@ -122,6 +128,11 @@ internal static class ProviderHost
         if (more.ContainsKey("evict"))
         {
             SiloHost.EvictSoon(orleans);
+        }
+
+        if (more.ContainsKey("chains"))
+        {
+            MovingChains.AddTo(orleans);
         }
     }
 

@@ -70,7 +70,7 @@ internal sealed class NoteModel(ProviderSilo[] silos, int notes)
                 () => random.GetItems(declaring(), 1)[0].DoAsync("query", tag, token, null),
                 answer => answer.Outcome is not ("failed" or "lost")
             );
-            Assert.True(page.Outcome == "done", page.Text);
+            Safety.Holds(page.Outcome == "done", $"{page.Text}");
             results.AddRange(
                 from item in page.Text?.Split(',') ?? []
                 select (int.Parse(item[1..4], CultureInfo.InvariantCulture), item[5..])
@@ -80,7 +80,7 @@ internal sealed class NoteModel(ProviderSilo[] silos, int notes)
 
         lock (_gate)
         {
-            Judge(tag, results, first);
+            Safety.Check(() => Judge(tag, results, first));
             _judged++;
         }
     }

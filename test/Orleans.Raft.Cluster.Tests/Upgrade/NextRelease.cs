@@ -20,6 +20,7 @@ internal sealed class NextRelease : IDisposable
         "test/Directory.Build.props",
         "test/Directory.Build.targets",
         "test/ClusteringSilo",
+        "test/ReleaseSilo/Chain.cs",
         "test/Orleans.Raft.TestSupport/LoopbackPorts.cs",
     ];
 
