@@ -3,6 +3,7 @@ using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
+using Orleans.Raft.Tool;
 using Orleans.Runtime;
 using Orleans.Storage;
 using Xunit;
@@ -81,6 +82,25 @@ internal sealed class BackupScene : IAsyncDisposable
             .Select(record => record.GetState<Cart>()!.Text)
             .ToListAsync();
         Assert.Equal((count, count), (texts.Count, texts.Count(found => found == text)));
+    }
+
+    /// <summary>Recovers the stopped cluster from some of its directories, with the tool.</summary>
+    public async Task RecoverAsync(params int[] survivors)
+    {
+        string[] arguments =
+        [
+            "recover",
+            "--service",
+            Silos.Service,
+            .. survivors.SelectMany(silo => (string[])["--from-survivor", DirectoryOf(silo), "--silo", $"s{silo + 1}"]),
+        ];
+        using var shown = new StringWriter();
+        Assert.Equal(1, await CommandLine.RunAsync(arguments, new StringReader("no"), shown, shown));
+        var phrase = shown.ToString().Split("To confirm, type: ")[1].Split('\n')[0];
+        Assert.True(
+            await CommandLine.RunAsync(arguments, new StringReader(phrase), shown, shown) == 0,
+            shown.ToString()
+        );
     }
 
     public async ValueTask DisposeAsync()

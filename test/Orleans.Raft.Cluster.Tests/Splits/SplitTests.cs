@@ -3,7 +3,6 @@ using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Backups;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Tool;
 using Orleans.Raft.Wire;
 using Orleans.Runtime;
 using Xunit;
@@ -46,7 +45,7 @@ public sealed class SplitTests
         Assert.Equal(SplitStage.Sealed, (await StatusAsync(scene, 0)).Progress.Stage);
 
         await scene.Silos.StopTogetherAsync([.. scene.Silos.Running]);
-        await RecoverAsync(scene, survivors);
+        await scene.RecoverAsync(survivors);
         await scene.Silos.StartAsync(survivors);
         await Until.AsyncTrue(() => StatusAsync(scene, 1, survivors[0]), static target => !target.IsPending);
         await scene.AssertHasAsync(survivors[^1], States, kept);
@@ -109,26 +108,6 @@ public sealed class SplitTests
         backing = null;
         await scene.StartAsync();
         await scene.AssertHasAsync(0, States, "x");
-    }
-
-    private static async Task RecoverAsync(BackupScene scene, int[] survivors)
-    {
-        string[] arguments =
-        [
-            "recover",
-            "--service",
-            scene.Silos.Service,
-            .. survivors.SelectMany(silo =>
-                (string[])["--from-survivor", scene.DirectoryOf(silo), "--silo", $"s{silo + 1}"]
-            ),
-        ];
-        using var shown = new StringWriter();
-        Assert.Equal(1, await CommandLine.RunAsync(arguments, new StringReader("no"), shown, shown));
-        var phrase = shown.ToString().Split("To confirm, type: ")[1].Split('\n')[0];
-        Assert.True(
-            await CommandLine.RunAsync(arguments, new StringReader(phrase), shown, shown) == 0,
-            shown.ToString()
-        );
     }
 
     private static CatalogFamily FamilyOf(BackupScene scene, int silo) =>

@@ -258,11 +258,12 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
         }
     }
 
-    // Asking a group whose silos have not started would only delay the start, and count as a failing call.
+    // Asking a group whose silos have not started would only delay the start, and count as a failing call. But the
+    // catalog may list members that no longer vote, as after a recovery, so a read that waits is reason enough to ask.
     private async Task<bool> MayAnswerAsync(CancellationToken cancellationToken) =>
         Host.IsOpen
         && Host.Catalog?.FamilyOf(provider) is not null
-        && MayAnswer((await Store.LocateAsync(cancellationToken)).Group.Id);
+        && (Serializers.Gate.HasHeldRead || MayAnswer((await Store.LocateAsync(cancellationToken)).Group.Id));
 
     private bool MayAnswer(RaftGroupId id) =>
         Host.TryFind(id, out var group)

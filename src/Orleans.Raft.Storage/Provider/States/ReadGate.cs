@@ -8,11 +8,15 @@ internal sealed class ReadGate(string provider, TimeProvider time)
 
     private volatile TaskCompletionSource? _closed;
     private volatile string? _refusal;
+    private volatile bool _hasHeldRead;
 
     /// <summary>Why the last attempt to find out has failed; null if that is not known.</summary>
     public string? Obstacle { get; set; }
 
     public bool IsOpen => _closed is null && _refusal is null;
+
+    /// <summary>Whether a read has had to wait.</summary>
+    public bool HasHeldRead => _hasHeldRead;
 
     public void Close() => _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -29,7 +33,7 @@ internal sealed class ReadGate(string provider, TimeProvider time)
     /// <exception cref="RaftException">It must not be, or that is not known in time.</exception>
     public async ValueTask PassAsync(CancellationToken cancellationToken)
     {
-        if (_closed is { } closed && !await closed.Task.CompletesWithinAsync(Limit, time, cancellationToken))
+        if (_closed is { } closed && !await WaitAsync(closed.Task, cancellationToken))
         {
             cancellationToken.ThrowIfCancellationRequested();
             throw new RaftUnavailableException(
@@ -42,5 +46,11 @@ internal sealed class ReadGate(string provider, TimeProvider time)
         {
             throw new RaftException(refusal);
         }
+    }
+
+    private async Task<bool> WaitAsync(Task opened, CancellationToken cancellationToken)
+    {
+        _hasHeldRead = true;
+        return await opened.CompletesWithinAsync(Limit, time, cancellationToken);
     }
 }
