@@ -17,6 +17,7 @@ public sealed class TidyTests
             from method in file.All<MethodDeclarationSyntax>()
             let attributes = $"{method.AttributeLists}{(method.Parent as ClassDeclarationSyntax)?.AttributeLists}"
             where attributes.Contains("[Skippable", StringComparison.Ordinal)
+            where !attributes.Contains("\"Nightly\"", StringComparison.Ordinal)
             where
                 isSlowByDefault
                     ? attributes.Contains("\"Quick\"", StringComparison.Ordinal)

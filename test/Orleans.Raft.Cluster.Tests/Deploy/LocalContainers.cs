@@ -6,8 +6,9 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Deploy;
 
 /// <summary>
-/// Runs the containers of a deployment as silos of a rig. Each host and port becomes a free port on loopback, each volume a
-/// temporary folder, and the bucket that of a server on loopback. All other settings are used as the files have them.
+/// Runs the containers of a deployment as silos of a rig. Each host and port becomes a free port on loopback, each
+/// volume a temporary folder, and the bucket that of a server on loopback. All other settings are used as the files
+/// have them.
 /// </summary>
 internal sealed partial class LocalContainers : IAsyncDisposable
 {
