@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster.Tests.Failure;
 
 /// <summary>Replicas that differ, on three silos, with no management call that changes anything.</summary>
 [Trait("Suite", "Slow")]
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 [Trait("Verdict", "Safety")]
 public sealed class AuditTests
 {

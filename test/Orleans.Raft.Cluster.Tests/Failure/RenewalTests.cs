@@ -5,7 +5,7 @@ namespace Orleans.Raft.Cluster.Tests.Failure;
 
 /// <summary>Files of a data directory that are corrupt or gone, with no operator (docs/safety/damage.md#renewal).</summary>
 [Trait("Suite", "Slow")]
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 [Trait("Verdict", "Safety")]
 public sealed class RenewalTests
 {

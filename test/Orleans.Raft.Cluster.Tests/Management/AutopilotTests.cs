@@ -9,7 +9,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Management;
 
 /// <summary>Silos on real disks that are run by their settings. Management calls only read.</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class AutopilotTests : IDisposable
 {
     private const int Groups = 4;

@@ -13,7 +13,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Provider;
 
 /// <summary>An application whose next release makes a record of its state class, which the binary serializer misreads.</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class NextApplicationTests : IAsyncLifetime
 {
     internal const string Provider = "purses";
