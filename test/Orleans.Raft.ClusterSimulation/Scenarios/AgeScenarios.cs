@@ -21,7 +21,6 @@ internal static class AgeScenarios
     [
         "SessionTable._sessions",
         "Session.Answers",
-
         // The dead entries of Orleans' membership, which removes them after a week.
         "LiveSilos.Dead",
         $"table {StoredTags.QueueRows.Deleted} of {Queues}",
