@@ -178,7 +178,7 @@ public sealed class ListenerGrain : Grain, IListenerGrain, IStreamSubscriptionOb
     private readonly List<(int Count, TaskCompletionSource Done)> _waiting = [];
 
     public async Task Listen() =>
-        await this.GetStreamProvider("streams").GetStream<int>("numbers", this.GetPrimaryKey()).SubscribeAsync(this);
+        await this.GetStreamProvider("streams").GetStream<int>("items", this.GetPrimaryKey()).SubscribeAsync(this);
 
     public async Task<List<int>> Received(int count)
     {
@@ -228,7 +228,7 @@ public sealed class ListenerGrain : Grain, IListenerGrain, IStreamSubscriptionOb
     public override async Task OnActivateAsync(CancellationToken cancellationToken)
     {
         // A new activation takes its subscriptions up again; PubSubStore knows them.
-        var stream = this.GetStreamProvider("streams").GetStream<int>("numbers", this.GetPrimaryKey());
+        var stream = this.GetStreamProvider("streams").GetStream<int>("items", this.GetPrimaryKey());
         foreach (var handle in await stream.GetAllSubscriptionHandles())
         {
             await handle.ResumeAsync(this);

@@ -117,7 +117,7 @@ public sealed partial class EcosystemTests(ProvidersFixture fixture)
 
     private async Task PublishAsync(Guid id, params int[] numbers)
     {
-        var stream = fixture.Client().GetStreamProvider("streams").GetStream<int>(StreamId.Create("numbers", id));
+        var stream = fixture.Client().GetStreamProvider("streams").GetStream<int>(StreamId.Create("items", id));
         foreach (var number in numbers)
         {
             await stream.OnNextAsync(number);
