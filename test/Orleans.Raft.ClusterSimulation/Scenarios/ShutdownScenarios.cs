@@ -93,6 +93,29 @@ internal static class ShutdownScenarios
         cluster.Destroy();
     }
 
+    [Scenario]
+    public static async Task A_leader_that_stops_just_after_its_channels_broke_still_hands_over(World world)
+    {
+        using var silos = new Scene(world, 3, static orleans => orleans.AddPairs(1));
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync();
+        await silos.UntilDoneAsync(() => silos.Group(0).TransferLeadershipAsync("s1", default));
+        await world.WaitAsync(Seconds(2));
+        var (leader, raft) = (silos[0], silos[0].Local.Opened);
+        var replica = raft.Groups.ReplicaOf(new RaftGroupId(Pairs.Family, 0))!;
+
+        silos.Cluster.Network.Cuts.Add((_, to) => to == leader.Machine);
+        while (raft.Successors.CanLead("s2") || raft.Successors.CanLead("s3"))
+        {
+            await world.WaitAsync(Millis(1));
+        }
+
+        silos.Cluster.Network.Cuts.Clear();
+        Assert.True(replica.IsLeader);
+        await leader.Process.CallAsync(() => raft.Exit.HandOverAsync(default));
+        Assert.False(replica.IsLeader);
+    }
+
     // All silos stop. Their grains end at the same moment, except that the last silo's grains write a second later.
     private static async Task StopWithSlowGrainsAsync(World world, int[] all, Func<Scene, Task>? duringWrite = null)
     {
