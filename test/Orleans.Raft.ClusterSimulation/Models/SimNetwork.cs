@@ -20,6 +20,9 @@ internal sealed class SimNetwork(World world, Mix mix)
     /// <summary>Silos that don't know the request for their clock, as in release 0.2.0.</summary>
     public HashSet<SimMachine> WithoutClock { get; } = [];
 
+    /// <summary>Silos whose messages stay in the network, until a scenario runs the actions that deliver them.</summary>
+    public Dictionary<SimMachine, List<Action>> Withheld { get; } = [];
+
     /// <summary>Null unless a scenario measures it.</summary>
     public Traffic? Traffic { get; set; }
 
@@ -51,6 +54,12 @@ internal sealed class SimNetwork(World world, Mix mix)
 
         if (IsCut(from.Machine, to.Machine) || world.Random.Percent(LossPercent))
         {
+            return;
+        }
+
+        if (Withheld.TryGetValue(from.Machine, out var withheld))
+        {
+            withheld.Add(() => to.Process.After(TimeSpan.Zero, arrive));
             return;
         }
 

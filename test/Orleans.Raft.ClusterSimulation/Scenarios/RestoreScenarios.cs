@@ -186,18 +186,24 @@ internal static class RestoreScenarios
         RaftStateRecord[] chunk = [new(GrainId.Create("note", "0"), "note", SerializerId.Binary, new byte[] { 1 })];
         await dead.Process.CallAsync(() => WriteChunkAsync(static _ => Task.CompletedTask));
 
-        // The silo stands still just after a chunk was approved.
-        var late = dead.Process.CallAsync(() =>
-            WriteChunkAsync(async _ =>
-            {
-                if (++approvals == 2)
+        // The silo stands still just after it has sent an approved chunk, which the network delays.
+        var delayed = new List<Action>();
+        _ = Outcomes.OfAsync(
+            dead.Process.CallAsync(() =>
+                WriteChunkAsync(_ =>
                 {
-                    dead.Process.Pause();
-                    await Task.Yield();
-                }
-            })
+                    if (++approvals == 2)
+                    {
+                        silos.Cluster.Network.Withheld[dead.Machine] = delayed;
+                    }
+
+                    return Task.CompletedTask;
+                })
+            )
         );
-        await silos.UntilAsync(() => dead.Process.IsPaused);
+        await silos.UntilAsync(() => approvals == 2);
+        await world.WaitAsync(Millis(50));
+        dead.Process.Pause();
         silos.Cluster.Membership.Uninformed.UnionWith([dead, silos[2]]);
         silos.Cluster.Membership.Set(dead, SiloStatus.Dead);
         await world.WaitAsync(Seconds(3));
@@ -205,8 +211,8 @@ internal static class RestoreScenarios
         await silos.Service<IRaftBackups>(1).RestoreAsync(Backup, files);
         await silos.ClearAsync(1, 0);
 
-        dead.Process.Resume();
-        await Outcomes.OfAsync(Task.WhenAny(late, world.WaitAsync(Seconds(3))));
+        delayed.ForEach(static deliver => deliver());
+        await world.WaitAsync(Seconds(3));
         Assert.False((await silos.ReadAsync(1, 0)).RecordExists);
 
         Task WriteChunkAsync(Func<string?, Task> approve) =>
