@@ -119,13 +119,19 @@ public sealed class ClientPackageTests
         );
         workshop.Write("front/Front.cs", Front);
         workshop.Write("front/Program.cs", "await Front.RunAsync(args);");
-        workshop.Write("front/front.csproj", Project("Exe", Package("Orleans.Raft.Client") + Shared));
         workshop.Write("both/Front.cs", Front);
         workshop.Write("both/Program.cs", Silo);
-        workshop.Write(
-            "both/both.csproj",
-            Project("Exe", Package("Orleans.Raft.Client") + Package("Orleans.Raft.Storage") + Shared)
-        );
+
+        // The contract's Orleans is newer than the runtime that our packages ask for.
+        var references = Package("Orleans.Raft.Client") + Shared;
+        workshop.Write("front/front.csproj", Project("Exe", references));
+        var warned = await workshop.RunAsync("dotnet build front -v q", workshop.Home);
+        Assert.Matches($"ORLEANSRAFT001.*Reference Microsoft.Orleans.Streaming .* {Workshop.OrleansVersion}", warned);
+        references += OrleansPackage("Streaming");
+        workshop.Write("front/front.csproj", Project("Exe", references));
+        references += Package("Orleans.Raft.Storage") + OrleansPackage("Server") + OrleansPackage("Reminders");
+        references += OrleansPackage("Connections.Security");
+        workshop.Write("both/both.csproj", Project("Exe", references));
 
         var port = PackageTests.FreePort();
         var printed = await workshop.RunAsync(
@@ -152,6 +158,7 @@ public sealed class ClientPackageTests
         Assert.All(["front", "both", "front-configured", "both-configured"], text =>
             Assert.Contains($"The grain says {text}.", printed, StringComparison.Ordinal)
         );
+        Assert.DoesNotContain("ORLEANSRAFT001", printed, StringComparison.Ordinal);
         Assert.Empty(FilesOfTheEngine("front"));
         Assert.NotEmpty(FilesOfTheEngine("both"));
 
@@ -190,6 +197,8 @@ public sealed class ClientPackageTests
 
     private static string Package(string name, string version = "0.6.0") =>
         $"""<PackageReference Include="{name}" Version="{version}" />""";
+
+    private static string OrleansPackage(string name) => Package($"Microsoft.Orleans.{name}", Workshop.OrleansVersion);
 
     private static string Project(string output, string references) =>
         $"""
