@@ -178,7 +178,7 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
     }
 
     // An empty channel admits a message of any size, but on a busy channel a message that never fits beside others
-    // would wait for ever (docs/safety/liveness.md#channels).
+    // would never be sent (docs/safety/liveness.md#channels).
     private void Fits(long limit, string limitName)
     {
         if (options.MaxStateSize + (long)EnvelopeBytes > limit)

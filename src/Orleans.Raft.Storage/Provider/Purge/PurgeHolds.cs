@@ -26,7 +26,7 @@ internal sealed class PurgeHolds(GroupRouter router, TimeProvider time)
     private const int MaxHolds = 1024;
     private const int MaxAttempts = 100;
 
-    // An import that was given up must not keep the keys of cleared states for ever.
+    // A hold expires, so that the purge resumes after an import that never completes.
     private static readonly TimeSpan Lifetime = TimeSpan.FromDays(30);
 
     /// <summary>The holds that are in force.</summary>
