@@ -11,8 +11,11 @@ public sealed class RaftJournalOptions
     /// autopilot splits groups until there are as many. A lower value is reported and ignored. Reloaded with the
     /// configuration.
     /// </summary>
-    /// <value>16 by default.</value>
-    public int Groups { get; set; } = 16;
+    /// <value>
+    /// 0 by default, which leaves the number to the cluster: a new one has one group for each holder, and any other keeps
+    /// its groups.
+    /// </value>
+    public int Groups { get; set; }
 
     /// <summary>
     /// Replicas of each group, 1 to 9; limited to the number of holders. The autopilot applies a change when all holders

@@ -5,7 +5,8 @@ namespace Orleans.Configuration;
 /// <summary>Options of the reminders that are kept in Raft groups.</summary>
 public sealed class RaftReminderOptions
 {
-    /// <summary>Default of <see cref="Groups"/>.</summary>
+    /// <summary>A value for <see cref="Groups"/> that suits a few silos. It is not used unless it is set.</summary>
+    [System.ComponentModel.EditorBrowsable(System.ComponentModel.EditorBrowsableState.Never)]
     public const int DefaultGroups = 4;
 
     /// <summary>Default of <see cref="ReplicationFactor"/>.</summary>
@@ -16,8 +17,11 @@ public sealed class RaftReminderOptions
     /// autopilot splits groups until there are as many. A lower value is reported and ignored. Reloaded with the
     /// configuration.
     /// </summary>
-    /// <value>4 by default: reminders seldom change, and with few groups simultaneous changes share log writes.</value>
-    public int Groups { get; set; } = DefaultGroups;
+    /// <value>
+    /// 0 by default, which leaves the number to the cluster: a new one has one group for each holder, and any other keeps
+    /// its groups.
+    /// </value>
+    public int Groups { get; set; }
 
     /// <summary>
     /// Replicas of each group, 1 to 9; limited to the number of holders. The autopilot applies a change when all holders

@@ -14,8 +14,8 @@ public sealed class RaftGrainStorageOptions
         IMoveOptions,
         ISampleOptions
 {
-    /// <summary>Default of <see cref="Groups"/>.</summary>
-    public const int DefaultGroups = 16;
+    /// <summary>The groups of a new provider with a backing storage, unless <see cref="Groups"/> is set.</summary>
+    public const int DefaultGroups = Raft.Cluster.FamilySettings.GroupsWithoutSplits;
 
     /// <summary>Default of <see cref="ReplicationFactor"/>.</summary>
     public const int DefaultReplicationFactor = 3;
@@ -28,8 +28,11 @@ public sealed class RaftGrainStorageOptions
     /// autopilot splits groups until there are as many, unless the provider has a backing storage. A lower value is
     /// reported and ignored. Reloaded with the configuration.
     /// </summary>
-    /// <value>16 by default.</value>
-    public int Groups { get; set; } = DefaultGroups;
+    /// <value>
+    /// 0 by default, which leaves the number to the cluster: a new provider gets one group for each holder, or
+    /// <see cref="DefaultGroups"/> with a backing storage. A provider that exists keeps its groups.
+    /// </value>
+    public int Groups { get; set; }
 
     /// <summary>
     /// Replicas of each group, limited to the number of holders. The autopilot applies a change when all holders have

@@ -25,6 +25,18 @@ internal sealed record FamilySettings(
     /// </summary>
     public Func<StoredReplica, string?>? Inspect { get; init; }
 
+    /// <summary>The value of <see cref="Groups"/> that leaves the number to the cluster. It needs <see cref="Splitting"/>.</summary>
+    public const int AutomaticGroups = 0;
+
+    /// <summary>The number that the cluster chooses for a family that can never get more.</summary>
+    public const int GroupsWithoutSplits = 16;
+
+    /// <summary>The number of groups with which the family begins.</summary>
+    public int FirstGroups(int holders) =>
+        Groups != AutomaticGroups ? Groups
+        : Splitting is { Refusal: null } ? Math.Clamp(holders, 1, SlotMap.Count)
+        : GroupsWithoutSplits;
+
     /// <summary>Name of the family that holds reminders.</summary>
     public const string Reminders = "orleans-reminders";
 

@@ -485,7 +485,7 @@ internal sealed partial class ReplicaKeeper(
             _compared.Add(created.Name)
             && settings.Families.TryGetValue(created.Name, out var own)
             && (
-                own.Groups < created.Groups
+                (own.Groups != FamilySettings.AutomaticGroups && own.Groups < created.Groups)
                 || own.Groups > created.Count
                 || (
                     settings.Placement().ModeIn(record.Genesis) is not AutopilotMode.On
@@ -497,7 +497,7 @@ internal sealed partial class ReplicaKeeper(
             LogDiffers(
                 settings.Silo,
                 created.Name,
-                own.Groups,
+                own.Groups == FamilySettings.AutomaticGroups ? created.Groups : own.Groups,
                 own.ReplicationFactor,
                 created.Groups,
                 created.ReplicationFactor

@@ -37,7 +37,7 @@ internal static partial class ClusterPlanner
 
         var silos = AlternateZones(catalog, holders.Except(skipped));
         var factor = Math.Min(settings.ReplicationFactor, silos.Length);
-        var family = new CatalogFamily(settings.Name, settings.Groups, factor, 0, [.. silos])
+        var family = new CatalogFamily(settings.Name, settings.FirstGroups(silos.Length), factor, 0, [.. silos])
         {
             SlotRule = SlotRule.Grain,
         };

@@ -20,7 +20,7 @@ internal static class SplitRule
     public static long LimitOf(long maxGroupBytes, int groups, int holders) =>
         groups < holders ? Math.Min(maxGroupBytes, SpreadBytes) : maxGroupBytes;
 
-    /// <summary>Splits groups that are too large, and groups of families that are configured to have more.</summary>
+    /// <summary>Splits groups that are too large, and groups of families that are to have more.</summary>
     public static void Apply(PlanDraft draft)
     {
         foreach (var family in draft.Catalog.Families)
@@ -85,7 +85,11 @@ internal static class SplitRule
 
     private static void Apply(PlanDraft draft, CatalogFamily family)
     {
-        var wanted = FindConfigured(draft, family);
+        var configured = FindConfigured(draft, family);
+        var (wanted, whyMore) =
+            configured == FamilySplitting.ReportedAutomatic
+                ? (CountFollowed(draft, family), $"{family.Name} has fewer groups than there are holders")
+                : (configured, $"{family.Name} is configured with {configured} groups");
         var slots = family.Slots();
         var count = family.Count;
         var running = family.Unfinished.Count();
@@ -97,9 +101,7 @@ internal static class SplitRule
             // Only the widest groups are split for their number, so that all end up with about as many slots.
             var own = slots[group.Id.Index];
             var isWanted = count < wanted && own.Count > widest / 2;
-            var reason = isWanted
-                ? $"{family.Name} is configured with {wanted} groups"
-                : WhyLarge(draft, group, own, count);
+            var reason = isWanted ? whyMore : WhyLarge(draft, group, own, count);
             if (
                 reason is null
                 || group.HasStep
@@ -115,7 +117,7 @@ internal static class SplitRule
                 draft.Hinder($"a split is due, because {reason}, but {obstacle}", group.Id);
             }
             else if (
-                StepOf(group, own, count, reason, isWanted ? wanted : 0) is var step
+                StepOf(group, own, count, reason, isWanted ? Math.Max(configured, 0) : 0) is var step
                 && draft.Add(step.Event, step.Steps)
             )
             {
@@ -126,6 +128,12 @@ internal static class SplitRule
             }
         }
     }
+
+    // A family that has begun with one group for each holder keeps that up. Any other has had its number chosen.
+    private static int CountFollowed(PlanDraft draft, CatalogFamily family) =>
+        family.Groups == family.Silos.Length && WhyNever(draft.Catalog, draft.Silos, family, SlotMap.All) is null
+            ? draft.Silos.Count(silo => silo is { IsHolder: true, IsSettled: true } && FactsOf(silo, family) is not null)
+            : 0;
 
     // The number of groups on which all holders agree; 0 if they don't.
     private static int FindConfigured(PlanDraft draft, CatalogFamily family)
@@ -138,18 +146,18 @@ internal static class SplitRule
         {
             draft.Hinder(
                 $"the options of {family.Name} on {string.Join(", ", invalid)} are invalid since they were reloaded. "
-                    + $"Groups must be 1 to {SlotMap.Count}"
+                    + $"Groups must be 0 to {SlotMap.Count}"
             );
         }
         else if (configured.Length > 1 && configured.Any(same => same.Key > family.Count))
         {
-            var values = configured.Select(static same => $"{same.Key} on {string.Join(", ", same)}");
+            var values = configured.Select(static same => $"{Math.Max(same.Key, 0)} on {string.Join(", ", same)}");
             draft.Hinder(
                 $"{family.Name} keeps {family.Count} groups until all holders have the same Groups: it is "
                     + string.Join("; ", values)
             );
         }
-        else if (configured is [{ Key: var lower }] && lower < family.Configured)
+        else if (configured is [{ Key: > 0 and var lower }] && lower < family.Configured)
         {
             draft.Hinder(
                 $"{family.Name} has {family.Count} groups, and groups never merge, so Groups = {lower} is ignored. Set it "
