@@ -125,8 +125,12 @@ public sealed class ClientPackageTests
         // The contract's Orleans is newer than the runtime that our packages ask for.
         var references = Package("Orleans.Raft.Client") + Shared;
         workshop.Write("front/front.csproj", Project("Exe", references));
-        var warned = await workshop.RunAsync("dotnet build front -v q", workshop.Home);
-        Assert.Matches($"ORLEANSRAFT001.*Reference Microsoft.Orleans.Streaming .* {Workshop.OrleansVersion}", warned);
+        var refused = await workshop.RunAsync("! dotnet build front -v q", workshop.Home);
+        Assert.Matches(
+            $"error ORLEANSRAFT002.*Reference Microsoft.Orleans.Streaming .* {Workshop.OrleansVersion}",
+            refused
+        );
+        await workshop.RunAsync("dotnet build front -v q -p:NoWarn=ORLEANSRAFT002", workshop.Home);
         references += OrleansPackage("Streaming");
         workshop.Write("front/front.csproj", Project("Exe", references));
         references += Package("Orleans.Raft.Storage") + OrleansPackage("Server") + OrleansPackage("Reminders");
@@ -158,7 +162,7 @@ public sealed class ClientPackageTests
         Assert.All(["front", "both", "front-configured", "both-configured"], text =>
             Assert.Contains($"The grain says {text}.", printed, StringComparison.Ordinal)
         );
-        Assert.DoesNotContain("ORLEANSRAFT001", printed, StringComparison.Ordinal);
+        Assert.DoesNotContain("ORLEANSRAFT002", printed, StringComparison.Ordinal);
         Assert.Empty(FilesOfTheEngine("front"));
         Assert.NotEmpty(FilesOfTheEngine("both"));
 
