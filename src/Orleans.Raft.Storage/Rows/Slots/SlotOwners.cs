@@ -29,15 +29,11 @@ internal sealed class SlotOwners(GroupFamily family)
     /// <summary>The last known owners of some slots, in order.</summary>
     public List<(IRaftGroup Group, SlotRange Slots)> PartsOf(SlotRange slots)
     {
-        var owners = Refresh().Owners;
+        var map = Refresh();
         var parts = new List<(IRaftGroup, SlotRange)>();
-        for (int first = slots.First, slot = first; slot <= slots.Last; slot++)
+        for (int first = slots.First; first <= slots.Last; first = map.Ends[first] + 1)
         {
-            if (slot == slots.Last || owners[slot] != owners[slot + 1])
-            {
-                parts.Add((owners[slot], SlotRange.Of(first, slot)));
-                first = slot + 1;
-            }
+            parts.Add((map.Owners[first], SlotRange.Of(first, Math.Min(map.Ends[first], slots.Last))));
         }
 
         return parts;
@@ -154,6 +150,21 @@ internal sealed class SlotOwners(GroupFamily family)
     {
         /// <summary>The family as the silo had it when this was made.</summary>
         public CatalogFamily? Seen { get; init; }
+
+        /// <summary>For each slot, the last one up to which its owner has all slots.</summary>
+        public ushort[] Ends { get; } = EndsOf(Owners);
+
+        private static ushort[] EndsOf(IRaftGroup[] owners)
+        {
+            var ends = new ushort[owners.Length];
+            for (var slot = owners.Length - 1; slot >= 0; slot--)
+            {
+                ends[slot] =
+                    slot + 1 < owners.Length && owners[slot] == owners[slot + 1] ? ends[slot + 1] : (ushort)slot;
+            }
+
+            return ends;
+        }
     }
 }
 
