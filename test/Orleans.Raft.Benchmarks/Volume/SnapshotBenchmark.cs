@@ -41,16 +41,19 @@ internal sealed class SnapshotBenchmark : IBenchmark
 
         Console.Error.WriteLine("Measuring writes without a snapshot.");
         var load = new Load(new GrainStore("raft", "", "raft-state", cluster.Grains), IsRead: false, Writers);
-        await load.MeasureAsync(TimeSpan.FromSeconds(20));
+        await load.MeasureAsync(TimeSpan.FromSeconds(arguments.Number("--warm-up", 20)));
         var before = await load.MeasureAsync(TimeSpan.FromSeconds(arguments.Seconds ?? 10));
 
         Console.Error.WriteLine("Adding a replica.");
         var group = services.GetRequiredService<IRaftGroupFactory>().GetGroup(Bulk, 0);
-        var began = Stopwatch.GetTimestamp();
-        var added = group.AddReplicaAsync(FindEmptySilo(cluster, group.Id), null, CancellationToken.None);
+        var empty = FindEmptySilo(cluster, group.Id);
+        var added = AddAsync(group, empty);
         var during = await load.MeasureAsync(() => added.IsCompleted);
-        await added;
-        var rate = (double)States * StateBytes / 1e6 / Stopwatch.GetElapsedTime(began).TotalSeconds;
+        var rate = await added;
+
+        Console.Error.WriteLine("Adding it again, without callers.");
+        await group.RemoveReplicaAsync(empty, null, CancellationToken.None);
+        var idleRate = await AddAsync(group, empty);
         return string.Create(
             CultureInfo.InvariantCulture,
             $"""
@@ -58,7 +61,7 @@ internal sealed class SnapshotBenchmark : IBenchmark
 
             A group with 1 GiB of random states of {StateBytes
                 >> 10} KiB gets a new replica at {rate:N0} MB/s, from the request until
-            it votes, while {Writers} callers write to other groups of the same silos.
+            it votes, while {Writers} callers write to other groups of the same silos. Without them, it is {idleRate:N0} MB/s.
 
             | | writes/s | p50 ms | p99 ms |
             | --- | ---: | ---: | ---: |
@@ -68,6 +71,20 @@ internal sealed class SnapshotBenchmark : IBenchmark
             {Report.Machine()}
             """
         );
+    }
+
+    // Returns the megabytes per second.
+    private static async Task<double> AddAsync(IRaftGroup group, string silo)
+    {
+        var began = Stopwatch.GetTimestamp();
+        var (used, paused) = (Environment.CpuUsage.TotalTime, GC.GetTotalPauseDuration());
+        await group.AddReplicaAsync(silo, null, CancellationToken.None);
+        var took = Stopwatch.GetElapsedTime(began).TotalSeconds;
+        Console.Error.WriteLine(
+            $"    {took:N1} s, processor {(Environment.CpuUsage.TotalTime - used).TotalSeconds:N1} s, "
+                + $"collections {(GC.GetTotalPauseDuration() - paused).TotalSeconds:N1} s"
+        );
+        return (double)States * StateBytes / 1e6 / took;
     }
 
     private static Task FillAsync(IGrainStorage storage) =>

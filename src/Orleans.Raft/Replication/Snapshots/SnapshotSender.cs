@@ -132,7 +132,7 @@ internal sealed class SnapshotSender(ReplicaContext context)
             var traffic = context.Silo.Snapshots;
             transfer.Ticket!.Renew(context.Now);
             transfer.OnStored(context.Now, traffic.MaxPartBytes);
-            transfer.NextAt = traffic.Reserve(transfer.Part.Length, transfer.Ticket.Urgency, context.Now);
+            transfer.NextAt = traffic.Reserve(transfer.Part.Count, transfer.Ticket.Urgency, context.Now);
             GoOn(transfer);
         }
     }
@@ -260,13 +260,14 @@ internal sealed class SnapshotSender(ReplicaContext context)
                 context.Group,
                 context.Id,
                 transfer.To,
-                transfer.Part.Length,
+                transfer.Part.Count,
                 context.Silo.MaxFrameBytes
             );
         }
 
         if (context.Peers.TryFind(transfer.To, out var peer) && context.Outlet.TrySend(peer.Silo, frame))
         {
+            transfer.Copies++;
             transfer.RetryPolicy.Sent(context.Ticks);
             return;
         }

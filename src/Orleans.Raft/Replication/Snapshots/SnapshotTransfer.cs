@@ -33,8 +33,11 @@ internal sealed class SnapshotTransfer : IDisposable
     private ReadOnlyMemory<byte> _rest;
 
     // The next part, while it is read ahead. Only that task uses the rows and the hash meanwhile.
-    private Task<(byte[] Part, bool IsLast)>? _ahead;
+    private Task<(ArraySegment<byte> Part, bool IsLast)>? _ahead;
     private int _partBytes = PartBytes;
+
+    // The array of an earlier part. A new one would consist of new pages, which cost a third of a transfer's time.
+    private byte[]? _spare;
 
     /// <summary>Cuts the first part.</summary>
     /// <param name="view">The rows; disposed with the transfer.</param>
@@ -89,7 +92,10 @@ internal sealed class SnapshotTransfer : IDisposable
     public long Number { get; private set; }
 
     /// <summary>That part.</summary>
-    public byte[] Part { get; private set; } = [];
+    public ArraySegment<byte> Part { get; private set; } = [];
+
+    /// <summary>How often that part was given to a channel.</summary>
+    public int Copies { get; set; }
 
     /// <summary>True when it is the last one.</summary>
     public bool IsLast { get; private set; }
@@ -121,21 +127,26 @@ internal sealed class SnapshotTransfer : IDisposable
 
     /// <summary>The part is answered.</summary>
     public void OnStored(TimeSpan now, int maxPartBytes) =>
-        _partBytes = FitPart(Part.Length, now - SentAt - (_roundTrip < PartTime ? _roundTrip : PartTime), maxPartBytes);
+        _partBytes = FitPart(Part.Count, now - SentAt - (_roundTrip < PartTime ? _roundTrip : PartTime), maxPartBytes);
 
     /// <summary>Cuts the next part on a thread of its own: cold rows must not hold up the leader.</summary>
     public Task ReadAhead()
     {
         var number = Number + 1;
         var bytes = _partBytes;
-        return _ahead = Platform.Current.RunOnOwnThread(() => Cut(number, bytes));
+        var spare = _spare;
+        _spare = null;
+        return _ahead = Platform.Current.RunOnOwnThread(() => Cut(number, bytes, spare));
     }
 
     /// <summary>Goes to the next part, which must be ready.</summary>
     public void Next()
     {
+        // The answer shows that one copy has left this silo. A further one may still wait in a channel.
+        _spare = Copies == 1 ? Part.Array : null;
+        Copies = 0;
         Number++;
-        (Part, IsLast) = _ahead is null ? Cut(Number, _partBytes) : _ahead.GetAwaiter().GetResult();
+        (Part, IsLast) = _ahead is null ? Cut(Number, _partBytes, spare: null) : _ahead.GetAwaiter().GetResult();
         _ahead = null;
     }
 
@@ -155,7 +166,7 @@ internal sealed class SnapshotTransfer : IDisposable
         _hash.Dispose();
     }
 
-    private (byte[] Part, bool IsLast) Cut(long number, int partBytes)
+    private (ArraySegment<byte> Part, bool IsLast) Cut(long number, int partBytes, byte[]? spare)
     {
         var rows = _rest.IsEmpty ? Gather(partBytes) : [];
         var piece = _rest[..Math.Min(partBytes, _rest.Length)];
@@ -172,7 +183,7 @@ internal sealed class SnapshotTransfer : IDisposable
             Piece = piece,
             Rest = _rest.Length,
         };
-        return (SnapshotCodec.Encode(part), isLast);
+        return (SnapshotCodec.Encode(part, spare), isLast);
     }
 
     private ImmutableArray<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)> Gather(int partBytes)

@@ -51,18 +51,17 @@ internal readonly record struct SnapshotPartAnswer(Guid Id, long Number, bool Is
 internal static class SnapshotCodec
 {
     /// <summary>Encodes a part.</summary>
-    public static byte[] Encode(in SnapshotPart part) =>
-        new Schema.SnapshotPart
-        {
-            Id = part.Id.ToBytes(),
-            Number = (ulong)part.Number,
-            Rows = { part.Rows.Select(static row => ToSchema(row.Key, row.Value)) },
-            Message = UnsafeByteOperations.UnsafeWrap(part.Message),
-            Hash = UnsafeByteOperations.UnsafeWrap(part.Hash),
-            Piece = UnsafeByteOperations.UnsafeWrap(part.Piece),
-            Rest = (uint)part.Rest,
-            Urgency = (uint)part.Urgency,
-        }.ToByteArray();
+    public static byte[] Encode(in SnapshotPart part) => ToSchema(part).ToByteArray();
+
+    /// <summary>The same, into an array that is no longer needed, if that is long enough.</summary>
+    public static ArraySegment<byte> Encode(in SnapshotPart part, byte[]? spare)
+    {
+        var message = ToSchema(part);
+        var length = message.CalculateSize();
+        var bytes = spare?.Length >= length ? spare : new byte[length];
+        MessageExtensions.WriteTo(message, bytes.AsSpan(0, length));
+        return new(bytes, 0, length);
+    }
 
     /// <summary>Encodes a row.</summary>
     public static byte[] EncodeRow(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value) =>
@@ -118,6 +117,19 @@ internal static class SnapshotCodec
         SchemaBytes.Read<Schema.SnapshotPartAnswer, SnapshotPartAnswer>(input, static read =>
             new(read.Id.ToIdentity(), read.Number.ToNumber(), read.Refused)
         );
+
+    private static Schema.SnapshotPart ToSchema(in SnapshotPart part) =>
+        new()
+        {
+            Id = part.Id.ToBytes(),
+            Number = (ulong)part.Number,
+            Rows = { part.Rows.Select(static row => ToSchema(row.Key, row.Value)) },
+            Message = UnsafeByteOperations.UnsafeWrap(part.Message),
+            Hash = UnsafeByteOperations.UnsafeWrap(part.Hash),
+            Piece = UnsafeByteOperations.UnsafeWrap(part.Piece),
+            Rest = (uint)part.Rest,
+            Urgency = (uint)part.Urgency,
+        };
 
     private static Schema.Row ToSchema(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value) =>
         new() { Key = UnsafeByteOperations.UnsafeWrap(key), Value = UnsafeByteOperations.UnsafeWrap(value) };

@@ -512,6 +512,41 @@ public sealed class SnapshotTests
         cluster.TickUntil(() => cluster.States[absent].Generations.Count == 0);
     }
 
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(2, false)]
+    public async Task The_array_of_a_part_is_used_again_only_if_no_copy_of_it_can_wait_in_a_channel(
+        int copies,
+        bool isUsed
+    )
+    {
+        var store = new MemoryStateStore();
+        var applied = new AppliedState(new EntryId(1, 5), ConfState.Of([new ReplicaId(1)]));
+        var batch = new StateBatch(store, 1) { Applied = applied };
+        for (byte i = 0; i < 4; i++)
+        {
+            batch.Put([StateKeys.User, i], new byte[i == 0 ? 250_000 : 200_000]);
+        }
+
+        await store.WriteAsync(batch);
+        var message = new Message
+        {
+            Type = MessageType.MsgSnap,
+            Snapshot = new(applied.Position, applied.ConfState, default),
+        };
+        using var transfer = new SnapshotTransfer(store.OpenView(1), message, new(10, 0), cutsRows: true);
+        var first = transfer.Part;
+        for (var part = 0; part < 2; part++)
+        {
+            transfer.Copies = copies;
+            await transfer.ReadAhead();
+            transfer.Next();
+        }
+
+        Assert.Equal(isUsed, first.Array == transfer.Part.Array);
+        Assert.Equal(2, SnapshotCodec.ReadPart(transfer.Part).Number);
+    }
+
     [Fact]
     public async Task Below_the_level_of_pieces_a_large_row_travels_alone_since_it_may_fit_no_message_with_others()
     {
