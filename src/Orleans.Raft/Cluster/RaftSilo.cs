@@ -667,7 +667,7 @@ internal sealed partial class RaftSilo
             RetryAfter = _settings.TickInterval,
             MaxBatchBytes = _settings.MaxEntryBytes,
             MaxRequestBytes = _settings.MaxRequestBytes,
-            MaxWaiting = _settings.MaxWaiting,
+            MaxWaiting = _settings.MaxWaitingOf(family),
             Admission = family == CatalogGroups.MetaId.Name ? null : Admission,
             Calls = family == CatalogGroups.MetaId.Name ? null : _calls,
             Latencies = family == CatalogGroups.MetaId.Name ? null : Load.Callers.Latencies,

@@ -135,6 +135,15 @@ internal sealed record RaftSiloSettings
     /// <summary>Most commands that may wait for one group; the same limit applies to reads.</summary>
     public int MaxWaiting { get; init; } = 10_000;
 
+    /// <summary>Whether <see cref="MaxWaiting"/> is the user's choice.</summary>
+    public bool HasConfiguredWaiting { get; init; } = true;
+
+    /// <summary>The same for a family. One that may have a single group takes as large a burst as one with many.</summary>
+    public int MaxWaitingOf(string family) =>
+        !HasConfiguredWaiting && Families.GetValueOrDefault(family) is { Groups: FamilySettings.AutomaticGroups }
+            ? MaxWaiting * FamilySettings.GroupsWithoutSplits
+            : MaxWaiting;
+
     /// <summary>Bytes that a command, a query or an answer may have.</summary>
     public required int MaxRequestBytes { get; init; }
 
@@ -181,7 +190,7 @@ internal sealed record RaftSiloSettings
     public int MaxSnapshots { get; init; } = 2;
 
     /// <summary>Rate of all snapshots together while the silo serves writes.</summary>
-    public long SnapshotBytesPerSecond { get; init; } = 32 << 20;
+    public long SnapshotBytesPerSecond { get; init; } = 72 << 20;
 
     /// <summary>The size up to which the pages of a split grow.</summary>
     public int MaxSplitPageBytes { get; init; } = 4 << 20;

@@ -268,7 +268,7 @@ public sealed class RaftOptions
     /// Commands, and likewise reads, of one silo to one group that may wait for an answer. What comes beyond it fails
     /// at once with <c>RaftBusyException</c>: nothing was done.
     /// </summary>
-    /// <value>100,000; 1 to 10,000,000.</value>
+    /// <value>100,000, and 16 times that where the cluster chooses the number of groups; 1 to 10,000,000.</value>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public int MaxWaitingRequests { get; set; } = DefaultMaxWaitingRequests;
 
@@ -312,8 +312,8 @@ public sealed class RaftOptions
     /// Bytes of snapshots that this silo sends and receives per second, together, while it serves writes; a quarter of
     /// it while its log is slow. An idle silo has no limit, and neither has a group without a majority.
     /// </summary>
-    /// <value>32 MiB; 1 MiB to 16 GiB.</value>
-    public long SnapshotBytesPerSecond { get; set; } = 32 << 20;
+    /// <value>72 MiB; 1 MiB to 16 GiB.</value>
+    public long SnapshotBytesPerSecond { get; set; } = 72 << 20;
 
     /// <summary>
     /// Accepts the loss of writes in groups of one or two replicas after this silo's directory was restored from a

@@ -71,6 +71,7 @@ internal static class RaftSettings
             SleepAfterTicks = options.Hibernation ? 2 * options.ElectionTicks : 0,
             GivesHints = options.CheckWritesOnce,
             MaxWaiting = options.MaxWaitingRequests,
+            HasConfiguredWaiting = options.MaxWaitingRequests != RaftOptions.DefaultMaxWaitingRequests,
             MaxRequestBytes = maxRequestBytes,
             MaxFrameBytes = maxRequestBytes + (EnvelopeBytes / 2),
 
