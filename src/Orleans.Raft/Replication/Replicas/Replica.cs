@@ -335,12 +335,12 @@ internal sealed partial class Replica : IReplicaLoop
     // Picks the first leader after all silos of a group have started. Left to chance, two of three groups would get a
     // leader on the wrong silo, and moving a thousand leaders wakes all those groups again. The replica that was
     // created first campaigns before the others' timeouts end, and repeatedly, since they may start a little later.
-    // With pre-vote this disturbs no leader: voters that have one refuse.
+    // With pre-vote this disturbs no leader: voters that have one refuse. A group of one has no others to wait for.
     private void CampaignAsFirstChoice()
     {
         var members = _context.Settings.Group.Members;
         var timeout = _context.Settings.Node.ElectionTicks;
-        var turn = Math.Clamp(timeout / 4, 1, 5);
+        var turn = members.Count == 1 ? 1 : Math.Clamp(timeout / 4, 1, 5);
         var turns = Silo.AnyLeadsFirst ? members.Count : 1;
         if (
             _context.Ticks <= 2 * timeout
