@@ -77,7 +77,10 @@ internal static partial class RowFamilyRegistration
                 (_, origin) => new SplitMachine(origin, new SlotMachine(origin, machine))
             )
             {
-                Splitting = new FamilySplitting(() => optionsOf(provider).Groups, machine.WhyNeverSplit),
+                Splitting = new FamilySplitting(() => optionsOf(provider).Groups, machine.WhyNeverSplit)
+                {
+                    IsRestoring = () => ClusterMetadataStore.IsRestoring(provider),
+                },
             };
         });
     }

@@ -43,6 +43,18 @@ internal class Platform
     /// <summary>Whether the process has <see cref="ProcessorMeter">lacked processor time</see> in the last seconds.</summary>
     public virtual bool LacksProcessors => PauseMeter.LacksProcessors;
 
+    /// <summary>Whether it has had a processor to spare in the last moment.</summary>
+    public virtual bool HasSpareProcessor => PauseMeter.HasSpareProcessor;
+
+    /// <summary>The processors that the process may use.</summary>
+    public virtual int Processors => Environment.ProcessorCount;
+
+    /// <summary>
+    /// A clock for how long code runs without waiting. It is not <see cref="Time"/>, which in the simulation stands still
+    /// meanwhile.
+    /// </summary>
+    public virtual TimeSpan WorkTime => Stopwatch.GetElapsedTime(0);
+
     /// <summary>An identity that nothing else has.</summary>
     public virtual Guid NewGuid() => Guid.NewGuid();
 
@@ -81,12 +93,15 @@ internal class Platform
         private static readonly TimeSpan ShortageMemory = TimeSpan.FromSeconds(2);
         private static readonly Lock Gate = new();
         private static volatile bool _lacksProcessors;
+        private static volatile bool _hasSpareProcessor;
         private static (long At, TimeSpan Collecting) _woke = (Stopwatch.GetTimestamp(), GC.GetTotalPauseDuration());
         private static (long End, TimeSpan Length, bool IsCollection) _last;
 
         static PauseMeter() => new Thread(Run) { IsBackground = true, Name = "Raft pause meter" }.UnsafeStart();
 
         public static bool LacksProcessors => _lacksProcessors;
+
+        public static bool HasSpareProcessor => _hasSpareProcessor;
 
         // After a pause, the reader may run before that thread.
         public static ProcessPause Last
@@ -121,7 +136,8 @@ internal class Platform
                     _woke = (now, GC.GetTotalPauseDuration());
                 }
 
-                sinceShort = processors.Measure(elapsed) ? TimeSpan.Zero : sinceShort + Sleep;
+                (var isShort, _hasSpareProcessor) = processors.Measure(elapsed);
+                sinceShort = isShort ? TimeSpan.Zero : sinceShort + Sleep;
                 _lacksProcessors = sinceShort < ShortageMemory;
             }
         }

@@ -18,8 +18,12 @@ internal sealed class ProcessorMeter
     public static bool IsShort(double used, double collecting, double? ready, int processors) =>
         used >= 0.8 * processors || collecting >= 0.25 || ready >= Math.Max(1, used);
 
-    /// <summary>Whether the process was short in the time since the last call.</summary>
-    public bool Measure(TimeSpan elapsed)
+    /// <summary>Whether a further thread would have had a processor to itself. The figures are the same.</summary>
+    public static bool HasSpare(double used, double collecting, double? ready, int processors) =>
+        used <= processors - 1 && collecting < 0.25 && !(ready > Math.Max(0.1, used / 4));
+
+    /// <summary>Both decisions for the time since the last call.</summary>
+    public (bool IsShort, bool HasSpare) Measure(TimeSpan elapsed)
     {
         var used = _used;
         var collecting = _collecting;
@@ -28,12 +32,14 @@ internal sealed class ProcessorMeter
         _collecting = GC.GetTotalPauseDuration();
 
         // An idle process is spared the reading of a file for each thread.
-        _ready = OperatingSystem.IsLinux() && ThreadPool.PendingWorkItemCount > 0 ? ReadReadyTime() : null;
-        return IsShort(
-            (_used - used) / elapsed,
-            (_collecting - collecting) / elapsed,
-            (_ready - ready) / elapsed,
-            Environment.ProcessorCount
+        var isIdle = ThreadPool.PendingWorkItemCount == 0 && _used - used < elapsed / 4;
+        _ready = OperatingSystem.IsLinux() && !isIdle ? ReadReadyTime() : null;
+        var usedShare = (_used - used) / elapsed;
+        var collectingShare = (_collecting - collecting) / elapsed;
+        var readyShare = (_ready - ready) / elapsed;
+        return (
+            IsShort(usedShare, collectingShare, readyShare, Environment.ProcessorCount),
+            HasSpare(usedShare, collectingShare, readyShare, Environment.ProcessorCount)
         );
     }
 

@@ -105,7 +105,7 @@ internal sealed partial class RaftSilo
         Exit = new SiloShutdownSequence(settings, groups, Channels, members, Successors);
         Disk = new DiskMonitor(settings, store, groups, Successors, _stalls);
         _gauge = new SiloReporter(settings, states, groups, Record, Disk, progress);
-        Splits = new SiloSplits(settings, this, _gauge.Rows);
+        Splits = new SiloSplits(settings, this, _gauge.Rows, _gauge.Loads);
         _follower = NewFollower();
         Audit = new SiloAudit(settings, this, members);
         _requests = new ReplicaRequests(settings, groups, Channels, progress, _gauge, Audit, Findings);

@@ -42,6 +42,15 @@ internal sealed class SimProcess : Platform
 
     public override bool LacksProcessors => HasBusyProcessors;
 
+    public override bool HasSpareProcessor =>
+        !HasBusyProcessors && ProcessorMeter.HasSpare(Cores.Used, collecting: 0, ready: null, Cores.Count);
+
+    public SimCores Cores => field ??= new(_world, this);
+
+    public override int Processors => Cores.Count;
+
+    public override TimeSpan WorkTime => Cores.Charged;
+
     public override Guid NewGuid() => NewGuid(version: 4);
 
     public override Guid NewGuidVersion7() => NewGuid(version: 7);

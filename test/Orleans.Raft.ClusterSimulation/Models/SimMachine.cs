@@ -44,6 +44,9 @@ internal sealed class SimMachine
 
     public bool HasPower { get; set; } = true;
 
+    /// <summary>The processor time for reading a state's record, which a replica does for each command.</summary>
+    public TimeSpan RecordCost { get; set; }
+
     /// <summary>Whether it has left the cluster, and never starts again.</summary>
     public bool IsGone { get; set; }
 

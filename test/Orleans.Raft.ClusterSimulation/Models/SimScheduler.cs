@@ -19,7 +19,20 @@ internal sealed class SimScheduler(SimSilo silo) : IReplicaScheduler, IThreadPoo
     public void Execute()
     {
         var (action, state) = _work.Peek();
+        var before = silo.Process.WorkTime;
         action(state);
+        if (silo.Process.WorkTime - before is { Ticks: > 0 } cost)
+        {
+            silo.Process.Cores.Occupy(cost, Finish);
+        }
+        else
+        {
+            Finish();
+        }
+    }
+
+    private void Finish()
+    {
         _work.Dequeue();
         if (_work.Count > 0)
         {

@@ -1,3 +1,5 @@
+using Orleans.Raft.Storage.States;
+
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>An open state store. Writes are visible before they are durable, and may have to wait for the disk.</summary>
@@ -48,7 +50,15 @@ internal sealed class SimStates(SimMachine machine)
 
     public AppliedState GetDurableApplied(long generation) => _content.States.GetApplied(generation);
 
-    public byte[]? Get(long generation, ReadOnlySpan<byte> key) => _rows.Get(generation, key);
+    public byte[]? Get(long generation, ReadOnlySpan<byte> key)
+    {
+        if (key is [Replication.StateKeys.User, .. var row] && RecordRow.IsRecord(row))
+        {
+            machine.Silo!.Process.Cores.Charge(machine.RecordCost);
+        }
+
+        return _rows.Get(generation, key);
+    }
 
     public IStateView OpenView(long generation)
     {

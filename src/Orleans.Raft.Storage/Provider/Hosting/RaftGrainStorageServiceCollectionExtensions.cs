@@ -9,6 +9,7 @@ using Orleans.Raft;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Provider;
@@ -167,7 +168,10 @@ public static class RaftGrainStorageServiceCollectionExtensions
                     options.BackingStorageName is null
                         ? null
                         : $"the provider has a backing storage ({nameof(options.BackingStorageName)}), which rules out splits"
-                ),
+                )
+                {
+                    IsRestoring = () => ClusterMetadataStore.IsRestoring(provider),
+                },
             };
         });
     }

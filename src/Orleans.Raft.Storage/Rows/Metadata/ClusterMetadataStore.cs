@@ -12,4 +12,8 @@ internal sealed class ClusterMetadataStore(IFeatureHost raft, bool waitsForResto
         CustomGroupFactoryAdapter.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster
             ? services.GetService<ClusterMetadataStore>()
             : null;
+
+    /// <summary>Whether a restore has begun and is not complete, as far as the silo knows.</summary>
+    public static bool IsRestoring(IServiceProvider services) =>
+        Of(services)?.Known.Restore is { Stage: not RestoreStage.Complete };
 }

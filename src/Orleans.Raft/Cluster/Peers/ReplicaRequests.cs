@@ -70,6 +70,7 @@ internal sealed class ReplicaRequests(
                 var report = isBrief ? replica.ReportBriefly() : await ReportAsync(replica);
                 report.Bytes = gauge.BytesOf(replica);
                 gauge.Rows.Complete(report, replica);
+                gauge.Loads.Complete(report, replica);
                 audit.Evidence.Complete(report, replica);
                 return report;
             })

@@ -39,6 +39,9 @@ internal sealed class SiloReporter(
     /// <summary>Counts the bytes of groups that may have to be split.</summary>
     public GroupSizes Rows => field ??= new GroupSizes(settings, states, groups, BytesOf);
 
+    /// <summary>Finds the groups that are busy enough to be split.</summary>
+    public GroupLoads Loads { get; } = new(settings, groups);
+
     /// <summary>Bytes of a replica's state and log, roughly.</summary>
     public long BytesOf(Replica replica) => _sizes.Rows.GetValueOrDefault(replica.Generation) + replica.LogBytes;
 
@@ -84,6 +87,8 @@ internal sealed class SiloReporter(
                     .ToDictionary(static one => one.Key, static one => one.Value.Splitting!.Report()),
             },
             MaxGroupBytes = placement.MaxGroupBytes,
+            Processors = Platform.Current.Processors,
+            HasSpareProcessor = Platform.Current.HasSpareProcessor,
             IsInService = IsInService,
             SteadyTicks = steadyFor.Ticks,
             Failure = failure,

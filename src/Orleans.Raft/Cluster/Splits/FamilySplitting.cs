@@ -16,6 +16,9 @@ internal sealed record FamilySplitting(Func<int> ReadGroups, string? Refusal = n
 
     private volatile bool _wasBacked;
 
+    /// <summary>Whether a backup is being restored.</summary>
+    public Func<bool> IsRestoring { get; init; } = static () => false;
+
     /// <summary>Records that a replica has run with a backing storage. A copy of its rows would lack their payloads.</summary>
     public void RecordBacked() => _wasBacked = true;
 

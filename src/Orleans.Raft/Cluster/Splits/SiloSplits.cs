@@ -11,7 +11,8 @@ namespace Orleans.Raft.Cluster;
 /// <param name="settings">This silo.</param>
 /// <param name="silo">Its parts.</param>
 /// <param name="sizes">Measures the groups that it leads.</param>
-internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo silo, GroupSizes sizes)
+/// <param name="loads">Measures how busy they are.</param>
+internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo silo, GroupSizes sizes, GroupLoads loads)
 {
     private const int FirstPageBytes = 512 << 10;
 
@@ -47,6 +48,7 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
         }
 
         sizes.Follow(known, silo.Pacer, stopping);
+        loads.Follow(known);
     }
 
     /// <summary>Completes when the work has ended, after the silo has begun to stop.</summary>

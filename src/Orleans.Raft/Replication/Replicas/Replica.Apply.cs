@@ -265,7 +265,13 @@ internal sealed partial class Replica
         {
             var trusted = _state.WriteHints is { AreTrusted: true } hints ? hints : null;
             var position = new CommandPosition(entry.Term, entry.Index, offset);
+            var sample = _context.Meter?.BeginRequest();
             var answer = _state.Apply(position, command.Payload, command.Hint);
+            if (sample is { } began)
+            {
+                _context.Meter?.OnCommand(began, command.Payload);
+            }
+
             if (trusted is { AreTrusted: false })
             {
                 ReplicaEvents.LogWrongHint(_context.Logger, Group, Id, Node.Term, offset, entry.Id);

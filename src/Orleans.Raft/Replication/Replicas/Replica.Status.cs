@@ -44,6 +44,14 @@ internal sealed partial class Replica
     /// <inheritdoc cref="IKeyedStateMachine.SlotOf"/>
     public int SlotOf(ReadOnlySpan<byte> key) => (_state as StoredReplicaState)?.Keyed?.SlotOf(key) ?? -1;
 
+    /// <summary>Begins to measure the loop; null if the state machine knows no slots.</summary>
+    /// <param name="middle">The first slot that a split would give away.</param>
+    public LoopMeter? BeginMetering(int middle) =>
+        _context.Meter = (_state as StoredReplicaState)?.Keyed is { } keyed ? new LoopMeter(keyed, middle) : null;
+
+    /// <summary>Ends <see cref="BeginMetering"/>.</summary>
+    public void EndMetering() => _context.Meter = null;
+
     /// <summary>Completes when further commands have become visible in <see cref="Rows"/>, but not for a snapshot.</summary>
     public Task? NextChange => (_state as StoredReplicaState)?.NextChange;
 

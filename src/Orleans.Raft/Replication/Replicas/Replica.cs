@@ -228,7 +228,10 @@ internal sealed partial class Replica : IReplicaLoop
         {
             if (_fault is null && !_stopped.Task.IsCompleted)
             {
+                var meter = _context.Meter;
+                var began = meter is null ? default : Platform.Current.WorkTime;
                 Burst();
+                meter?.OnBurst(began);
             }
             else
             {

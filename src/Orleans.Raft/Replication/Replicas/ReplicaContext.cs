@@ -55,6 +55,9 @@ internal sealed class ReplicaContext(
     /// <summary>This silo's client of the group.</summary>
     public IGroupClientPort Client { get; } = client;
 
+    /// <summary>Measures the loop; null unless a split may depend on that. Set by any thread.</summary>
+    public LoopMeter? Meter { get; set; }
+
     /// <summary>Where events go.</summary>
     public ILogger Logger { get; } = logger;
 

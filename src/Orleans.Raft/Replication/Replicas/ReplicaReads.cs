@@ -258,7 +258,13 @@ internal sealed class ReplicaReads(
     {
         foreach (var read in round.Reads)
         {
+            var sample = context.Meter?.BeginRequest();
             var answer = JudgeAsync(read.Query);
+            if (sample is { } began)
+            {
+                context.Meter?.OnQuery(began, read.Query);
+            }
+
             if (answer.IsCompletedSuccessfully)
             {
                 Answer(read.Id, answer.Result.Kind, answer.Result.Answer);

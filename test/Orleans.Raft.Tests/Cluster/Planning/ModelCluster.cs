@@ -61,6 +61,9 @@ internal sealed class ModelCluster
     /// <summary>If set, leaders keep reporting a measurement of so many slots.</summary>
     public int? MeasuredSlots { get; set; }
 
+    /// <summary>What the leaders of all groups say about their loops, whatever their number of slots.</summary>
+    public BusyLoop? Busy { get; set; }
+
     /// <summary>The last plan; null if the control group had no leader.</summary>
     public ClusterPlan? Plan { get; private set; }
 
@@ -249,6 +252,10 @@ internal sealed class ModelCluster
                                 : "",
                             Bytes = isVoter ? bytes : 0,
                             RowSlots = slots,
+                            Busy =
+                                Busy is null || placement.Group == CatalogGroups.MetaId
+                                    ? null
+                                    : new(Busy) { Slots = MeasuredSlots ?? SlotsOf(placement.Group) },
                             RowBytes = slots * BytesPerSlot,
                             Fault = isLost ? "has faulted" : "",
                             Damage = isLost || isMarked ? "is damaged" : "",
@@ -334,6 +341,8 @@ internal sealed class ModelCluster
             MovesPerSilo = MovesPerSilo,
             Factors = { silo.Factors },
             Splitting = { silo.Splitting },
+            Processors = 2,
+            HasSpareProcessor = !silo.LacksProcessors,
             MaxGroupBytes = PlacementSettings.Default.MaxGroupBytes,
             IsInService = true,
             SteadyTicks = (Now - silo.Since).Ticks,

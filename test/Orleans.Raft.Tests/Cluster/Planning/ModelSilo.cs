@@ -20,6 +20,8 @@ internal sealed class ModelSilo(string name)
     /// <summary>What it reports of each family whose rows are in slots.</summary>
     public Dictionary<string, SplitFacts> Splitting { get; } = [];
 
+    public bool LacksProcessors { get; set; }
+
     public int Level { get; set; } = FeatureLevels.Known;
 
     public long DiskBytes { get; set; } = 1_000_000;

@@ -102,6 +102,86 @@ public sealed class SplitRuleTests
     }
 
     [Fact]
+    public void Loops_that_stay_busy_after_each_split_are_split_only_as_far_as_there_are_cores()
+    {
+        _cluster.Busy = new() { Percent = 90, Seconds = 120 };
+        Create(4, configured: 4);
+        _cluster.Settle();
+
+        // Four silos have room for eight replicas each, and four splits begin at once.
+        Assert.InRange(Family.Count, 10, 15);
+        Assert.Contains(_cluster.Stored, static one => one.Step.Reason.Contains("busy for 90 % of the last 120 s"));
+    }
+
+    [Theory]
+    [InlineData(false, 4)]
+    [InlineData(true, 1)]
+    public void A_starved_leader_is_split_only_for_a_holder_that_could_take_a_half(bool areAllStarved, int expected)
+    {
+        _cluster.Busy = new() { IsStarved = true };
+        _cluster.Silos.ToList().ForEach(silo => silo.LacksProcessors = areAllStarved);
+        Create(1, configured: 1);
+        _cluster.Settle();
+        Assert.Equal(expected, Family.Count);
+    }
+
+    [Fact]
+    public void A_load_that_was_measured_before_a_split_causes_no_other()
+    {
+        (_cluster.Busy, _cluster.MeasuredSlots) = (new(), SlotMap.Count);
+        Create(1, configured: 1);
+        _cluster.Settle();
+        Assert.Equal(2, Family.Count);
+    }
+
+    [Theory]
+    [InlineData("all is as it must be", 12, 8, 1, 1, 0, true)]
+    [InlineData("it has not lasted", 11, 8, 1, 1, 0, false)]
+    [InlineData("the loop has time left", 12, 6, 1, 1, 0, false)]
+    [InlineData("one half has the work", 12, 8, 3, 1, 0, false)]
+    [InlineData("batches or queries of an index are the work", 12, 8, 1, 1, 2, false)]
+    public void A_loop_calls_for_a_split_if_both_halves_keep_it_busy(
+        string state,
+        int windows,
+        int busy,
+        int lower,
+        int upper,
+        int other,
+        bool isDue
+    )
+    {
+        var second = TimeSpan.FromSeconds(1);
+        var work = new Replication.LoopWork(
+            busy * second,
+            lower * second,
+            upper * second,
+            (lower + upper + other) * second
+        );
+        var verdict = GroupLoads.Judge(
+            Enumerable.Repeat(new LoadWindow(10 * second, work, Starved: 0), windows),
+            isGrowing: false
+        );
+        Assert.True(isDue == verdict is not null, state);
+    }
+
+    [Theory]
+    [InlineData(0, null, 5)]
+    [InlineData(0, "it has a backing storage", 16)]
+    [InlineData(7, null, 7)]
+    public void A_new_family_has_a_group_for_each_holder_unless_it_is_configured_or_can_never_split(
+        int groups,
+        string? refusal,
+        int expected
+    )
+    {
+        var family = new FamilySettings(Orders, groups, 3, TimeSpan.Zero, static _ => new())
+        {
+            Splitting = new(() => groups, refusal),
+        };
+        Assert.Equal(expected, family.FirstGroups(holders: 5));
+    }
+
+    [Fact]
     public void Own_groups_a_backing_storage_and_older_binaries_rule_splits_out()
     {
         _cluster.Create(Orders, 2, 3);

@@ -16,11 +16,17 @@ internal static class SplitRule
     private const int MaxAtOnce = 4;
     private const long LoneBytes = 256 << 20;
 
+    // A follower's loop has less work than its leader's, and the last round of splits may double the groups once more.
+    private const int ReplicasPerProcessor = 4;
+
     /// <summary>The size of its rows above which a group is split.</summary>
     public static long LimitOf(long maxGroupBytes, int groups, int holders) =>
         groups < holders ? Math.Min(maxGroupBytes, SpreadBytes) : maxGroupBytes;
 
-    /// <summary>Splits groups that are too large, and groups of families that are to have more.</summary>
+    /// <summary>The slots that a split gives away.</summary>
+    public static SlotRange UpperHalfOf(SlotRange slots) => SlotRange.Of(slots.First + (slots.Count / 2), slots.Last);
+
+    /// <summary>Splits groups that are too large or too busy, and groups of families that are to have more.</summary>
     public static void Apply(PlanDraft draft)
     {
         foreach (var family in draft.Catalog.Families)
@@ -101,7 +107,7 @@ internal static class SplitRule
             // Only the widest groups are split for their number, so that all end up with about as many slots.
             var own = slots[group.Id.Index];
             var isWanted = count < wanted && own.Count > widest / 2;
-            var reason = isWanted ? whyMore : WhyLarge(draft, group, own, count);
+            var reason = isWanted ? whyMore : WhyLarge(draft, group, own, count) ?? WhyBusy(draft, group, own, count);
             if (
                 reason is null
                 || group.HasStep
@@ -132,7 +138,9 @@ internal static class SplitRule
     // A family that has begun with one group for each holder keeps that up. Any other has had its number chosen.
     private static int CountFollowed(PlanDraft draft, CatalogFamily family) =>
         family.Groups == family.Silos.Length && WhyNever(draft.Catalog, draft.Silos, family, SlotMap.All) is null
-            ? draft.Silos.Count(silo => silo is { IsHolder: true, IsSettled: true } && FactsOf(silo, family) is not null)
+            ? draft.Silos.Count(silo =>
+                silo is { IsHolder: true, IsSettled: true } && FactsOf(silo, family) is not null
+            )
             : 0;
 
     // The number of groups on which all holders agree; 0 if they don't.
@@ -178,6 +186,33 @@ internal static class SplitRule
             : bytes > LimitOf(draft.Settings.MaxGroupBytes, groups, holders)
                 ? $"it has {SpreadBytes >> 20} MiB, and its family has fewer groups than there are holders"
             : null;
+    }
+
+    private static string? WhyBusy(PlanDraft draft, PlannedGroup group, SlotRange slots, int groups)
+    {
+        if (
+            group.Leader is not { Facts: { } facts } leader
+            || group.Replicas.FirstOrDefault(one => one.Silo == leader)?.Report?.Busy is not { } busy
+            || busy.Slots != slots.Count
+        )
+        {
+            return null;
+        }
+
+        // Loops that wait for one disk or one lock stay busy after any split, so the number of cores is a limit too.
+        var holders = Array.FindAll(draft.Silos, static silo => silo is { IsHolder: true, IsSettled: true });
+        var taker =
+            !busy.IsStarved && leader.LoadOf(group.Family) < ReplicasPerProcessor * facts.Processors
+                ? $"{leader.Name} has a core to spare"
+            : groups < holders.Length && Array.Find(holders, CouldTakeHalf) is { } other
+                ? $"{other.Name} could take a half"
+            : null;
+        return taker is null
+            ? null
+            : $"its leader has been busy for {busy.Percent} % of the last {busy.Seconds} s, and {taker}";
+
+        bool CouldTakeHalf(PlannedSilo silo) =>
+            !group.IsOn(silo) && silo.CanRun(group) && silo.Facts is { HasSpareProcessor: true };
     }
 
     private static string? WhyNever(Catalog catalog, PlannedSilo[] silos, CatalogFamily family, SlotRange slots) =>
@@ -230,14 +265,7 @@ internal static class SplitRule
     {
         // The first replica of a new group campaigns first. It should not be where the source's leader is.
         var silos = group.Staying.OrderBy(silo => silo == group.Leader).Select(static silo => silo.Name);
-        var split = new GroupSplit(
-            group.Id.Index,
-            SlotRange.Of(slots.First + (slots.Count / 2), slots.Last),
-            [.. silos]
-        )
-        {
-            Configured = configured,
-        };
+        var split = new GroupSplit(group.Id.Index, UpperHalfOf(slots), [.. silos]) { Configured = configured };
         return new(
             new(
                 StepKind.Split,

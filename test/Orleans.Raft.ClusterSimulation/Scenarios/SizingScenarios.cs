@@ -1,0 +1,174 @@
+using Orleans.Configuration;
+using Orleans.Raft.Cluster;
+using Xunit;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>
+/// A cluster chooses its number of groups (docs/autopilot.md#splitting-groups). Commands cost processor time here, and far
+/// more than real ones do, so that minutes of full load are a few calls.
+/// </summary>
+internal static class SizingScenarios
+{
+    private const string Provider = SiloServices.UsualStorage;
+    private const int Automatic = 0;
+    private const int Callers = 96;
+    private const int KeysPerCaller = 16;
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_busy_cluster_splits_until_its_cores_have_work_and_then_stops(World world)
+    {
+        var best = 0.0;
+        foreach (var groups in (int[])[12, 24, 36, 48, 72, 96])
+        {
+            using var other = await StartAsync(world, groups, cores: 16);
+            var rate = await WriteAsync(world, other, Seconds(30));
+            world.Tell($"{groups} groups: {rate:0} writes per second");
+            best = Math.Max(best, rate);
+        }
+
+        using var silos = await StartAsync(world, Automatic, cores: 16);
+        Assert.Equal(3, CountOf(silos));
+        var states = new Dictionary<int, GrainState<Note>>();
+        await WriteAsync(world, silos, Seconds(570), states);
+        var (reached, count) = (await WriteAsync(world, silos, Seconds(30), states), CountOf(silos));
+        world.Tell($"{count} groups by splits: {reached:0} writes per second");
+        Assert.InRange(reached, 0.9 * best, double.MaxValue);
+        Assert.Contains(silos.Cluster.Catalog!.Events, static one => one.Reason.Contains("has a core to spare"));
+
+        await WriteAsync(world, silos, Seconds(160), states);
+        Assert.Equal(count, CountOf(silos));
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task Bursts_split_nothing(World world)
+    {
+        using var silos = await StartAsync(world, Automatic, cores: 16);
+        var states = new Dictionary<int, GrainState<Note>>();
+        for (var burst = 0; burst < 3; burst++)
+        {
+            await WriteAsync(world, silos, Seconds(90), states);
+            await world.WaitAsync(Seconds(20));
+        }
+
+        Assert.Equal(3, CountOf(silos));
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task Silos_without_a_spare_core_split_nothing(World world)
+    {
+        using var silos = await StartAsync(world, Automatic, cores: 2);
+        await WriteAsync(world, silos, Seconds(240));
+        Assert.Equal(3, CountOf(silos));
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_group_is_not_split_for_the_load_of_one_state(World world)
+    {
+        using var silos = await StartAsync(world, Automatic, cores: 16);
+        var state = new GrainState<Note>(new());
+        for (var end = world.Now + Seconds(240); world.Now < end; )
+        {
+            await silos.WriteAsync(0, 0, state);
+        }
+
+        Assert.Equal(3, CountOf(silos));
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_cluster_that_grows_from_3_to_12_holders_gets_leaders_on_all_of_them(World world)
+    {
+        using var silos = new Scene(world, 12, static orleans =>
+            orleans
+                .AddNotes(Automatic)
+                .Configure<RaftOptions>(static raft => (raft.SettleTime, raft.LeaderBalancing) = (Seconds(5), true))
+        );
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync(Provider);
+        await silos.WriteAllAsync(0, 100, "kept");
+        Assert.Equal(3, CountOf(silos));
+
+        await silos.StartAsync([.. Enumerable.Range(3, 9)]);
+        await world.UntilAsync("not every holder leads", Seconds(300), () =>
+            CountOf(silos) < 12
+                ? "groups are missing"
+                : silos
+                    .Cluster.Active.FirstOrDefault(static silo => !silo.Replicas.Any(static one => one.IsLeader))
+                    ?.Name
+        );
+        await world.WaitAsync(Seconds(30));
+        Assert.Equal(12, CountOf(silos));
+        await silos.AssertHasAsync(11, 100, "kept");
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_family_that_exists_keeps_its_groups_without_a_warning(World world)
+    {
+        var (many, few) = (16, 2);
+        using var silos = new Scene(world, 3, orleans =>
+            orleans
+                .AddNotes(many)
+                .UseRaftReminderService(reminders => reminders.Groups = few)
+                .Configure<RaftOptions>(static raft => raft.SettleTime = TimeSpan.Zero)
+        );
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync(FamilySettings.Reminders);
+        await silos.BecomeWholeAsync(Provider);
+        await silos.StopAsync(0, 1, 2);
+
+        (many, few) = (Automatic, Automatic);
+        silos.Warnings.Clear();
+        await silos.StartAsync(0, 1, 2);
+        await world.WaitAsync(Seconds(60));
+        Assert.Equal((16, 2), (CountOf(silos), silos.Cluster.Catalog!.FamilyOf(FamilySettings.Reminders)!.Count));
+        Assert.True((await silos.Management(0).GetPlanAsync()).IsAtRest);
+        Assert.Empty(silos.Warnings);
+    }
+
+    private static int CountOf(Scene silos) => silos.Cluster.Catalog!.FamilyOf(Provider)!.Count;
+
+    // The timeouts outlast a burst of a replica's loop.
+    private static async Task<Scene> StartAsync(World world, int groups, int cores)
+    {
+        var silos = new Scene(world, 3, orleans =>
+            orleans
+                .AddNotes(groups)
+                .Configure<RaftOptions>(static raft =>
+                    (raft.TickInterval, raft.RequestTimeout, raft.LeaderBalancing) = (Millis(500), Seconds(25), true)
+                )
+        );
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync(Provider);
+        foreach (var machine in silos.Cluster.Machines)
+        {
+            (machine.RecordCost, machine.Silo!.Process.Cores.Count) = (Millis(40), cores);
+        }
+
+        return silos;
+    }
+
+    // Each caller writes its own states, and waits for each write. Returns the writes per second.
+    private static async Task<double> WriteAsync(
+        World world,
+        Scene silos,
+        TimeSpan length,
+        Dictionary<int, GrainState<Note>>? states = null
+    )
+    {
+        var (end, done) = (world.Now + length, 0);
+        states ??= [];
+        await Task.WhenAll(Enumerable.Range(0, Callers).Select(CallAsync));
+        return done / length.TotalSeconds;
+
+        async Task CallAsync(int caller)
+        {
+            while (world.Now < end)
+            {
+                var key = (caller * KeysPerCaller) + world.Random.Next(KeysPerCaller);
+                states.TryAdd(key, new(new()));
+                await silos.WriteAsync(caller % 3, key, states[key]);
+                done += world.Now < end ? 1 : 0;
+            }
+        }
+    }
+}
