@@ -14,7 +14,7 @@ internal static class CallerSilos
     /// <summary>The Raft providers that differ from <c>raft</c> in one option.</summary>
     public static readonly Dictionary<string, (string Option, string Value)> Variants = new()
     {
-        ["raft-6"] = ("Groups", "6"),
+        ["raft-16"] = ("Groups", "16"),
         ["raft-64"] = ("Groups", "64"),
         ["raft-plain"] = ("Packing", "None"),
         ["raft-compressed"] = ("Packing", "Compress"),

@@ -16,7 +16,6 @@ internal sealed class StartBenchmark : IBenchmark
         new("optimized", "Without `TieredPGO` and `TieredCompilationQuickJit`", "TieredPGO=0,TC_QuickJit=0"),
         new("pool", "With `DOTNET_HillClimbing_Disable=1`", "HillClimbing_Disable=1"),
         new("placed", "With `UseRaftPlacement`", "", Documents.Placed),
-        new("groups", "With 6 groups instead of 16", "", "raft-6"),
     ];
 
     public string Name => "start";
