@@ -86,7 +86,7 @@ public sealed class SplitTests
 
     [Fact]
     [Trait("Suite", "Quick")]
-    public async Task No_group_of_a_provider_that_has_been_split_runs_with_a_backing_storage()
+    public async Task A_silo_does_not_start_with_a_backing_storage_for_a_provider_that_has_been_split()
     {
         string? backing = null;
         await using var scene = new BackupScene(1, groups: 1, isOnDisk: true, more: (orleans, _) =>
@@ -100,11 +100,13 @@ public sealed class SplitTests
 
         await scene.Silos.StopAsync(0);
         backing = "memory";
-        await scene.Silos.StartAsync(0);
-        var groups = scene.Silos[0].GetRequiredService<LocalRaft>().Opened.Groups;
-        Assert.All([0, 1], index => Assert.Null(groups.ReplicaOf(new(Provider, index))));
+        var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() => scene.Silos.StartAsync(0));
+        Assert.Contains(
+            "have been split, and the provider has a backing storage",
+            refusal.Message,
+            StringComparison.Ordinal
+        );
 
-        await scene.Silos.StopAsync(0);
         backing = null;
         await scene.StartAsync();
         await scene.AssertHasAsync(0, States, "x");

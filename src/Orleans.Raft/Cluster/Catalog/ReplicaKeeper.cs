@@ -235,9 +235,13 @@ internal sealed partial class ReplicaKeeper(
         try
         {
             var home = new ReplicaStoreId(store.Identity.StoreId, group.Record.Replica.Value);
-            return settings
-                .Families.GetValueOrDefault(group.Id.Name)
-                ?.Inspect?.Invoke(new(group.Id, home, group.Log.Generation, states));
+            var family = settings.Families.GetValueOrDefault(group.Id.Name);
+
+            // None of its replicas would run, so a rolling restart would take the majority away silo by silo.
+            return family?.Splitting?.Refusal is { } refusal && !group.Record.Family.Splits.IsEmpty
+                ? $"groups of '{family.Name}' have been split, and {refusal}. Remove that setting again. To use it, copy "
+                    + "the states to a new provider."
+                : family?.Inspect?.Invoke(new(group.Id, home, group.Log.Generation, states));
         }
         catch (IOException exception) when (exception is not LogStoreException)
         {
