@@ -7,7 +7,7 @@ namespace Orleans.Configuration;
 public sealed class RaftJournalOptions
 {
     /// <summary>
-    /// Number of Raft groups over which the journals are spread, 1 to 4,096. If it is raised later on all holders, the
+    /// Number of Raft groups over which the journals are spread, 0 to 4,096. If it is raised later on all holders, the
     /// autopilot splits groups until there are as many. A lower value is reported and ignored. Reloaded with the
     /// configuration.
     /// </summary>

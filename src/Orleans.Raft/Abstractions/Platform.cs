@@ -43,7 +43,7 @@ internal class Platform
     /// <summary>Whether the process has <see cref="ProcessorMeter">lacked processor time</see> in the last seconds.</summary>
     public virtual bool LacksProcessors => PauseMeter.LacksProcessors;
 
-    /// <summary>Whether it has had a processor to spare in the last moment.</summary>
+    /// <summary>Whether it has worked in the last moment, and has had a processor to spare.</summary>
     public virtual bool HasSpareProcessor => PauseMeter.HasSpareProcessor;
 
     /// <summary>The processors that the process may use.</summary>

@@ -18,9 +18,12 @@ internal sealed class ProcessorMeter
     public static bool IsShort(double used, double collecting, double? ready, int processors) =>
         used >= 0.8 * processors || collecting >= 0.25 || ready >= Math.Max(1, used);
 
-    /// <summary>Whether a further thread would have had a processor to itself. The figures are the same.</summary>
+    /// <summary>
+    /// Whether a further thread of a process at work would have had a processor to itself. Where the waiting time is not
+    /// known, a process that gets little processor time may be starved.
+    /// </summary>
     public static bool HasSpare(double used, double collecting, double? ready, int processors) =>
-        used <= processors - 1 && collecting < 0.25 && !(ready > Math.Max(0.1, used / 4));
+        used <= processors - 1 && collecting < 0.25 && (ready is null ? used >= 0.6 : ready <= Math.Max(0.1, used / 4));
 
     /// <summary>Both decisions for the time since the last call.</summary>
     public (bool IsShort, bool HasSpare) Measure(TimeSpan elapsed)

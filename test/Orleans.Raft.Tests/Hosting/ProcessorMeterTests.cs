@@ -22,6 +22,7 @@ public sealed class ProcessorMeterTests
     [InlineData("two processors are idle", 14, 0.05, 0.5, true)]
     [InlineData("less than one is idle", 15.5, 0, null, false)]
     [InlineData("the collector runs", 1, 0.4, null, false)]
+    [InlineData("the machine may be shared", 0.3, 0, null, false)]
     [InlineData("the machine is shared", 0.6, 0, 0.4, false)]
     public void A_processor_is_spare_only_if_no_thread_waits_for_one(
         string state,

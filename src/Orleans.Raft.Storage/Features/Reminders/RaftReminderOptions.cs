@@ -13,7 +13,7 @@ public sealed class RaftReminderOptions
     public const int DefaultReplicationFactor = 3;
 
     /// <summary>
-    /// Number of Raft groups over which the reminders are spread, 1 to 4,096. If it is raised later on all holders, the
+    /// Number of Raft groups over which the reminders are spread, 0 to 4,096. If it is raised later on all holders, the
     /// autopilot splits groups until there are as many. A lower value is reported and ignored. Reloaded with the
     /// configuration.
     /// </summary>

@@ -24,7 +24,7 @@ public sealed class RaftGrainStorageOptions
     public const int DefaultMaxStateSize = 4 * 1024 * 1024;
 
     /// <summary>
-    /// Number of Raft groups over which the states are spread, 1 to 4,096. If it is raised later on all holders, the
+    /// Number of Raft groups over which the states are spread, 0 to 4,096. If it is raised later on all holders, the
     /// autopilot splits groups until there are as many, unless the provider has a backing storage. A lower value is
     /// reported and ignored. Reloaded with the configuration.
     /// </summary>

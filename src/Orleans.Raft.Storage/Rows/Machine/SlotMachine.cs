@@ -52,6 +52,10 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
             : null;
 
     /// <inheritdoc/>
+    public byte[]? TargetOf(ReadOnlyMemory<byte> command) =>
+        RowCommand.TryDecode(command, out var decoded) ? decoded.Key.ToArray() : null;
+
+    /// <inheritdoc/>
     public QueryScope ReachOf(ReadOnlyMemory<byte> query) =>
         RowQuery.TryDecode(query, out var decoded)
         && (decoded.IsExport || !decoded.After.IsEmpty || decoded.View != Guid.Empty)

@@ -100,6 +100,10 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         SplitCodec.IsMessage(command) || ChangeCodec.IsMessage(command) ? null : machine.RowOf(command);
 
     /// <inheritdoc/>
+    public byte[]? TargetOf(ReadOnlyMemory<byte> command) =>
+        SplitCodec.IsMessage(command) || ChangeCodec.IsMessage(command) ? null : machine.TargetOf(command);
+
+    /// <inheritdoc/>
     public int SlotOf(ReadOnlySpan<byte> key) => _layout.SlotOf(key);
 
     /// <inheritdoc/>

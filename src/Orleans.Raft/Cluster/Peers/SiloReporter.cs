@@ -88,7 +88,7 @@ internal sealed class SiloReporter(
             },
             MaxGroupBytes = placement.MaxGroupBytes,
             Processors = Platform.Current.Processors,
-            HasSpareProcessor = Platform.Current.HasSpareProcessor,
+            HasSpareProcessor = !Platform.Current.LacksProcessors,
             IsInService = IsInService,
             SteadyTicks = steadyFor.Ticks,
             Failure = failure,

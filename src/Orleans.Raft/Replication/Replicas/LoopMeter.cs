@@ -33,7 +33,7 @@ internal sealed class LoopMeter(IKeyedStateMachine machine, int middle)
 
     /// <summary>A sampled command was applied.</summary>
     public void OnCommand(TimeSpan began, ReadOnlyMemory<byte> command) =>
-        OnSample(Platform.Current.WorkTime - began, machine.RowOf(command));
+        OnSample(Platform.Current.WorkTime - began, machine.TargetOf(command));
 
     /// <summary>A sampled query was answered, or has left the loop.</summary>
     public void OnQuery(TimeSpan began, ReadOnlyMemory<byte> query) =>

@@ -260,7 +260,9 @@ internal sealed class ReplicaReads(
         {
             var sample = context.Meter?.BeginRequest();
             var answer = JudgeAsync(read.Query);
-            if (sample is { } began)
+
+            // A query that has failed may be malformed.
+            if (sample is { } began && answer is not { IsCompletedSuccessfully: true, Result.Kind: RefusalKind.Failed })
             {
                 context.Meter?.OnQuery(began, read.Query);
             }

@@ -10,6 +10,9 @@ internal interface IKeyedStateMachine : IStoredStateMachine
     /// <summary>The key of the row that a command will read; null if it reads none.</summary>
     byte[]? RowOf(ReadOnlyMemory<byte> command);
 
+    /// <summary>The key of the row that a command is for, whether or not it reads it; null if there is no single one.</summary>
+    byte[]? TargetOf(ReadOnlyMemory<byte> command) => RowOf(command);
+
     /// <summary>Whether its commands can use hints (<see cref="LeaderWriteChecks"/>).</summary>
     bool TakesHints => false;
 
