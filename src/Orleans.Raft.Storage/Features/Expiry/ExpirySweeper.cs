@@ -17,9 +17,9 @@ namespace Orleans.Raft.Storage.Expiry;
 internal sealed partial class ExpirySweeper(IServiceProvider services, IFeatureHost raft)
     : ILifecycleParticipant<ISiloLifecycle>
 {
-    // With these, a silo has at most 1,024 deletions under way, which is enough to fill the groups' batches.
+    // The deletions that a silo has under way, which fill the groups' batches. Up to four sweeps share them.
+    private const int MaxDeletions = 1024;
     private const int MaxTurns = 4;
-    private const int MaxDeletions = 256;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxClockError = TimeSpan.FromMinutes(1);
@@ -57,7 +57,7 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, IFeatureH
             pause,
             services.GetRequiredService<ExpiryPeers>(),
             new SemaphoreSlim(MaxTurns),
-            Math.Clamp(waiting / 4, 1, MaxDeletions),
+            () => Math.Clamp(waiting / 4, 1, MaxDeletions / Math.Clamp(_sweeps.Count, 1, MaxTurns)),
             _logger
         );
         shared.Metrics.Show(

@@ -12,14 +12,14 @@ namespace Orleans.Raft.Storage.Expiry;
 /// <param name="Pause">Stops the deletions.</param>
 /// <param name="Peers">Tells the active grains.</param>
 /// <param name="Turns">Limits the pages that are being deleted.</param>
-/// <param name="PageRows">The entries of a page, which are deleted concurrently.</param>
+/// <param name="FindPageRows">The entries of a page, which are deleted concurrently.</param>
 /// <param name="Logger">Summarizes what repeats.</param>
 internal sealed record SweepContext(
     ExpiryServices Services,
     ExpiryPause Pause,
     ExpiryPeers Peers,
     SemaphoreSlim Turns,
-    int PageRows,
+    Func<int> FindPageRows,
     ILogger Logger
 );
 
@@ -178,7 +178,7 @@ internal sealed partial class GroupExpirySweep(
                     .Select(one => DeleteAsync(grains[one], entries[one].Record, due, stopping))
             );
             await deletions.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            var weight = PageWeight * entries.Count / context.PageRows;
+            var weight = PageWeight * entries.Count / context.FindPageRows();
             await pacer.RestAsync(_time.GetElapsedTime(began), weight, () => Lag > UrgentLag, stopping);
             return deletions;
         }
@@ -236,7 +236,7 @@ internal sealed partial class GroupExpirySweep(
     // A group that lacks the index, or owns no slots yet, has no entries.
     private async Task<IndexPage> ReadAsync(KeyRange range, IndexReadFlags flags, CancellationToken stopping)
     {
-        var read = new IndexRead(IndexReadKind.Entries, expiry.Id, range, context.PageRows, PageBytes, flags);
+        var read = new IndexRead(IndexReadKind.Entries, expiry.Id, range, context.FindPageRows(), PageBytes, flags);
         var page = IndexPage.Decode(replica.Group, await replica.QueryAsync(read.Encode()).WaitAsync(stopping));
         return page.Result is not IndexReadResult.Damaged
             ? page
