@@ -13,7 +13,7 @@ namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>The options that every <see cref="RowFamily"/> has.</summary>
 /// <param name="Source">The name of the public options class that they come from, for errors.</param>
-/// <param name="Groups">The number of groups, or 0 to leave it to the cluster. Groups split if it is raised.</param>
+/// <param name="Groups">The number of groups, or -1 to leave it to the cluster. Groups split if it is raised.</param>
 /// <param name="ReplicationFactor">The replicas of each group.</param>
 /// <param name="RequestTimeout">Null for <see cref="RaftOptions.RequestTimeout"/>.</param>
 internal sealed record RowFamilyOptions(string Source, int Groups, int ReplicationFactor, TimeSpan? RequestTimeout);
@@ -143,7 +143,11 @@ internal static partial class RowFamilyRegistration
         {
             var (source, groups, factor, timeout) = optionsOf(services);
             var second = TimeSpan.FromSeconds(1);
-            Check(source, nameof(RowFamilyOptions.Groups), groups, 0, SlotMap.Count);
+            if (groups != FamilySettings.AutomaticGroups)
+            {
+                Check(source, nameof(RowFamilyOptions.Groups), groups, 1, SlotMap.Count);
+            }
+
             Check(source, nameof(RowFamilyOptions.ReplicationFactor), factor, 1, 9);
             Check(source, nameof(RowFamilyOptions.RequestTimeout), timeout ?? second, second, TimeSpan.FromMinutes(5));
             var raft = services.GetRequiredService<IOptions<RaftOptions>>().Value;

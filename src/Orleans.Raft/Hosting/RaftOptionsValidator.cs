@@ -198,7 +198,11 @@ internal sealed class RaftOptionsValidator(
         foreach (var family in families)
         {
             var group = $"RaftGroupOptions of {family.Name}: ";
-            Range(family.Options.Groups, family.Splitting is null ? 1 : 0, 65_536, group);
+            if (family is not { Splitting: not null, Options.Groups: Cluster.FamilySettings.AutomaticGroups })
+            {
+                Range(family.Options.Groups, 1, 65_536, group);
+            }
+
             Range(family.Options.ReplicationFactor, 1, 9, group);
             Range(family.Options.RequestTimeout, TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(5), group);
             if (

@@ -61,7 +61,8 @@ internal sealed class SnapshotBenchmark : IBenchmark
 
             A group with 1 GiB of random states of {StateBytes
                 >> 10} KiB gets a new replica at {rate:N0} MB/s, from the request until
-            it votes, while {Writers} callers write to other groups of the same silos. Without them, it is {idleRate:N0} MB/s.
+            it votes, while {Writers} callers write to other groups of the same silos.
+            Without them, it is {idleRate:N0} MB/s.
 
             | | writes/s | p50 ms | p99 ms |
             | --- | ---: | ---: | ---: |

@@ -11,7 +11,7 @@ namespace Orleans.Raft.ClusterSimulation;
 internal static class SizingScenarios
 {
     private const string Provider = SiloServices.UsualStorage;
-    private const int Automatic = 0;
+    private const int Automatic = FamilySettings.AutomaticGroups;
     private const int Callers = 96;
     private const int KeysPerCaller = 16;
 

@@ -13,15 +13,15 @@ public sealed class RaftReminderOptions
     public const int DefaultReplicationFactor = 3;
 
     /// <summary>
-    /// Number of Raft groups over which the reminders are spread, 0 to 4,096. If it is raised later on all holders, the
+    /// Number of Raft groups over which the reminders are spread, 1 to 4,096. If it is raised later on all holders, the
     /// autopilot splits groups until there are as many. A lower value is reported and ignored. Reloaded with the
     /// configuration.
     /// </summary>
     /// <value>
-    /// 0 by default, which leaves the number to the cluster: a new one has one group for each holder, and any other keeps
+    /// -1 by default, which leaves the number to the cluster: a new one has one group for each holder, and any other keeps
     /// its groups.
     /// </value>
-    public int Groups { get; set; }
+    public int Groups { get; set; } = Raft.Cluster.FamilySettings.AutomaticGroups;
 
     /// <summary>
     /// Replicas of each group, 1 to 9; limited to the number of holders. The autopilot applies a change when all holders

@@ -24,15 +24,15 @@ public sealed class RaftGrainStorageOptions
     public const int DefaultMaxStateSize = 4 * 1024 * 1024;
 
     /// <summary>
-    /// Number of Raft groups over which the states are spread, 0 to 4,096. If it is raised later on all holders, the
+    /// Number of Raft groups over which the states are spread, 1 to 4,096. If it is raised later on all holders, the
     /// autopilot splits groups until there are as many, unless the provider has a backing storage. A lower value is
     /// reported and ignored. Reloaded with the configuration.
     /// </summary>
     /// <value>
-    /// 0 by default, which leaves the number to the cluster: a new provider gets one group for each holder, or
+    /// -1 by default, which leaves the number to the cluster: a new provider gets one group for each holder, or
     /// <see cref="DefaultGroups"/> with a backing storage. A provider that exists keeps its groups.
     /// </value>
-    public int Groups { get; set; }
+    public int Groups { get; set; } = Raft.Cluster.FamilySettings.AutomaticGroups;
 
     /// <summary>
     /// Replicas of each group, limited to the number of holders. The autopilot applies a change when all holders have

@@ -34,7 +34,11 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
             Refuse($"the name names Raft groups: 1 to {MaxNameLength} characters, no slash and no control characters");
         }
 
-        Check(nameof(options.Groups), options.Groups, 0, SlotMap.Count);
+        if (options.Groups != Cluster.FamilySettings.AutomaticGroups)
+        {
+            Check(nameof(options.Groups), options.Groups, 1, SlotMap.Count);
+        }
+
         Check(nameof(options.ReplicationFactor), options.ReplicationFactor, 1, 9);
         Check(nameof(options.MaxStateSize), options.MaxStateSize, 1, States.PackedBlock.MaxBytes);
         Check(nameof(options.MaxBackedStateSize), options.MaxBackedStateSize ?? 0, 0, int.MaxValue);

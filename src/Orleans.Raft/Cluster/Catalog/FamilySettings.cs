@@ -26,7 +26,7 @@ internal sealed record FamilySettings(
     public Func<StoredReplica, string?>? Inspect { get; init; }
 
     /// <summary>The value of <see cref="Groups"/> that leaves the number to the cluster. It needs <see cref="Splitting"/>.</summary>
-    public const int AutomaticGroups = 0;
+    public const int AutomaticGroups = -1;
 
     /// <summary>The number that the cluster chooses for a family that can never get more.</summary>
     public const int GroupsWithoutSplits = 16;

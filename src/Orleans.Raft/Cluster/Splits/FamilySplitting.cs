@@ -7,9 +7,6 @@ namespace Orleans.Raft.Cluster;
 /// <param name="Refusal">Why the family's state machine on this silo can't take part in splits; null if it can.</param>
 internal sealed record FamilySplitting(Func<int> ReadGroups, string? Refusal = null)
 {
-    /// <summary>What <see cref="Report"/> has for <see cref="FamilySettings.AutomaticGroups"/>.</summary>
-    public const int ReportedAutomatic = -1;
-
     private const string WasBacked =
         "the provider has had a backing storage, which may still keep payloads. To get more groups, copy its states to "
         + "a new provider";
@@ -28,12 +25,11 @@ internal sealed record FamilySplitting(Func<int> ReadGroups, string? Refusal = n
         var facts = new SplitFacts { Refusal = Refusal ?? (_wasBacked ? WasBacked : "") };
         try
         {
-            facts.Groups = ReadGroups() switch
-            {
-                FamilySettings.AutomaticGroups => ReportedAutomatic,
-                >= 1 and <= SlotMap.Count and var groups => groups,
-                _ => 0,
-            };
+            facts.Groups = ReadGroups()
+                is var groups
+                    and (FamilySettings.AutomaticGroups or (>= 1 and <= SlotMap.Count))
+                ? groups
+                : 0;
         }
         catch (Exception)
         {

@@ -107,9 +107,9 @@ internal sealed class GroupLoads(RaftSiloSettings settings, GroupRegistry groups
         _looks = _starvedLooks = 0;
     }
 
-    /// <summary>Adds the verdict on a leader to its report.</summary>
+    /// <summary>Adds what was found of a leader to its report.</summary>
     public void Complete(ReplicaReport report, Replica replica) =>
-        report.Busy = _watches.GetValueOrDefault(replica.Group)?.Verdict;
+        report.Busy = _watches.GetValueOrDefault(replica.Group)?.Busy;
 
     // A restore is as fast as the loops allow, and says nothing about the callers that will follow it.
     private IEnumerable<(Replica Replica, SlotRange Slots)> FindWatched(Catalog known) =>
@@ -125,7 +125,7 @@ internal sealed class GroupLoads(RaftSiloSettings settings, GroupRegistry groups
     private sealed class Watch(Replica replica, SlotRange slots, LoopMeter meter)
     {
         private readonly List<LoadWindow> _windows = [];
-        private volatile BusyLoop? _verdict;
+        private volatile BusyLoop? _busy;
 
         public Replica Replica => replica;
 
@@ -133,13 +133,13 @@ internal sealed class GroupLoads(RaftSiloSettings settings, GroupRegistry groups
 
         public LoopMeter Meter => meter;
 
-        public BusyLoop? Verdict => _verdict;
+        public BusyLoop? Busy => _busy;
 
         public void Add(LoadWindow window, bool isGrowing)
         {
             _windows.Add(window);
             _windows.RemoveRange(0, Math.Max(0, _windows.Count - LastingWindows));
-            _verdict = Judge(_windows, isGrowing) is { } busy ? new BusyLoop(busy) { Slots = slots.Count } : null;
+            _busy = Judge(_windows, isGrowing) is { } busy ? new BusyLoop(busy) { Slots = slots.Count } : null;
         }
     }
 }

@@ -165,8 +165,8 @@ public sealed class SplitRuleTests
     }
 
     [Theory]
-    [InlineData(0, null, 5)]
-    [InlineData(0, "it has a backing storage", 16)]
+    [InlineData(-1, null, 5)]
+    [InlineData(-1, "it has a backing storage", 16)]
     [InlineData(7, null, 7)]
     public void A_new_family_has_a_group_for_each_holder_unless_it_is_configured_or_can_never_split(
         int groups,

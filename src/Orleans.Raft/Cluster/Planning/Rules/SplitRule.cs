@@ -93,7 +93,7 @@ internal static class SplitRule
     {
         var configured = FindConfigured(draft, family);
         var (wanted, whyMore) =
-            configured == FamilySplitting.ReportedAutomatic
+            configured == FamilySettings.AutomaticGroups
                 ? (CountFollowed(draft, family), $"{family.Name} has fewer groups than there are holders")
                 : (configured, $"{family.Name} is configured with {configured} groups");
         var slots = family.Slots();
@@ -154,12 +154,12 @@ internal static class SplitRule
         {
             draft.Hinder(
                 $"the options of {family.Name} on {string.Join(", ", invalid)} are invalid since they were reloaded. "
-                    + $"Groups must be 0 to {SlotMap.Count}"
+                    + $"Groups must be 1 to {SlotMap.Count}"
             );
         }
         else if (configured.Length > 1 && configured.Any(same => same.Key > family.Count))
         {
-            var values = configured.Select(static same => $"{Math.Max(same.Key, 0)} on {string.Join(", ", same)}");
+            var values = configured.Select(static same => $"{same.Key} on {string.Join(", ", same)}");
             draft.Hinder(
                 $"{family.Name} keeps {family.Count} groups until all holders have the same Groups: it is "
                     + string.Join("; ", values)
