@@ -107,6 +107,8 @@ public sealed class SplitTests
             StringComparison.Ordinal
         );
 
+        // Orleans does not close the port of a silo whose start has failed.
+        scene.Silos.MoveAll();
         backing = null;
         await scene.StartAsync();
         await scene.AssertHasAsync(0, States, "x");
