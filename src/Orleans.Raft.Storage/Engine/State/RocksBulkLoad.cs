@@ -1,4 +1,3 @@
-using System.Text;
 using RocksDbSharp;
 
 namespace Orleans.Raft.Storage.Engine;
@@ -14,6 +13,9 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
     private static void DeleteUnfinishedLoads(string path) =>
         Array.ForEach(EngineOwnedFiles.OfState(path, LoadPrefix + "*"), File.Delete);
 
+    private TableFiles NewTableFiles(Func<int, string> digitsOf) =>
+        new(_database, _handles.Options, number => Path.Combine(_path, $"{LoadPrefix}{digitsOf(number)}.tmp"));
+
     /// <summary>
     /// Writes sorted rows into table files, and hands each finished file to the database. No other key lies in a new
     /// generation's range, so RocksDB usually puts the files into its last level. The rows are then written once: they
@@ -21,17 +23,9 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
     /// </summary>
     private sealed class RocksBulkLoad(RocksStateStore store, long generation) : IBulkLoad
     {
-        // In small pieces, so that the log's fsyncs don't queue behind a whole file.
-        private const ulong SyncEvery = 1 << 20;
-
-        private readonly string _file = Path.Combine(store._path, $"{LoadPrefix}{generation}.tmp");
-        private nint _writer;
+        private readonly TableFiles _files = store.NewTableFiles(_ => $"{generation}");
         private byte[] _key = new byte[ShortKey];
-        private long _bytes;
         private bool _hasBegun;
-
-        // The binding would pass a string in Windows' code page, and RocksDB reads UTF-8 everywhere.
-        private byte[] NativePath => Encoding.UTF8.GetBytes(_file + '\0');
 
         public async Task<bool> TryAddAsync(
             IReadOnlyList<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)> rows,
@@ -49,24 +43,7 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
             return await Platform.Current.RunOnOwnThread(() => TryAdd(rows, isLast)).ConfigureAwait(false);
         }
 
-        public void Dispose()
-        {
-            if (_writer == 0)
-            {
-                return;
-            }
-
-            Native.Instance.rocksdb_sstfilewriter_destroy(_writer);
-            _writer = 0;
-            try
-            {
-                File.Delete(_file);
-            }
-            catch (Exception e) when (e is System.IO.IOException or UnauthorizedAccessException)
-            {
-                // The next opening deletes it.
-            }
-        }
+        public void Dispose() => _files.Dispose();
 
         private bool TryAdd(IReadOnlyList<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)> rows, bool isLast)
         {
@@ -76,13 +53,13 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
                 foreach (var (key, value) in rows)
                 {
                     Put(key.Span, value.Span);
-                    if (_bytes >= store._fileBytes)
+                    if (_files.Bytes >= store._fileBytes)
                     {
                         Ingest();
                     }
                 }
 
-                if (isLast && _writer != 0)
+                if (isLast && _files.Bytes > 0)
                 {
                     Ingest();
                 }
@@ -100,77 +77,20 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
             }
         }
 
-        private unsafe void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+        private void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
         {
-            if (_writer == 0)
-            {
-                var files = new EnvOptions();
-                Native.Instance.rocksdb_envoptions_set_bytes_per_sync(files.Handle, SyncEvery);
-                _writer = Native.Instance.rocksdb_sstfilewriter_create(files.Handle, store._handles.Options.Handle);
-                GC.KeepAlive(files);
-                fixed (byte* file = NativePath)
-                {
-                    Native.Instance.rocksdb_sstfilewriter_open(_writer, (nint)file);
-                }
-            }
-
             var length = StateKeys.PrefixSize + key.Length;
             _key = _key.Length < length ? new byte[length] : _key;
             StateKeys.WriteRow(_key, generation, key);
-            fixed (
-                byte* keyBytes = _key,
-                    valueBytes = value
-            )
-            {
-                Native.Instance.rocksdb_sstfilewriter_put(
-                    _writer,
-                    (nint)keyBytes,
-                    (nuint)length,
-                    (nint)valueBytes,
-                    (nuint)value.Length
-                );
-            }
-
-            _bytes += length + value.Length;
+            _files.Put(_key.AsSpan(0, length), value);
         }
 
-        // RocksDB syncs the file and its manifest before it returns.
         private void Ingest()
         {
-            Native.Instance.rocksdb_sstfilewriter_finish(_writer);
-            try
-            {
-                Ingest(byLink: true);
-            }
-            catch (RocksDbException e)
-                when (e.Message.Contains("while link file", StringComparison.Ordinal)
-                    || e.Message.Contains("Failed to link", StringComparison.Ordinal)
-                )
-            {
-                // The file system has no hard links. The second text is that on Windows.
-                Ingest(byLink: false);
-            }
-
-            _bytes = 0;
-            Dispose();
-        }
-
-        private unsafe void Ingest(bool byLink)
-        {
+            _files.Cut();
             using var writing = store._gaps.BeginWrite();
             writing.Forget(generation);
-            var options = new IngestExternalFileOptions().SetMoveFiles(byLink);
-            fixed (byte* file = NativePath)
-            {
-                Native.Instance.rocksdb_ingest_external_file(
-                    store._database.Handle,
-                    new[] { (nint)file },
-                    (nuint)1,
-                    options.Handle
-                );
-            }
-
-            GC.KeepAlive(options);
+            _files.Ingest();
         }
     }
 }
