@@ -173,8 +173,12 @@ internal sealed partial class SegmentStore
     /// </summary>
     private bool AreBatchesSmall()
     {
-        var active = Active;
-        return active is null || active.WriteOffset <= LargeBatch * (active.LastSequence - active.FirstSequence + 1);
+        lock (_lock)
+        {
+            // The next segment is made as soon as the active one has begun, so only the one before tells much.
+            return (_segments.Count < 2 ? Active : _segments[^2]) is not { } judged
+                || judged.WriteOffset <= LargeBatch * (judged.LastSequence - judged.FirstSequence + 1);
+        }
     }
 
     private void WriteIndexes()

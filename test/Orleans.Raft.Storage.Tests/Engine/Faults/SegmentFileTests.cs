@@ -86,6 +86,41 @@ public sealed class SegmentFileTests
         Assert.Empty(madeByWriter);
     }
 
+    [Theory]
+    [InlineData(20 << 10, true)]
+    [InlineData(300 << 10, false)]
+    public async Task A_segment_gets_zeros_only_if_the_last_full_one_had_small_batches(int bytes, bool hasZeros)
+    {
+        var disk = new SimulatedDisk(1);
+        await using var store = WalLogStore.Open(
+            disk,
+            new LogStoreSettings("/disk", "service", "silo-1"),
+            new RaftEngineOptions { CacheBytes = 0, SegmentBytes = 2 << 20 },
+            TimeProvider.System
+        );
+        var log = await store.OpenAsync(new RaftGroupId("g", 0), default);
+        var writes = 0;
+        for (var index = 1; store.GetStatus().SegmentCount < 4; index++)
+        {
+            await DiskFailureTests.Write(store, log, index, new byte[bytes]);
+            await Until.TrueAsync(() =>
+                disk.Files.Count(static path => path.EndsWith(".wal", StringComparison.Ordinal))
+                > store.GetStatus().SegmentCount
+            );
+            if (store.GetStatus().SegmentCount == 3)
+            {
+                disk.Before = (operation, path) =>
+                    writes +=
+                        operation == DiskOperation.Write
+                        && path.EndsWith(SegmentFiles.NextName, StringComparison.Ordinal)
+                            ? 1
+                            : 0;
+            }
+        }
+
+        Assert.Equal(hasZeros, writes > 10);
+    }
+
     [SkippableFact]
     public void Room_that_a_full_disk_does_not_have_is_refused_at_once()
     {
