@@ -19,6 +19,9 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
     private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(15);
     private const long SmallLogs = 32 << 20;
 
+    private const long LargeLog = 8 << 20;
+    private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(1);
+
     // A round is due early when the logs exceed their budget and have grown by this part of it.
     private const int GrowthPart = 8;
 
@@ -81,6 +84,7 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
                 )
             )
             .ToArray();
+        due = cutsOld && due.Length > 0 ? [.. FindLargeAndIdle().Union(due)] : due;
         await SaveAndCutAsync(due, damaged, stopping);
         foreach (var group in damaged)
         {
@@ -99,6 +103,12 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
             }
         }
     }
+
+    // Their entries lie in older files than those that a cut frees, and would have to be copied before any file can go.
+    private IEnumerable<Replica> FindLargeAndIdle() =>
+        groups.Replicas.Where(static replica =>
+            replica is { Fault: null, IsHanging: false } && replica.SweepIfIdle(IdleTime, LargeLog)
+        );
 
     private async Task SaveAndCutAsync(
         Replica[] due,

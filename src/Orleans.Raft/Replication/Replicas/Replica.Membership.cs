@@ -55,6 +55,10 @@ internal sealed partial class Replica
     /// <inheritdoc cref="LogCompaction.Sweep"/>
     public bool Sweep(bool cutsOld) => _compaction.Sweep(Volatile.Read(ref _applied), cutsOld);
 
+    /// <summary>Calls <see cref="LogCompaction.SweepAll"/> if it has applied nothing for some time.</summary>
+    public bool SweepIfIdle(TimeSpan idle, long leastBytes) =>
+        _context.Clock.Now - _applyingSince >= idle && _compaction.SweepAll(Volatile.Read(ref _applied), leastBytes);
+
     /// <summary>The last index that was cut from the log; read from any thread.</summary>
     public long CompactedIndex => _context.Settings.Log.Reader.FirstIndex - 1;
 

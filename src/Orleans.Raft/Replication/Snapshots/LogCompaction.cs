@@ -65,6 +65,23 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
     }
 
     /// <summary>
+    /// Lets all applied entries count as old if the log is large, and returns true then. Called by the silo's compactor
+    /// only.
+    /// </summary>
+    /// <param name="applied">The applied index.</param>
+    /// <param name="leastBytes">The size from which a log is large.</param>
+    public bool SweepAll(long applied, long leastBytes)
+    {
+        if (_isHeld || Log is not ISizedLog log || log.Bytes <= Math.Max(leastBytes, state.SavedBytes))
+        {
+            return false;
+        }
+
+        Volatile.Write(ref _oldIndex, applied);
+        return applied >= Log.FirstIndex;
+    }
+
+    /// <summary>
     /// Saves a state that is kept in memory; completes the source with true when it is in the state store, to be
     /// flushed by the caller.
     /// </summary>

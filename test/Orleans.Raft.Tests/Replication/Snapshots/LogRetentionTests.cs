@@ -93,6 +93,20 @@ public sealed class LogRetentionTests
         Assert.False(replica.Sweep(cutsOld: false));
     }
 
+    [Fact]
+    public void A_large_log_is_cut_with_its_tail_once_its_group_is_idle()
+    {
+        var (replica, log) = (_cluster.Silos[_leader].Replica!, _cluster.Logs[_leader]);
+        var idle = TimeSpan.FromMinutes(1);
+        Add(_leader, 5);
+        Assert.False(replica.SweepIfIdle(idle, leastBytes: 1));
+        _cluster.Advance(idle);
+        Assert.False(replica.SweepIfIdle(idle, leastBytes: 1 << 20));
+        Assert.True(replica.SweepIfIdle(idle, leastBytes: 1));
+        replica.PostCompact();
+        _cluster.TickUntil(() => log.FirstIndex > log.LastIndex);
+    }
+
     private void Add(int silo, int count)
     {
         for (var i = 0; i < count; i++)
