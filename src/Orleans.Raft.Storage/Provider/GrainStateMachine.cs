@@ -171,8 +171,11 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             : new GrainAnswer(GrainResult.Read, facts.Groups, record);
     }
 
-    private byte[] ApplyBatch(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
-        StateBatchCommand.Apply(position, command, (own, write) => Decide(rows, own, write));
+    private byte[] ApplyBatch(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
+    {
+        rows.MarkBulk();
+        return StateBatchCommand.Apply(position, command, (own, write) => Decide(rows, own, write));
+    }
 
     private byte[] FindPurge(GenerationRows rows, ReadOnlyMemory<byte> query) =>
         rows.AtOneMoment(now => Tombstones.FindStep(now, _facts.Of(now), query));

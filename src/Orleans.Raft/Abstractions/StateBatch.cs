@@ -44,6 +44,9 @@ public sealed class StateBatch
     /// <summary>Bytes of rows that the batch deletes or shortens, as far as is known: a hint for compaction.</summary>
     internal long FreedBytes { get; set; }
 
+    /// <summary>Whether it has rows of a restore, which come in long ascending runs: a hint for the store.</summary>
+    internal bool IsBulk { get; set; }
+
     /// <summary>True when there is nothing to write.</summary>
     public bool IsEmpty => _rows.Count == 0 && Applied is null;
 
@@ -79,6 +82,7 @@ public sealed class StateBatch
         _rows.Clear();
         Applied = null;
         FreedBytes = 0;
+        IsBulk = false;
     }
 }
 

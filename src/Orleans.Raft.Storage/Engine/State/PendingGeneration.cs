@@ -110,8 +110,9 @@ internal sealed class PendingGeneration
     {
         lock (_gate)
         {
-            _spare = _written?.TryClear() is true ? _written : null;
-            _written = _taken;
+            // The rows of a restore are many, and are not read again.
+            (var unused, _written) = _taken is { IsBulk: true } ? (_taken, null) : (_written, _taken);
+            _spare = unused?.TryClear() is true ? unused : null;
             _taken = null;
         }
     }

@@ -29,6 +29,9 @@ internal sealed class PendingRows
     /// <summary>True if the rows in the database are deleted before these are written.</summary>
     public bool HidesStored { get; init; }
 
+    /// <inheritdoc cref="StateBatch.IsBulk"/>
+    public bool IsBulk { get; private set; }
+
     /// <summary>The applied record that goes with the rows; null to leave it as it is.</summary>
     public AppliedState? Applied { get; private set; }
 
@@ -43,6 +46,12 @@ internal sealed class PendingRows
 
     /// <summary>The keys of the changed rows, and perhaps others.</summary>
     public ArenaKeys Keys => _arena.Keys;
+
+    /// <summary>The rows that the database must change.</summary>
+    public IEnumerable<ChangedRow> Changes =>
+        _rows
+            .Where(static one => one.Value is not { Value: null, IsNew: true })
+            .Select(static one => new ChangedRow(one.Key, one.Value.Value));
 
     /// <summary>Adds a batch's changes and returns their size in bytes.</summary>
     public long Add(StateBatch batch)
@@ -75,6 +84,7 @@ internal sealed class PendingRows
         }
 
         Applied = batch.Applied ?? Applied;
+        IsBulk |= batch.IsBulk;
         Bytes += bytes;
         return bytes;
     }
@@ -132,6 +142,11 @@ internal sealed class PendingRows
         }
     }
 
+    public ReadOnlySpan<byte> KeyOf(ChangedRow row) => _arena.Key(row.Key);
+
+    /// <summary>Empty if the row is deleted.</summary>
+    public ReadOnlySpan<byte> ValueOf(ChangedRow row) => row.Value is { } value ? _arena.Value(value).Span : default;
+
     /// <summary>Drops all changes, unless a view needs them. False if this object must not be reused.</summary>
     public bool TryClear()
     {
@@ -145,7 +160,9 @@ internal sealed class PendingRows
         Applied = null;
         Bytes = 0;
         _moment = 0;
-        return _arena.TryClear() && !HidesStored;
+        var isWorthKeeping = _arena.TryClear(mayBeLarge: IsBulk) && !HidesStored;
+        IsBulk = false;
+        return isWorthKeeping;
     }
 
     /// <summary>A version of a changed row.</summary>
@@ -155,6 +172,9 @@ internal sealed class PendingRows
     /// <param name="Replaced">The position of the version before it among the replaced ones, from 1; 0 for none.</param>
     private readonly record struct PendingRow(ArenaSlice? Value, bool IsNew, int Moment, int Replaced);
 }
+
+/// <summary>One of the <see cref="PendingRows"/>. Without a value, it is deleted.</summary>
+internal readonly record struct ChangedRow(ArenaSlice Key, ArenaSlice? Value);
 
 /// <summary>Looks at a changed row.</summary>
 internal delegate void RowVisitor(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isDeleted);

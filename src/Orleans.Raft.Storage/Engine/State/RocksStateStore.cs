@@ -349,6 +349,11 @@ internal sealed partial class RocksStateStore
                 : new byte[StateKeys.PrefixSize + key.Length];
         StateKeys.WriteRow(whole, generation, key);
         using var use = _gate.Enter();
+        if (options is null && _hole?.Contains(whole) is true)
+        {
+            return null;
+        }
+
         try
         {
             var began = Stopwatch.GetTimestamp();
@@ -515,9 +520,10 @@ internal sealed partial class RocksStateStore
         {
             while (_overlay.TryTake(taken))
             {
-                using (var writing = _gaps.BeginWrite())
-                using (var batch = new RocksDbSharp.WriteBatch())
+                if (!TryIngest(taken))
                 {
+                    using var writing = _gaps.BeginWrite();
+                    using var batch = new RocksDbSharp.WriteBatch();
                     foreach (var (generation, rows) in taken)
                     {
                         Add(batch, generation, rows, writing);

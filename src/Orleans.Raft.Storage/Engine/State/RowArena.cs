@@ -76,9 +76,10 @@ internal sealed class RowArena
     /// <summary>
     /// Empties the arena. False if the array is much larger than its content was, and should be dropped.
     /// </summary>
-    public bool TryClear()
+    /// <param name="mayBeLarge">Whether as many bytes are expected again, as during a restore.</param>
+    public bool TryClear(bool mayBeLarge = false)
     {
-        var isWorthKeeping = _bytes.Length <= Math.Clamp(4L * Length, AlwaysKept, MaxKept);
+        var isWorthKeeping = mayBeLarge || _bytes.Length <= Math.Clamp(4L * Length, AlwaysKept, MaxKept);
         _large.Clear();
         Length = 0;
         _keyCount = 0;

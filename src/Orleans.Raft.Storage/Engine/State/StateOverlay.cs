@@ -18,6 +18,8 @@ internal sealed class StateOverlay
     private static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan GatherTime = TimeSpan.FromMilliseconds(250);
 
+    private static readonly TimeSpan BulkGatherTime = TimeSpan.FromSeconds(2);
+
     private readonly ConcurrentDictionary<long, PendingGeneration> _generations = new();
     private readonly object _signal = new();
     private readonly List<(long Number, TaskCompletionSource Done)> _drains = [];
@@ -26,6 +28,11 @@ internal sealed class StateOverlay
     private long _written;
     private long _bytes;
     private bool _isUrgent;
+
+    // The rows of a restore become table files, which should be large. So they gather up to MaxBytes, and as many again
+    // while those are written.
+    private bool _hasBulk;
+    private long _takenBulkBytes;
     private bool _isIdle;
     private bool _isClosed;
 
@@ -39,6 +46,8 @@ internal sealed class StateOverlay
 
     /// <summary>True once it takes no more changes.</summary>
     public bool IsClosed => Volatile.Read(ref _isClosed);
+
+    private long EnoughBytes => _hasBulk ? MaxBytes - (MaxBytes / 8) : GatheredBytes;
 
     /// <summary>
     /// Makes a batch visible. False once the overlay is closed; the task completes when more may be written.
@@ -102,19 +111,24 @@ internal sealed class StateOverlay
                 _isIdle = false;
             }
 
-            var until = Environment.TickCount64 + (long)GatherTime.TotalMilliseconds;
-            for (
-                var left = GatherTime;
-                left > TimeSpan.Zero && !_isUrgent && !_isClosed && _added > _taken && _bytes < GatheredBytes;
-                left = TimeSpan.FromMilliseconds(until - Environment.TickCount64)
-            )
+            var began = Environment.TickCount64;
+            while (!_isUrgent && !_isClosed && _added > _taken && _bytes < EnoughBytes)
             {
+                var waited = TimeSpan.FromMilliseconds(Environment.TickCount64 - began);
+                var left = (_hasBulk ? BulkGatherTime : GatherTime) - waited;
+                if (left <= TimeSpan.Zero)
+                {
+                    break;
+                }
+
                 Monitor.Wait(_signal, left);
             }
 
             // Rows are added before they are counted, so all that is counted here is taken below.
             _taken = _added;
             _isUrgent = false;
+            _takenBulkBytes = _hasBulk ? Math.Min(_bytes, MaxBytes) : 0;
+            _hasBulk = false;
         }
 
         foreach (var (generation, pending) in _generations)
@@ -148,7 +162,8 @@ internal sealed class StateOverlay
         {
             _written = _taken;
             _bytes = _bytes - bytes;
-            if (_bytes <= MaxBytes / 2)
+            _takenBulkBytes = 0;
+            if (_bytes <= MaxBytes / 2 || _hasBulk)
             {
                 room = _room;
                 _room = null;
@@ -220,12 +235,13 @@ internal sealed class StateOverlay
 
             _added++;
             _bytes += bytes;
-            if (_isIdle || (_bytes >= GatheredBytes && _bytes - bytes < GatheredBytes))
+            _hasBulk |= batch is { IsBulk: true };
+            if (_isIdle || (_bytes >= EnoughBytes && _bytes - bytes < EnoughBytes))
             {
                 Monitor.PulseAll(_signal);
             }
 
-            if (_bytes > MaxBytes && !_isClosed)
+            if (_bytes > MaxBytes + _takenBulkBytes && !_isClosed)
             {
                 _room ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
                 room = new ValueTask(_room.Task);

@@ -14,6 +14,8 @@ internal abstract class ChangeTrackingRows(IScannedRows rows) : IScannedRows
 
     public RowHint HintFor(ReadOnlySpan<byte> key) => rows.HintFor(key);
 
+    public void MarkBulk() => rows.MarkBulk();
+
     public List<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int maxRows, long maxBytes) =>
         rows.Scan(from, to, maxRows, maxBytes);
 

@@ -45,6 +45,12 @@ internal interface IScannedRows : IStateRows, IRowsOfGeneration
     /// </summary>
     RowHint HintFor(ReadOnlySpan<byte> key) => default;
 
+    /// <summary>Says that the command's rows are <see cref="StateBatch.IsBulk">those of a restore</see>.</summary>
+    void MarkBulk()
+    {
+        // Only a hint.
+    }
+
     /// <summary>Deletes a row whose size is known, which tells the store how much space it can get back.</summary>
     void Delete(ReadOnlySpan<byte> key, int valueBytes);
 

@@ -14,8 +14,9 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     // Longer keys are put together on the heap.
     private const int ShortKey = 256;
 
-    // A batch that has grown beyond it is not used again: emptying it would cost more than a new one.
-    private const int MaxKeptRows = 256;
+    // A batch that has grown beyond it is not used again: emptying it would cost more than a new one. But a restore
+    // would fill the next one as far.
+    private const int MaxKeptRows = 512;
 
     private readonly IStoredStateMachine _machine;
     private readonly IProjectedStateMachine? _projected;
@@ -205,7 +206,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         batch.Applied = new AppliedState(position, confState);
         _batch = null;
         _committing = _projected is null ? Store.WriteAsync(batch).AsTask() : ProjectAsync(_projected, batch);
-        if (_committing.IsCompletedSuccessfully && batch.Changes.Count <= MaxKeptRows)
+        if (_committing.IsCompletedSuccessfully && (batch.Changes.Capacity <= MaxKeptRows || batch.IsBulk))
         {
             batch.Clear();
             _batch = batch;
@@ -309,6 +310,9 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         _lastRead = hint.HasRow ? (KeyComparer.Instance.GetHashCode(key), hint.RowBytes) : default;
         return hint;
     }
+
+    /// <inheritdoc/>
+    void IScannedRows.MarkBulk() => Batch.IsBulk = true;
 
     /// <inheritdoc/>
     void IStateRows.Put(ReadOnlySpan<byte> key, byte[] value)

@@ -9,4 +9,10 @@ internal static class StateDatabase
 {
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_database")]
     public static extern ref RocksDb Database(this RocksStateStore store);
+
+    /// <summary>Completes when the database has all changes, which it need not have flushed.</summary>
+    public static Task DrainAsync(this RocksStateStore store) => OverlayOf(store).DrainAsync();
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_overlay")]
+    private static extern ref StateOverlay OverlayOf(RocksStateStore store);
 }
