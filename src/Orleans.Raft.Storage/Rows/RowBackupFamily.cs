@@ -67,6 +67,7 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
     /// <inheritdoc/>
     protected override Task AddAllAsync(
         IReadOnlyList<RaftStateRecord> records,
+        ChunkTurn turn,
         Func<string?, Task> approve,
         CancellationToken cancellationToken
     ) => AddEachAsync(records, (record, stopping) => AddAsync(record, approve, stopping), cancellationToken);

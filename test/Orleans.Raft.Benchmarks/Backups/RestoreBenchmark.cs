@@ -29,7 +29,7 @@ internal sealed class RestoreBenchmark : IBenchmark
 
     public string Name => "restore";
 
-    public string Description => "A step of 'backup --against': --from DIR [--delay MS] [--to DIR]";
+    public string Description => "A step of 'backup --against': --from DIR [--groups N] [--delay MS] [--to DIR]";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
@@ -37,10 +37,10 @@ internal sealed class RestoreBenchmark : IBenchmark
             arguments.Option("--from") ?? throw new ArgumentException("--from is missing.")
         );
         var source = new DistantSink(from, TimeSpan.FromMilliseconds(arguments.Number("--delay", 0)));
-        await using var silos = await BenchmarkCluster.StartAsync(arguments.DataDirectory, static (_, silo) =>
-            silo.AddRaftGrainStorage(Provider, static options =>
+        await using var silos = await BenchmarkCluster.StartAsync(arguments.DataDirectory, (_, silo) =>
+            silo.AddRaftGrainStorage(Provider, options =>
             {
-                options.Groups = Groups;
+                options.Groups = (int)arguments.Number("--groups", options.Groups);
                 options.Indexes.Add(ByCustomer);
             })
         );

@@ -56,6 +56,9 @@ internal sealed class TwinFamily(IBackupFamily family, SimSilo silo) : IBackupFa
     public Task CheckAsync(IAsyncEnumerable<RaftStateRecord> records, CancellationToken cancellationToken) =>
         family.CheckAsync(records, cancellationToken);
 
+    public Task<RestoreOrder?> FindOrderAsync(RaftBackupPart part, CancellationToken cancellationToken) =>
+        family.FindOrderAsync(part, cancellationToken);
+
     public Task RestoreAsync(
         IAsyncEnumerable<RaftStateRecord> records,
         Func<long, Task> onProgress,

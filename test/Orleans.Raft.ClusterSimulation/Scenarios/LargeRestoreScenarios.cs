@@ -1,5 +1,6 @@
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Metadata;
 using Xunit;
 
 namespace Orleans.Raft.ClusterSimulation;
@@ -55,7 +56,7 @@ internal static class LargeRestoreScenarios
         var files = await BackUpAsync(world);
         using var silos = await StartAsync(world, count: 3);
         await InterruptAsync(silos, files);
-        var noted = BackupPlace.MetadataOf(silos).Restore!.Checkpoint!.Records;
+        var noted = BackupPlace.MetadataOf(silos).Restore!.Checkpoint!.Window!.Written;
         var (first, hasEstimate) = (0L, false);
         var restore = RestoreAsync(silos, 2, files, report =>
         {
@@ -85,17 +86,74 @@ internal static class LargeRestoreScenarios
         await InterruptAsync(silos, files);
 
         // Stands for a recovery that has lost records.
-        var ledger = silos[0].Services.GetRequiredService<BackupMetadataStore>();
-        await silos[0]
-            .Process.CallAsync(() =>
-                ledger.ChangeAsync(
-                    notes => notes with { Restore = notes.Restore! with { Checkpoint = new(States, "earlier") } },
-                    default
-                )
-            );
+        await SetCheckpointAsync(silos, new(States, "earlier"));
+
         await silos.Service<IRaftBackups>(0).RestoreAsync(Backup, files);
         await silos.AssertHasAsync(0, States, Text);
     }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_restore_skips_nothing_of_a_window_with_other_records_or_another_order(World world)
+    {
+        var files = await BackUpAsync(world);
+        foreach (var isOtherOrder in (bool[])[true, false])
+        {
+            using var silos = await StartAsync(world, count: 1);
+            await InterruptAsync(silos, files);
+
+            // Stands for a split since then, or for an earlier run on a silo with more room.
+            var left = BackupPlace.MetadataOf(silos).Restore!.Checkpoint!;
+            var window = isOtherOrder
+                ? left.Window! with
+                {
+                    Order = "other",
+                }
+                : left.Window! with
+                {
+                    Records = States + 1,
+                };
+            await SetCheckpointAsync(silos, left with { Window = window with { Written = States } });
+
+            await silos.Service<IRaftBackups>(0).RestoreAsync(Backup, files);
+            await silos.AssertHasAsync(0, States, Text);
+        }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_restore_sorts_a_large_backup_in_windows_and_continues_within_one(World world)
+    {
+        const int states = 3 * States;
+        var text = new string('x', 15_000);
+        var files = await BackUpAsync(world, states, text);
+        using var silos = await StartAsync(world, count: 1, maxGroupBytes: 4 << 20);
+
+        // Each run continues where the one before has stopped, records one more chunk, and is interrupted.
+        var last = new RestoreCheckpoint(0, "") { Window = new(0, "", 0) };
+        while (last.Records == 0 || last.Window!.Written < 10)
+        {
+            await InterruptAsync(silos, files);
+            var next = BackupPlace.MetadataOf(silos).Restore!.Checkpoint!;
+            Assert.InRange(next.Records + next.Window!.Written - last.Records - last.Window!.Written, 1, 4);
+            last = next;
+        }
+
+        Assert.InRange(last.Records + last.Window.Records, States, states - 1);
+        var restored = await silos.Service<IRaftBackups>(0).RestoreAsync(Backup, files);
+        Assert.Equal(states, restored.Parts.Sum(static part => part.Records));
+        Assert.InRange(silos.Cluster.Catalog!.FamilyOf(SiloServices.Storage)!.Count, 2, 8);
+        await silos.AssertHasAsync(0, states, text);
+    }
+
+    private static Task SetCheckpointAsync(Scene silos, RestoreCheckpoint checkpoint) =>
+        silos[0]
+            .Process.CallAsync(() =>
+                silos[0]
+                    .Services.GetRequiredService<BackupMetadataStore>()
+                    .ChangeAsync(
+                        notes => notes with { Restore = notes.Restore! with { Checkpoint = checkpoint } },
+                        default
+                    )
+            );
 
     private static Task<IOException> InterruptAsync(Scene silos, SimSink files) =>
         Assert.ThrowsAsync<IOException>(() => RestoreAsync(silos, 0, files, static _ => throw new IOException()));
@@ -107,10 +165,10 @@ internal static class LargeRestoreScenarios
         Action<RaftBackupProgress> onWritten
     ) => silos.Service<IRaftBackups>(silo).RestoreAsync(Backup, files, progress: new Written(onWritten));
 
-    private static async Task<SimSink> BackUpAsync(World world)
+    private static async Task<SimSink> BackUpAsync(World world, int states = States, string? text = null)
     {
         using var source = await StartAsync(world, count: 1);
-        await source.WriteAllAsync(0, States, Text);
+        await source.WriteAllAsync(0, states, text ?? Text);
         await source.Service<IRaftBackups>(0).CreateAsync(Backup);
         world.LimitDivisor = 256;
         return source.Cluster.Sink;

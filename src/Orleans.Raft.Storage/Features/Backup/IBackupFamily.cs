@@ -63,6 +63,10 @@ internal interface IBackupFamily
         CancellationToken cancellationToken
     ) => Task.FromResult<Func<Task>?>(null);
 
+    /// <summary>The order in which to restore a part; null if that of the backup is as good.</summary>
+    Task<RestoreOrder?> FindOrderAsync(RaftBackupPart part, CancellationToken cancellationToken) =>
+        Task.FromResult<RestoreOrder?>(null);
+
     /// <summary>
     /// Writes the records that the family lacks, so it can be repeated. It overwrites only a record that differs from the
     /// backup's, and only the version that it found before the approval, so a late write of an earlier run does no harm.

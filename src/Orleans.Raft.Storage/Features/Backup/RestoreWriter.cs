@@ -5,7 +5,8 @@ namespace Orleans.Raft.Storage.Backup;
 /// <summary>Writes the records of one <see cref="RestoreRun"/>, from where an earlier run has stopped.</summary>
 /// <remarks>
 /// A chain gives its records in the same order each time. So one number in the restore's status, the checkpoint, says
-/// which of them are written (docs/safety/backups.md#resumed-restores). A later run reads past those.
+/// which of them are written (docs/safety/backups.md#resumed-restores). A later run reads past those. Where the records are
+/// written in <see cref="SortedWindows"/>, it counts the finished windows, and a second number counts within the next.
 /// </remarks>
 /// <param name="silo">This silo.</param>
 /// <param name="run">Identifies the run in the status.</param>
@@ -35,10 +36,10 @@ internal sealed class RestoreWriter(
     {
         var recorded = OwnIn(await silo.MetadataStore.ReadAsync(cancellationToken)).Checkpoint;
         var history = ReadHistory();
-        var start = new RestoreCheckpoint(recorded?.History == history ? recorded.Records : 0, history);
-        if (start.Records > 0)
+        var start = recorded?.History == history ? recorded : new RestoreCheckpoint(0, history);
+        if (start.Records + (start.Window?.Written ?? 0) is > 0 and var written)
         {
-            BackupEvents.LogContinued(silo.Logger, backup.Name, start.Records);
+            BackupEvents.LogContinued(silo.Logger, backup.Name, written);
         }
 
         try
@@ -76,40 +77,74 @@ internal sealed class RestoreWriter(
         // The manifests also count the records that later links replace.
         var listed = backup.Parts.Take(_finished.Count).Sum(static one => one.Records);
         var before = _finished.Sum(static one => one.Records);
-        var skipped = 0L;
-        var written = 0L;
+        var done = 0L;
         var family = silo.Families.First(one => one.Name == part.Name);
-        await family.RestoreAsync(records.SkipWhile(_ => TrySkip()), OnWrittenAsync, ApproveAsync, cancellationToken);
-        return skipped + written;
+        var wanted = records.SkipWhile(_ => TrySkip());
+        if (await family.FindOrderAsync(part, cancellationToken) is not { } order)
+        {
+            var written = await RestoreAsync(wanted, 0, count => new(before + done + count, start.History));
+            return done + written;
+        }
+
+        await using var windows = new SortedWindows(wanted, order, silo.DataDirectory, cancellationToken);
+        while (await windows.HasNextAsync())
+        {
+            var left = new RemainingTimeEstimator(silo.Time);
+            var (window, sorted) = await windows.SortNextAsync(
+                before + done == start.Records ? start.Window : null,
+                count => Report(count, $"Sorting the {part.Kind} of '{part.Name}'.", left)
+            );
+            await RestoreAsync(sorted, window.Written, count =>
+                new(before + done, start.History) { Window = window with { Written = count } }
+            );
+            done += window.Records;
+        }
+
+        return done;
 
         bool TrySkip()
         {
-            if (before + skipped >= start.Records)
+            if (before + done >= start.Records)
             {
                 return false;
             }
 
-            if (skipped++ % 1024 == 0)
+            if (done++ % 1024 == 0)
             {
-                progress?.Report(new(listed + skipped, _total, "Passing the records that are restored already."));
+                Report(0, "Passing the records that are restored already.", left: null);
             }
 
             return true;
         }
 
-        async Task OnWrittenAsync(long count)
+        async Task<long> RestoreAsync(
+            IAsyncEnumerable<RaftStateRecord> some,
+            long passed,
+            Func<long, RestoreCheckpoint> checkpointAfter
+        )
         {
-            written = count;
-            OwnIn(silo.MetadataStore.Known);
-            if (_nextCheckpoint is not { HasPassed: false })
-            {
-                await TryRecordAsync(start with { Records = before + skipped + written }, cancellationToken);
-                _nextCheckpoint = Deadline.After(CheckpointInterval, silo.Time);
-            }
+            var written = passed;
+            await family.RestoreAsync(some, OnWrittenAsync, ApproveAsync, cancellationToken);
+            return written;
 
-            var done = listed + skipped + written;
-            var message = $"Restoring the {part.Kind} of '{part.Name}'.";
-            progress?.Report(new(done, _total, message) { TimeLeft = _left.After(done, _total) });
+            async Task OnWrittenAsync(long count)
+            {
+                written = passed + count;
+                if (_nextCheckpoint is not { HasPassed: false })
+                {
+                    await TryRecordAsync(checkpointAfter(written), cancellationToken);
+                    _nextCheckpoint = Deadline.After(CheckpointInterval, silo.Time);
+                }
+
+                Report(written, $"Restoring the {part.Kind} of '{part.Name}'.", _left);
+            }
+        }
+
+        void Report(long count, string message, RemainingTimeEstimator? left)
+        {
+            OwnIn(silo.MetadataStore.Known);
+            count += listed + done;
+            progress?.Report(new(count, _total, message) { TimeLeft = left?.After(count, _total) });
         }
 
         // What the group has shown is from before this read, so it is nothing that a grain did after the restore.

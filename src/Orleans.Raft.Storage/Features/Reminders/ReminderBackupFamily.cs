@@ -72,6 +72,7 @@ internal sealed class ReminderBackupFamily(
     /// </summary>
     protected override Task AddAllAsync(
         IReadOnlyList<RaftStateRecord> records,
+        ChunkTurn turn,
         Func<string?, Task> approve,
         CancellationToken cancellationToken
     ) => AddEachAsync(records, (record, stopping) => AddAsync(record, stopping), cancellationToken);

@@ -1,4 +1,6 @@
+using System.IO.Hashing;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Outbox;
@@ -51,6 +53,30 @@ internal sealed class StateBackupFamily(
                 static _ => Task.CompletedTask,
                 cancellationToken
             );
+    }
+
+    /// <inheritdoc/>
+    /// <remarks>Group after group, so that replicas can write long runs of states as table files.</remarks>
+    public override async Task<RestoreOrder?> FindOrderAsync(RaftBackupPart part, CancellationToken cancellationToken)
+    {
+        SlotOwners? owners = null;
+        await RetryAsync(
+            async () => owners = await router.OwnersAsync(cancellationToken),
+            static _ => Task.CompletedTask,
+            cancellationToken
+        );
+        if (!TakesBatches(owners!) || part.Bytes >= part.Records * StateBatches.MaxStateBytes)
+        {
+            return null;
+        }
+
+        // Later groups have higher generations. The store's small files then overlap no group that is finished.
+        var groups = owners!.Current.Select(static group => (ushort)(ushort.MaxValue - group.Id.Index)).ToArray();
+        return new(Convert.ToHexStringLower(XxHash128.Hash(MemoryMarshal.AsBytes(groups.AsSpan()))), record =>
+            OutboxBackup.IsEvent(record) || record.Payload.Length >= StateBatches.MaxStateBytes
+                ? null
+                : groups[router.SlotOf(owners, record.GrainId, record.StateName)]
+        );
     }
 
     /// <inheritdoc/>
@@ -128,6 +154,7 @@ internal sealed class StateBackupFamily(
     /// <inheritdoc/>
     protected override async Task AddAllAsync(
         IReadOnlyList<RaftStateRecord> records,
+        ChunkTurn turn,
         Func<string?, Task> approve,
         CancellationToken cancellationToken
     )
@@ -138,14 +165,13 @@ internal sealed class StateBackupFamily(
             cancellationToken
         );
 
-        // A backing storage takes one call for each state, so batches would only time out before it.
-        if (owners.Family.Catalog.FeatureLevel >= FeatureLevels.Batches && options.BackingStorageName is null)
+        if (TakesBatches(owners))
         {
             var import = new StateImport(router, options.MaxStateSize, RaftImportMode.RestoreCleared)
             {
                 Fences = _approvedFences,
             };
-            states = await StateBatches.InsertAsync(router, import, states, cancellationToken);
+            states = await StateBatches.InsertAsync(router, import, states, turn, cancellationToken);
         }
 
         await AddEachAsync(states, (state, stopping) => AddAsync(state, approve, stopping), cancellationToken);
@@ -155,6 +181,10 @@ internal sealed class StateBackupFamily(
             cancellationToken
         );
     }
+
+    // A backing storage takes one call for each state, so batches would only time out before it.
+    private bool TakesBatches(SlotOwners owners) =>
+        owners.Family.Catalog.FeatureLevel >= FeatureLevels.Batches && options.BackingStorageName is null;
 
     private async Task<ImportOutcome> AddAsync(
         RestoredState restored,

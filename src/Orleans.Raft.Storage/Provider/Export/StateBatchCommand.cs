@@ -22,17 +22,15 @@ internal static class StateBatchCommand
     /// <summary>What an encoded write counts towards <see cref="MaxBytes"/>.</summary>
     public static int SizeOf(byte[] write) => sizeof(int) + write.Length;
 
-    public static byte[] Encode(IReadOnlyList<byte[]> writes)
+    /// <summary>Writes a batch, which has one byte more than its writes count.</summary>
+    public static void Encode(IReadOnlyList<byte[]> writes, Span<byte> into)
     {
-        var bytes = new byte[1 + writes.Sum(SizeOf)];
-        var writer = new ByteWriter(bytes);
+        var writer = new ByteWriter(into);
         writer.Byte(Tag);
         foreach (var write in writes)
         {
             writer.Bytes(write);
         }
-
-        return bytes;
     }
 
     /// <summary>Whether an answer says that the group has the state at a place of the batch.</summary>

@@ -1,3 +1,4 @@
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -8,8 +9,8 @@ internal readonly record struct RestoredState(RaftStateRecord Record, ReadOnlyMe
 /// <summary>Sorts states by their groups, and sends each group's as <see cref="StateBatchCommand"/>s.</summary>
 internal static class StateBatches
 {
-    // A larger state gains nothing from a batch.
-    private const int MaxStateBytes = StateBatchCommand.MaxBytes / 4;
+    /// <summary>A larger state gains nothing from a batch.</summary>
+    public const int MaxStateBytes = StateBatchCommand.MaxBytes / 4;
 
     /// <summary>Writes the states that have no record.</summary>
     /// <returns>Those that need a command of their own: the large ones, and those that a group has refused.</returns>
@@ -17,6 +18,7 @@ internal static class StateBatches
         GroupRouter router,
         StateImport import,
         IEnumerable<RestoredState> states,
+        ChunkTurn turn,
         CancellationToken cancellationToken
     )
     {
@@ -48,7 +50,13 @@ internal static class StateBatches
             batch.Add(state, write);
         }
 
-        var refused = await Task.WhenAll(batches.Select(batch => batch.SendAsync(cancellationToken)));
+        // One large array, because the garbage collector would copy small ones twice while they are under way.
+        Memory<byte> room = GC.AllocateUninitializedArray<byte>(batches.Sum(static batch => 1 + batch.Bytes));
+        batches.ForEach(batch => room = batch.EncodeInto(room));
+        await turn.WaitAsync(cancellationToken);
+        var sending = Task.WhenAll(batches.Select(batch => batch.SendAsync(cancellationToken)));
+        turn.Pass();
+        var refused = await sending;
         return [.. others, .. refused.SelectMany(static some => some)];
     }
 
@@ -56,6 +64,7 @@ internal static class StateBatches
     {
         private readonly List<RestoredState> _states = [];
         private readonly List<byte[]> _writes = [];
+        private ReadOnlyMemory<byte> _command;
 
         public int Bytes { get; private set; }
 
@@ -66,12 +75,19 @@ internal static class StateBatches
             Bytes += StateBatchCommand.SizeOf(write);
         }
 
+        // Returns the room that is left.
+        public Memory<byte> EncodeInto(Memory<byte> room)
+        {
+            StateBatchCommand.Encode(_writes, room.Span);
+            _writes.Clear();
+            _command = room[..(1 + Bytes)];
+            return room[_command.Length..];
+        }
+
         // Returns the states that the group has refused.
         public async Task<RestoredState[]> SendAsync(CancellationToken cancellationToken)
         {
-            var command = StateBatchCommand.Encode(_writes);
-            _writes.Clear();
-            var answer = await group.ProposeAsync(command, cancellationToken);
+            var answer = await group.ProposeAsync(_command, cancellationToken);
             return [.. _states.Where((_, place) => !StateBatchCommand.IsStored(answer, place))];
         }
     }

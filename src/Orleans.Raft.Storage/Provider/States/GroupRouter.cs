@@ -71,6 +71,10 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         return new StateLocation(slot, family.NamedGroups, key, family.Owners[slot]);
     }
 
+    /// <summary>The slot of a state.</summary>
+    public ushort SlotOf(SlotOwners owners, GrainId grainId, string stateName) =>
+        GrainSlot.Of(owners.Family.Rule, serviceId, providerName, grainId, stateName);
+
     /// <summary>Records a grain's request. Returns a failed task if it would be rejected for overload; else null.</summary>
     public Task? RejectEarly(GrainId grainId, string stateName, bool isRead)
     {

@@ -28,7 +28,18 @@ internal sealed record RestoreStatus(
 /// <summary>How far a restore has come (docs/safety/backups.md#resumed-restores).</summary>
 /// <param name="Records">So many of the first records are written, counted over all parts.</param>
 /// <param name="History">What must be unchanged for that to hold: the parts, and their groups' recoveries.</param>
-internal sealed record RestoreCheckpoint(long Records, string History) : MetadataObject;
+internal sealed record RestoreCheckpoint(long Records, string History) : MetadataObject
+{
+    /// <summary>What is written of the records that follow; null if nothing is.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public RestoreWindow? Window { get; init; }
+}
+
+/// <summary>Consecutive records of a part that a restore writes in another order than the backup's.</summary>
+/// <param name="Records">Their number.</param>
+/// <param name="Order">The name of that order.</param>
+/// <param name="Written">So many of the first ones in that order are written.</param>
+internal sealed record RestoreWindow(long Records, string Order, long Written) : MetadataObject;
 
 internal enum RestoreStage
 {

@@ -50,19 +50,6 @@ internal sealed class SeenRecordKeys(string? directory, long maxMemoryBytes = 64
         return ((MemoryMarshal.Read<UInt128>(hash) ^ (uint)family) << 2) | Used;
     }
 
-    private static FileStream CreateFile(string? directory)
-    {
-        var path = Path.Combine(
-            Directory.Exists(directory) ? directory : Path.GetTempPath(),
-            $"restore-{Platform.Current.NewGuid():N}.tmp"
-        );
-        var file = new FileStream(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.Delete, bufferSize: 0);
-
-        // The open file stays usable, and is gone even if the process is killed.
-        File.Delete(path);
-        return file;
-    }
-
     // Returns the former entry of the same key, or zero.
     private UInt128 Put(UInt128 entry)
     {
@@ -86,7 +73,7 @@ internal sealed class SeenRecordKeys(string? directory, long maxMemoryBytes = 64
     {
         var bytes = _slots * Growth * EntryBytes;
         using var former = _table;
-        _table = bytes <= maxMemoryBytes ? new MemoryStream((int)bytes) : CreateFile(directory);
+        _table = bytes <= maxMemoryBytes ? new MemoryStream((int)bytes) : ScratchFile.Create(directory);
         _slots = _slots * Growth;
         _table.SetLength(bytes);
         var hashes = new UInt128[FirstSlots];

@@ -95,19 +95,14 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var open = new Queue<(int Records, Task Writing)>();
         var written = 0L;
+        var next = new ChunkTurn(Task.CompletedTask);
         try
         {
             await foreach (var chunk in ChunksAsync(records, cancellationToken))
             {
-                open.Enqueue(
-                    (
-                        chunk.Count,
-                        Task.Run(
-                            () => RetryAsync(() => AddAllAsync(chunk, approve, stop.Token), approve, stop.Token),
-                            stop.Token
-                        )
-                    )
-                );
+                var turn = next;
+                next = turn.Next();
+                open.Enqueue((chunk.Count, Task.Run(() => WriteChunkAsync(chunk, turn), stop.Token)));
                 await FinishAsync(keep: MaxChunks - 1);
             }
 
@@ -120,7 +115,13 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        // In the order of the file, because a later run skips the records that were reported.
+        async Task WriteChunkAsync(List<RaftStateRecord> chunk, ChunkTurn turn)
+        {
+            await RetryAsync(() => AddAllAsync(chunk, turn, approve, stop.Token), approve, stop.Token);
+            turn.Pass();
+        }
+
+        // In their order, because a later run skips the records that were reported.
         async Task FinishAsync(int keep)
         {
             while (open.TryPeek(out var first) && (open.Count > keep || first.Writing.IsCompleted))
@@ -143,6 +144,10 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         Func<IAsyncEnumerable<RaftStateRecord>> records,
         CancellationToken cancellationToken
     ) => Task.FromResult<Func<Task>?>(null);
+
+    /// <inheritdoc/>
+    public virtual Task<RestoreOrder?> FindOrderAsync(RaftBackupPart part, CancellationToken cancellationToken) =>
+        Task.FromResult<RestoreOrder?>(null);
 
     /// <inheritdoc/>
     public virtual void OnRestored()
@@ -172,6 +177,7 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     /// <summary>Writes some records as <see cref="IBackupFamily.RestoreAsync"/> describes.</summary>
     protected abstract Task AddAllAsync(
         IReadOnlyList<RaftStateRecord> records,
+        ChunkTurn turn,
         Func<string?, Task> approve,
         CancellationToken cancellationToken
     );
