@@ -73,7 +73,7 @@ internal static class BackupComparison
         return $"""
             ## Backups
 
-            Three silos in one process have {size} in {Groups} groups, with one index. The backups are not
+            Three silos in one process have {size} in their default groups, with one index. The backups are not
             encrypted, and are on the same disk. Each restore begins in a new process, includes its verification, and
             ends when a query answers.
             The chain has {ChainStates:N0} states, of which each increment changes {ChangedStates}.
