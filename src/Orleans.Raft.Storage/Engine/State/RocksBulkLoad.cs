@@ -7,14 +7,19 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
     // RocksDB ignores files with such names.
     private const string LoadPrefix = "incoming-";
 
+    private long _loadedFiles;
+
     public IBulkLoad BeginLoad(long generation) => new RocksBulkLoad(this, generation);
 
     /// <summary>Deletes the files of loads that a crash has interrupted. Call it with the database's lock.</summary>
     private static void DeleteUnfinishedLoads(string path) =>
         Array.ForEach(EngineOwnedFiles.OfState(path, LoadPrefix + "*"), File.Delete);
 
-    private TableFiles NewTableFiles(Func<int, string> digitsOf) =>
-        new(_database, _handles.Options, number => Path.Combine(_path, $"{LoadPrefix}{digitsOf(number)}.tmp"));
+    // Each name is used once. One that could not be deleted is still a link to a file of the database.
+    private TableFiles NewTableFiles() =>
+        new(_database, _handles.Options, () =>
+            Path.Combine(_path, $"{LoadPrefix}{Interlocked.Increment(ref _loadedFiles)}.tmp")
+        );
 
     /// <summary>
     /// Writes sorted rows into table files, and hands each finished file to the database. No other key lies in a new
@@ -23,7 +28,7 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
     /// </summary>
     private sealed class RocksBulkLoad(RocksStateStore store, long generation) : IBulkLoad
     {
-        private readonly TableFiles _files = store.NewTableFiles(_ => $"{generation}");
+        private readonly TableFiles _files = store.NewTableFiles();
         private byte[] _key = new byte[ShortKey];
         private bool _hasBegun;
 

@@ -36,14 +36,19 @@ internal sealed partial class RocksStateStore
             return false;
         }
 
+        // RocksDB takes files however far its compactions lag, and makes only other writes wait.
+        if (_handles.DebtOf(ReadNumber("rocksdb.num-files-at-level0"), pendingBytes: 0) >= 1)
+        {
+            return false;
+        }
+
         var all = taken.OrderBy(static one => one.Generation).Select(static one => new SortedChanges(one)).ToArray();
         if (all.MaxBy(static one => one.RunBytes) is not { RunBytes: >= LeastRunBytes } longest)
         {
             return false;
         }
 
-        // No generation has a leading zero, so these names are not those of a snapshot.
-        using var files = NewTableFiles(static number => $"0{number}");
+        using var files = NewTableFiles();
         try
         {
             _hole = FindHoleAfter(longest);

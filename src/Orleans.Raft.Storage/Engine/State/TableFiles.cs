@@ -6,8 +6,8 @@ namespace Orleans.Raft.Storage.Engine;
 /// <summary>Writes ascending keys into table files beside a database, which then takes them in, all or none.</summary>
 /// <param name="database">The database.</param>
 /// <param name="options">Its options.</param>
-/// <param name="pathOf">The path of the file with a number, from 0.</param>
-internal sealed class TableFiles(RocksDb database, DbOptions options, Func<int, string> pathOf) : IDisposable
+/// <param name="newPath">Gives the path of a further file.</param>
+internal sealed class TableFiles(RocksDb database, DbOptions options, Func<string> newPath) : IDisposable
 {
     // In small pieces, so that the log's fsyncs don't queue behind a whole file.
     private const ulong SyncEvery = 1 << 20;
@@ -105,7 +105,7 @@ internal sealed class TableFiles(RocksDb database, DbOptions options, Func<int, 
             Native.Instance.rocksdb_envoptions_set_bytes_per_sync(files.Handle, SyncEvery);
             _writer = Native.Instance.rocksdb_sstfilewriter_create(files.Handle, options.Handle);
             GC.KeepAlive(files);
-            _files.Add(pathOf(_files.Count));
+            _files.Add(newPath());
             fixed (byte* file = NativePathOf(_files[^1]))
             {
                 Native.Instance.rocksdb_sstfilewriter_open(_writer, (nint)file);
