@@ -84,7 +84,8 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
                 )
             )
             .ToArray();
-        due = cutsOld && due.Length > 0 ? [.. FindLargeAndIdle().Union(due)] : due;
+        var freesFiles = cutsOld && due.Length > 0 && status.LiveBytes > budget.Share;
+        due = freesFiles ? [.. FindLargeAndIdle().Union(due)] : due;
         await SaveAndCutAsync(due, damaged, stopping);
         foreach (var group in damaged)
         {
