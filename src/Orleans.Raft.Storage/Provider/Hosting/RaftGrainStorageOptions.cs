@@ -129,8 +129,8 @@ public sealed class RaftGrainStorageOptions
     /// stream's event may go on up to four times this, or four times <see cref="MaxStateSize"/> if that is more. If a restore
     /// or a split leaves more than that, the limits count from the smallest size that the backlog has had since.
     /// </summary>
-    /// <value>8 MiB by default; 1 KiB to 256 MiB.</value>
-    public int MaxOutboxBytes { get; set; } = 8 << 20;
+    /// <value>48 MiB by default; 1 KiB to 256 MiB.</value>
+    public int MaxOutboxBytes { get; set; } = 48 << 20;
 
     /// <summary>
     /// The indexes and expiries of this provider's states, declared with <see cref="RaftIndex"/>. Declare the same ones
