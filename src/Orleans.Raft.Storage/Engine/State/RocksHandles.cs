@@ -47,6 +47,7 @@ internal sealed class RocksHandles : IDisposable
         RocksLibrary.EnsureLoaded();
         OpenFiles.ReadLimit();
         _fileBytes = options.StateFileBytes;
+        FirstLevelBytes = FirstLevelBytesOf(options);
         _cache = CreateCache(options.StateMemoryBytes);
         var table = CreateTableOptions(_cache, options);
         Options = new DbOptions()
@@ -57,7 +58,7 @@ internal sealed class RocksHandles : IDisposable
             .SetCompression(Compression.Lz4)
             .SetLevelCompactionDynamicLevelBytes(true)
             .SetTargetFileSizeBase((ulong)options.StateFileBytes)
-            .SetMaxBytesForLevelBase((ulong)FirstLevelBytes(options))
+            .SetMaxBytesForLevelBase((ulong)FirstLevelBytes)
             .SetLevel0FileNumCompactionTrigger(Level0Compacted)
             .SetLevel0SlowdownWritesTrigger(Level0Slowed)
             .SetLevel0StopWritesTrigger(Level0Stopped)
@@ -100,6 +101,9 @@ internal sealed class RocksHandles : IDisposable
     }
 
     public DbOptions Options { get; }
+
+    /// <summary>The most that the level below level 0 is to hold.</summary>
+    public long FirstLevelBytes { get; }
 
     public FlushOptions FlushOptions { get; }
 
@@ -153,7 +157,7 @@ internal sealed class RocksHandles : IDisposable
 
     // A level that is smaller than what level 0 brings at once would pass most of it on, a few files at a time, and each
     // of those rewrites much of the next level. The size of files limits it, since that fits the volume.
-    private static long FirstLevelBytes(RaftEngineOptions options) =>
+    private static long FirstLevelBytesOf(RaftEngineOptions options) =>
         Math.Clamp(
             options.StateWriteBufferBytes * Level0Compacted,
             options.StateFileBytes * FilesInFirstLevel,

@@ -21,6 +21,8 @@ internal sealed partial class RocksStateStore
     // Less is not worth the syncs of its files.
     private const int LeastRunBytes = 1 << 20;
 
+    private readonly IngestionPlacement _placement;
+
     // Only the writer's thread changes it, and does so before each write.
     private volatile Hole? _hole;
 
@@ -28,16 +30,11 @@ internal sealed partial class RocksStateStore
     private bool TryIngest(List<FlushingRows> taken)
     {
         _hole = null;
+        _placement.EndIfOver();
         if (
             !taken.Exists(static one => one.Rows is { IsBulk: true, Bytes: >= LeastRunBytes })
             || taken.Exists(static one => one.Rows.HidesStored)
         )
-        {
-            return false;
-        }
-
-        // RocksDB takes files however far its compactions lag, and makes only other writes wait.
-        if (_handles.DebtOf(ReadNumber("rocksdb.num-files-at-level0"), pendingBytes: 0) >= 1)
         {
             return false;
         }
@@ -52,6 +49,10 @@ internal sealed partial class RocksStateStore
         try
         {
             _hole = FindHoleAfter(longest);
+            if (!_placement.TryBegin())
+            {
+                return false;
+            }
 
             // The files make their applied records durable, so all earlier rows must be.
             if (ReadNumber("rocksdb.num-entries-active-mem-table") + ReadNumber("rocksdb.num-immutable-mem-table") > 0)
@@ -62,7 +63,7 @@ internal sealed partial class RocksStateStore
             using var writing = _gaps.BeginWrite();
             Add(files, all, writing);
             writing.Cut();
-            files.Ingest();
+            _placement.Ingest(files);
             return true;
         }
         catch (RocksDbException e) when (MayGetRoom(e))

@@ -72,6 +72,7 @@ internal sealed partial class RocksStateStore
         _cache = new CacheMonitor(options.StateMemoryBytes);
         _handles = handles;
         _database = database;
+        _placement = new IngestionPlacement(database, handles);
         _gate = new DatabaseCloseGuard(path);
         _reclaimer = new SpaceReclaimer(path, database, _gate, options);
         Native.Instance.rocksdb_writeoptions_set_no_slowdown(_writeOptions.Handle, 1);

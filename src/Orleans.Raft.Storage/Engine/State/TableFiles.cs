@@ -18,6 +18,8 @@ internal sealed class TableFiles(RocksDb database, DbOptions options, Func<strin
     /// <summary>The bytes of the keys and values since the last <see cref="Ingest()"/>.</summary>
     public long Bytes { get; private set; }
 
+    public int Count => _files.Count;
+
     public unsafe void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         fixed (
