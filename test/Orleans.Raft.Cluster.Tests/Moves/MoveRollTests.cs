@@ -93,7 +93,7 @@ public sealed class MoveRollTests
     private static void Configure(ISiloBuilder orleans, DatabaseServer redis, string directory, bool hasRaft)
     {
         // The default directory deactivates grains when their part of it changes hands.
-#pragma warning disable ORLEANSEXP003
+#pragma warning disable ORLEANSEXP003 // Orleans marks the other directory as experimental.
         orleans.UseTransactions().AddDistributedGrainDirectory();
 #pragma warning restore ORLEANSEXP003
         foreach (var name in hasRaft ? ["old"] : Providers)

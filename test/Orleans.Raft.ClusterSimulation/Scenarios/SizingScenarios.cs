@@ -55,6 +55,29 @@ internal static class SizingScenarios
     }
 
     [Scenario(Seeds = 1)]
+    public static async Task A_restore_splits_nothing_for_its_load(World world)
+    {
+        const int states = 15_000;
+        SimSink files;
+        using (var source = new Scene(world, 1, static orleans => orleans.AddNotes(groups: 1, factor: 1)))
+        {
+            await source.StartAsync(0);
+            await source.BecomeWholeAsync(Provider);
+            await source.WriteAllAsync(0, states, "kept");
+            await source.Service<IRaftBackups>(0).CreateAsync("b");
+            files = source.Cluster.Sink;
+        }
+
+        // Smaller chunks, because a whole one would outlast the timeouts at this cost.
+        world.LimitDivisor = 256;
+        using var silos = await StartAsync(world, Automatic, cores: 16);
+        var began = world.Now;
+        await silos.Service<IRaftBackups>(0).RestoreAsync("b", files);
+        Assert.InRange(world.Now - began, Seconds(3 * 180), Seconds(3600));
+        Assert.Equal(3, CountOf(silos));
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task Silos_without_a_spare_core_split_nothing(World world)
     {
         using var silos = await StartAsync(world, Automatic, cores: 2);

@@ -25,7 +25,7 @@ internal sealed class SortedWindows(
     private const int RoomPart = 5;
 
     // The states that an earlier run has written of its window have taken some of the room.
-    private const int RoomPartIfBegun = 4;
+    private const int RoomPartIfBegun = 3;
 
     private const int ReportEvery = 1024;
 
