@@ -59,9 +59,9 @@ internal static class SizingScenarios
     {
         const int states = 15_000;
         SimSink files;
-        using (var source = new Scene(world, 1, static orleans => orleans.AddNotes(groups: 1, factor: 1)))
+        using (var source = new Scene(world, 3, static orleans => orleans.AddNotes(groups: 1)))
         {
-            await source.StartAsync(0);
+            await source.StartAsync(0, 1, 2);
             await source.BecomeWholeAsync(Provider);
             await source.WriteAllAsync(0, states, "kept");
             await source.Service<IRaftBackups>(0).CreateAsync("b");

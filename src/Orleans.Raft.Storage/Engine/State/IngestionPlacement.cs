@@ -60,7 +60,8 @@ internal sealed class IngestionPlacement(RocksDb database, RocksHandles handles)
             Thread.Sleep(Pause);
         }
 
-        var (before, count) = (Level0, files.Count);
+        var before = Level0;
+        var count = files.Count;
         files.Ingest();
         _skippedRuns = Level0 - before >= count ? RunsAfterMiss : 0;
     }

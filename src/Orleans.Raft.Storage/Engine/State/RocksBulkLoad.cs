@@ -7,8 +7,6 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
     // RocksDB ignores files with such names.
     private const string LoadPrefix = "incoming-";
 
-    private long _loadedFiles;
-
     public IBulkLoad BeginLoad(long generation) => new RocksBulkLoad(this, generation);
 
     /// <summary>Deletes the files of loads that a crash has interrupted. Call it with the database's lock.</summary>

@@ -21,11 +21,6 @@ internal sealed partial class RocksStateStore
     // Less is not worth the syncs of its files.
     private const int LeastRunBytes = 1 << 20;
 
-    private readonly IngestionPlacement _placement;
-
-    // Only the writer's thread changes it, and does so before each write.
-    private volatile Hole? _hole;
-
     /// <summary>Writes changes as table files. False if they are left to the memtable.</summary>
     private bool TryIngest(List<FlushingRows> taken)
     {

@@ -52,7 +52,12 @@ internal sealed partial class RocksStateStore
     private readonly RowReaderThreads _readers = new();
     private readonly SlowReadDetector _speed = new(TimeProvider.System);
     private readonly CacheMonitor _cache;
+    private readonly IngestionPlacement _placement;
     private volatile float _debt;
+    private long _loadedFiles;
+
+    // Only the writer's thread changes it, and does so before each write.
+    private volatile Hole? _hole;
 
     // When the debt is to be measured again; long.MaxValue during a measurement.
     private long _debtDueAt;

@@ -5,8 +5,9 @@ namespace Orleans.Raft.Storage.Backup;
 /// <summary>Writes the records of one <see cref="RestoreRun"/>, from where an earlier run has stopped.</summary>
 /// <remarks>
 /// A chain gives its records in the same order each time. So one number in the restore's status, the checkpoint, says
-/// which of them are written (docs/safety/backups.md#resumed-restores). A later run reads past those. Where the records are
-/// written in <see cref="SortedWindows"/>, it counts the finished windows, and a second number counts within the next.
+/// which of them are written (docs/safety/backups.md#resumed-restores). A later run reads past those. Where the
+/// records are written in <see cref="SortedWindows"/>, it counts the finished windows, and a second number counts
+/// within the next.
 /// </remarks>
 /// <param name="silo">This silo.</param>
 /// <param name="run">Identifies the run in the status.</param>
