@@ -131,7 +131,7 @@ internal sealed class SnapshotSender(ReplicaContext context)
             // Only progress keeps the turn, so that a receiver that hangs does not block snapshots to others.
             var traffic = context.Silo.Snapshots;
             transfer.Ticket!.Renew(context.Now);
-            transfer.OnStored(context.Now, traffic.MaxPartBytes);
+            transfer.OnStored(context.Now, traffic.PartLimit(transfer.Ticket.Urgency, context.Now));
             transfer.NextAt = traffic.Reserve(transfer.Part.Count, transfer.Ticket.Urgency, context.Now);
             GoOn(transfer);
         }

@@ -42,9 +42,20 @@ internal sealed class SnapshotTraffic(int limit, long bytesPerSecond)
     {
         lock (_gate)
         {
-            return _rate == 0 || urgency is SnapshotUrgency.Outage
-                ? now
-                : _allowance.Take(TimeSpan.FromSeconds(bytes / _rate), now) - Burst;
+            return IsLimited(urgency) ? _allowance.Take(TimeSpan.FromSeconds(bytes / _rate), now) - Burst : now;
+        }
+    }
+
+    /// <summary>
+    /// Bytes of rows that a transfer's next parts may have. Callers' messages wait behind a part, so parts shrink as
+    /// the transfers get ahead of the rate, and are only as large as it takes to keep that rate.
+    /// </summary>
+    public int PartLimit(SnapshotUrgency urgency, TimeSpan now)
+    {
+        lock (_gate)
+        {
+            var ahead = IsLimited(urgency) ? _allowance.Take(TimeSpan.Zero, now) - now : TimeSpan.Zero;
+            return MaxPartBytes - (int)((MaxPartBytes - SnapshotTransfer.PartBytes) * Math.Min(1, 2 * ahead / Burst));
         }
     }
 
@@ -73,4 +84,6 @@ internal sealed class SnapshotTraffic(int limit, long bytesPerSecond)
             }
         }
     }
+
+    private bool IsLimited(SnapshotUrgency urgency) => _rate != 0 && urgency is not SnapshotUrgency.Outage;
 }

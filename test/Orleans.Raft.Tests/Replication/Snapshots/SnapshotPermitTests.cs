@@ -119,6 +119,31 @@ public sealed class SnapshotPermitTests
     }
 
     [Fact]
+    public void Parts_shrink_as_transfers_get_ahead_of_the_rate()
+    {
+        const int Least = SnapshotTransfer.PartBytes;
+        var traffic = new SnapshotTraffic(limit: 2, bytesPerSecond: 1_000) { MaxPartBytes = 5 * Least };
+        var now = TimeSpan.FromSeconds(1);
+        traffic.OnTick(new LogStoreStatus(), TimeSpan.Zero);
+        traffic.OnTick(new LogStoreStatus { LastSequence = 100 }, now);
+        Assert.Equal(5 * Least, traffic.PartLimit(SnapshotUrgency.Move, now));
+
+        traffic.Reserve(50, SnapshotUrgency.Move, now);
+        Assert.Equal(3 * Least, traffic.PartLimit(SnapshotUrgency.Move, now));
+        traffic.Reserve(5_000, SnapshotUrgency.Move, now);
+        Assert.Equal(Least, traffic.PartLimit(SnapshotUrgency.Move, now));
+        Assert.Equal(5 * Least, traffic.PartLimit(SnapshotUrgency.Outage, now));
+
+        // A link that is too slow for the rate needs large parts.
+        Assert.Equal(5 * Least, traffic.PartLimit(SnapshotUrgency.Move, now + TimeSpan.FromSeconds(6)));
+
+        // An idle silo has no rate.
+        now += TimeSpan.FromSeconds(1);
+        traffic.OnTick(new LogStoreStatus { LastSequence = 100 }, now);
+        Assert.Equal(5 * Least, traffic.PartLimit(SnapshotUrgency.Move, now));
+    }
+
+    [Fact]
     public void Turns_go_by_urgency_and_age_and_one_that_is_not_used_lapses()
     {
         var queue = new SnapshotQueue(limit: 1);
