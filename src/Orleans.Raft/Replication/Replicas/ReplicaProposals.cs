@@ -28,6 +28,9 @@ internal sealed class ReplicaProposals(
     // group writes and sends few large entries, and a single command does not wait. Distance allows more.
     private const int MaxOpenEntries = 2;
 
+    // An entry that is full gains nothing by waiting, and two of them would be all that a group writes in a round trip.
+    private const int MaxOpenFullEntries = 12;
+
     // Empty batches are kept for reuse, but not one for each silo that has ever called.
     private const int MaxKeptBatches = 8;
 
@@ -71,9 +74,19 @@ internal sealed class ReplicaProposals(
             }
 
             return _openEntries.Count - MaxOpenEntries is var beyond
-                && (beyond < 0 || context.Outlet.NetworkDelay.Admits(beyond, context.Now - _lastEntryAt));
+                && (
+                    beyond < 0
+                    || MayAddFullEntry
+                    || context.Outlet.NetworkDelay.Admits(beyond, context.Now - _lastEntryAt)
+                );
         }
     }
+
+    // Very large commands wait here, since the node would refuse so many of them.
+    private bool MayAddFullEntry =>
+        _gatheredBytes >= context.Settings.Node.MaxSizePerMessage
+        && _openEntries.Count < MaxOpenFullEntries
+        && _openEntries.Count * _gathered[0].Bytes < context.Settings.Node.MaxUncommittedSize / 4;
 
     /// <summary>Takes a batch of commands, or the registration of a session, that a client sent here.</summary>
     /// <param name="silo">The silo that gets the answers; null is this silo.</param>

@@ -85,6 +85,38 @@ public sealed class ReplicaTests
         Assert.False(leader.IsLeader);
     }
 
+    [Theory]
+    [InlineData(8, RaftConfig.NoLimit, 2)]
+    [InlineData(2_000, RaftConfig.NoLimit, 4)]
+    [InlineData(2_000, 20_000, 3)]
+    public void Only_full_entries_follow_two_that_are_not_committed(int bytes, long maxUncommitted, int open)
+    {
+        var cluster = new MiniCluster(node: config =>
+            config with
+            {
+                MaxSizePerMessage = 1_000,
+                MaxUncommittedSize = maxUncommitted,
+            }
+        );
+        cluster.Finish(cluster.AddAsync(1, 1));
+        var leader = cluster.Leader!.Value;
+        cluster.Finish(cluster.AddAsync(leader, 1));
+        var before = cluster.Logs[leader].LastIndex;
+
+        cluster.Cut(leader);
+        List<Task<ReadOnlyMemory<byte>>> writes = [];
+        while (writes.Count < 4)
+        {
+            writes.Add(cluster.Silos[leader].Client.ProposeAsync(new byte[bytes], CancellationToken.None));
+            cluster.Settle();
+        }
+
+        Assert.Equal(open, cluster.Logs[leader].LastIndex - before);
+        cluster.Passes = static (_, _, _) => true;
+        cluster.Finish(Task.WhenAll(writes));
+        Assert.Equal(6, cluster.Machines[leader].Applied);
+    }
+
     [Fact]
     public void Commands_that_wait_together_travel_as_one_entry()
     {
