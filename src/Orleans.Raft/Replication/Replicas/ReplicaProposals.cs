@@ -44,8 +44,8 @@ internal sealed class ReplicaProposals(
     private readonly List<GatheredCommands> _gathered = [];
     private long _gatheredBytes;
 
-    // Indexes of this leader's entries with commands that are not known to be committed.
-    private readonly Queue<long> _openEntries = new();
+    // This leader's entries with commands that are not known to be committed.
+    private readonly Queue<(long Index, long Bytes)> _openEntries = new();
     private TimeSpan _lastEntryAt;
 
     // Answers of this burst, by silo.
@@ -68,7 +68,7 @@ internal sealed class ReplicaProposals(
                 return false;
             }
 
-            while (_openEntries.TryPeek(out var index) && index <= context.Node.Committed)
+            while (_openEntries.TryPeek(out var oldest) && oldest.Index <= context.Node.Committed)
             {
                 _openEntries.Dequeue();
             }
@@ -82,11 +82,11 @@ internal sealed class ReplicaProposals(
         }
     }
 
-    // Very large commands wait here, since the node would refuse so many of them.
+    // Their bytes are limited too: a transfer of leadership fails unless a follower gets them all within a timeout.
     private bool MayAddFullEntry =>
         _gatheredBytes >= context.Settings.Node.MaxSizePerMessage
         && _openEntries.Count < MaxOpenFullEntries
-        && _openEntries.Count * _gathered[0].Bytes < context.Settings.Node.MaxUncommittedSize / 4;
+        && _openEntries.Sum(static open => open.Bytes) < context.Settings.Node.MaxInflightBytes / 2;
 
     /// <summary>Takes a batch of commands, or the registration of a session, that a client sent here.</summary>
     /// <param name="silo">The silo that gets the answers; null is this silo.</param>
@@ -319,7 +319,7 @@ internal sealed class ReplicaProposals(
         checks?.OnAppended(_gathered.Count > 0 ? _gathered[0].Reading : null);
         if (result.IsAccepted)
         {
-            _openEntries.Enqueue(context.Node.LastIndex);
+            _openEntries.Enqueue((context.Node.LastIndex, data.Length));
             _lastEntryAt = context.Now;
             context.Silo.Metrics.EntryProposed(context.Group.Name, gathered.Sum(static part => part.Commands.Count));
             return;

@@ -86,16 +86,16 @@ public sealed class ReplicaTests
     }
 
     [Theory]
-    [InlineData(8, RaftConfig.NoLimit, 2)]
-    [InlineData(2_000, RaftConfig.NoLimit, 4)]
-    [InlineData(2_000, 20_000, 3)]
-    public void Only_full_entries_follow_two_that_are_not_committed(int bytes, long maxUncommitted, int open)
+    [InlineData(8, 100_000, 2)]
+    [InlineData(2_000, 100_000, 4)]
+    [InlineData(2_000, 10_000, 3)]
+    public void Only_full_entries_follow_two_that_are_not_committed(int bytes, long maxInflight, int open)
     {
         var cluster = new MiniCluster(node: config =>
             config with
             {
                 MaxSizePerMessage = 1_000,
-                MaxUncommittedSize = maxUncommitted,
+                MaxInflightBytes = maxInflight,
             }
         );
         cluster.Finish(cluster.AddAsync(1, 1));
