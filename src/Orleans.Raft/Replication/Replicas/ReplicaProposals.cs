@@ -82,7 +82,7 @@ internal sealed class ReplicaProposals(
         }
     }
 
-    // Their bytes are limited too: a transfer of leadership fails unless a follower gets them all within a timeout.
+    // The open bytes are limited too: a transfer of leadership fails unless a follower gets them within a timeout.
     private bool MayAddFullEntry =>
         _gatheredBytes >= context.Settings.Node.MaxSizePerMessage
         && _openEntries.Count < MaxOpenFullEntries
