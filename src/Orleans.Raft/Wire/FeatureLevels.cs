@@ -98,8 +98,11 @@ internal static class FeatureLevels
     /// <summary>Large grain states are compressed, or stored as a base and a patch.</summary>
     public const int Packing = 16;
 
+    /// <summary>Silos secure their ports with the cluster's secret, so those can stop accepting plain connections.</summary>
+    public const int SecuredPorts = 17;
+
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = Packing;
+    public const int Known = SecuredPorts;
 
     /// <summary>The lowest level at which an upgrade can be held.</summary>
     public const int OldestHeld = OversizedLanes;
@@ -112,8 +115,12 @@ internal static class FeatureLevels
     /// <summary>The features that wait for <see cref="Known"/>, from <see cref="OldestHeld"/> on.</summary>
     public static string NewerThan(int level) =>
         (level < Moves ? "moving states from or to another provider, long values in indexes, dropping groups, " : "")
-        + "packing large states, purging cleared states, noticing other writers during a move, "
-        + "and keeping Raft's copies after it";
+        + (
+            level < Packing
+                ? "packing large states, purging cleared states, watching the other storage of a move, "
+                : ""
+        )
+        + "closing the silo port and the clustering port to plain connections";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

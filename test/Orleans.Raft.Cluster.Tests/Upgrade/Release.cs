@@ -22,8 +22,8 @@ internal sealed record Release(string Commit, int FeatureLevel)
     /// <summary>Release 0.4.0, the first with moves, long values in indexes, and lineages.</summary>
     public static Release FirstWithMoves { get; } = new("d59c540e30501b62da0409ee2728f9da16506d42", FeatureLevel: 13);
 
-    /// <summary>Release 0.5.0, the first with patches, purges, and restores that continue.</summary>
-    public static Release Latest { get; } = new("7d26e419cd9a47769bb9f569ae229278d2b46a4c", FeatureLevel: 16);
+    /// <summary>Release 0.6.0, the last whose secret encrypts nothing.</summary>
+    public static Release Latest { get; } = new("b679f127dc20470cb8d89cdc078f3b577f4a0ab3", FeatureLevel: 16);
 
     /// <summary>Whether a cluster at its feature level stores large states as patches.</summary>
     public bool HasPatches => FeatureLevel >= FeatureLevels.Packing;
