@@ -17,6 +17,7 @@ public sealed partial class KilledClusterTests
         _rig.Settings["Orleans:GrainStorage:raft:ChangeFeedProvider"] = "events";
         _rig.Settings["Orleans:GrainStorage:PubSubStore:ProviderType"] = "Raft";
         _rig.Settings["Orleans:GrainStorage:PubSubStore:Groups"] = "1";
+        _rig.Settings["Orleans:Raft:AllowClientManagement"] = "true";
         await StartAsync(1, 2, 3);
         await _rig.ConnectAsync();
         var grains = _rig.Client;

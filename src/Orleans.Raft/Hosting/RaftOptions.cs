@@ -159,8 +159,8 @@ public sealed class RaftOptions
     /// replicas. If false, each such call fails with a <c>RaftException</c>; grains and services in silos can still
     /// make it. The silo that runs a call decides, so give all silos the same value.
     /// </summary>
-    /// <value>True.</value>
-    public bool AllowClientManagement { get; set; } = true;
+    /// <value>False.</value>
+    public bool AllowClientManagement { get; set; }
 
     /// <summary>
     /// Closes a connection to another silo on which nothing has arrived for this long. Without it, calls to a silo that

@@ -18,6 +18,11 @@ if (Directory.Exists(data))
 }
 
 var shop = builder.AddRaftSilos<Projects.WebSilo>("shop", silos: 3, healthPath: "/ready", port);
+foreach (var one in shop.Silos)
+{
+    one.WithEnvironment("Orleans__Raft__AllowClientManagement", "true");
+}
+
 builder.AddProject<Projects.AspireClient>("client").WithReference(shop);
 try
 {

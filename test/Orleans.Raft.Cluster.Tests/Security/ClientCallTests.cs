@@ -24,7 +24,7 @@ public sealed class ClientCallTests
         await using var silos = new SiloSet(2, (orleans, _) =>
             orleans
                 .AddRaft(SiloSet.InMemory(2))
-                .AddRaft(raft => raft.AllowClientManagement = allowsManagement)
+                .AddRaft(raft => raft.AllowClientManagement |= allowsManagement)
                 .AddRaftGroup<KeyValueMachine>(SiloSet.Family)
                 .ConfigureServices(services => services.AddSingleton<ILoggerProvider>(_lines))
         );

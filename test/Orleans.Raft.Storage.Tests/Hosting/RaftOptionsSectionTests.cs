@@ -118,10 +118,10 @@ public sealed class RaftOptionsSectionTests
     }
 
     [Theory]
-    [InlineData("false", null, false)]
+    [InlineData("true", null, true)]
     [InlineData("true", false, false)]
     [InlineData("false", true, true)]
-    [InlineData(null, null, true)]
+    [InlineData(null, null, false)]
     public void The_setting_that_shuts_clients_out_applies_although_the_section_is_not_bound(
         string? setting,
         bool? inCode,

@@ -70,7 +70,7 @@ public sealed class RaftOptionsTests
             ["AuditInterval"] = "00:00:25",
             ["MaxGroupBytes"] = "260000",
             ["InMemory"] = "true",
-            ["AllowClientManagement"] = "false",
+            ["AllowClientManagement"] = "true",
             ["SilentConnectionTimeout"] = "00:00:02.5000000",
             ["TickInterval"] = "00:00:00.1",
             ["ElectionTicks"] = "30",

@@ -3,9 +3,9 @@ using System.Collections.Immutable;
 namespace Orleans.Raft;
 
 /// <summary>
-/// Shows and manages the cluster's groups, from any silo or client:
+/// Shows and manages the cluster's groups, from any silo:
 /// <c>grains.GetGrain&lt;IRaftManagementGrain&gt;(0)</c>. Its answers are put together from all silos that answer
-/// within two seconds. If <see cref="Configuration.RaftOptions.AllowClientManagement"/> is false, every call of an
+/// within two seconds. Unless <see cref="Configuration.RaftOptions.AllowClientManagement"/> is set, every call of an
 /// external client fails with a <see cref="RaftException"/>.
 /// </summary>
 /// <example>

@@ -27,13 +27,13 @@ internal sealed partial class ClientGuard(IServiceProvider services, IOptions<Ra
     public Task AdmitSilosAsync(IIncomingGrainCallContext call) =>
         IsExternal(call.SourceId) ? RejectAsync(call, "only silos may call it") : call.Invoke();
 
-    /// <summary>Runs a management call, unless it is that of an external client and those are turned off.</summary>
+    /// <summary>Runs a management call, unless it is that of an external client and those are not allowed.</summary>
     public Task AdmitManagementAsync(IIncomingGrainCallContext call) =>
         !options.Value.AllowClientManagement && IsExternal(call.SourceId)
             ? RejectAsync(
                 call,
                 $"{nameof(RaftOptions)}.{nameof(RaftOptions.AllowClientManagement)} is false. Make the call from a "
-                    + "grain or a service in a silo"
+                    + "grain or a service in a silo, or set Orleans:Raft:AllowClientManagement to true on all silos"
             )
             : call.Invoke();
 
