@@ -4,7 +4,10 @@ using Samples;
 // Three silo processes without a database, and a page that crashes them. This process starts the silos (DemoSilo.cs), serves
 // the page, and passes all other requests to a silo that runs, as a load balancer would.
 //   dotnet run --project samples/Demo [-- --urls http://127.0.0.1:5000 --data raft-data --silo-port 11111]
-var builder = WebApplication.CreateBuilder(args);
+// In the environment Development, the console needs no token on this machine.
+var builder = WebApplication.CreateBuilder(
+    new WebApplicationOptions { Args = args, EnvironmentName = Environments.Development }
+);
 builder.Logging.SetMinimumLevel(LogLevel.Warning);
 var data = Path.GetFullPath(builder.Configuration["data"] ?? "raft-data");
 var firstPort = builder.Configuration.GetValue("silo-port", 11111);

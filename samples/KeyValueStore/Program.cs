@@ -211,7 +211,8 @@ internal static class Program
 
     private static WebApplication BuildWeb(CommandLine options, PlainLog log)
     {
-        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        // Like the sample's own routes, the console then needs no token on this machine.
+        var builder = WebApplication.CreateEmptyBuilder(new() { EnvironmentName = Environments.Development });
         ConfigureLogging(builder.Logging, log);
         builder
             .WebHost.UseKestrelCore()

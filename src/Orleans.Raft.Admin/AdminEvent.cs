@@ -11,6 +11,8 @@ internal enum AdminEvent
     JobEnded = 6,
     SiloSilent = 7,
     NoSample = 8,
+    StateNamed = 9,
+    TokenNotKept = 10,
     Uncounted = 18,
     NotEncrypted = 50,
 }

@@ -47,7 +47,7 @@ internal sealed partial class AdminServer(IServiceProvider services, ILogger<Adm
         }
 
         _web = builder.Build();
-        AdminEndpoints.Map(_web, address.PathBase, silo.Options, () => silo, logger, canAuthorize: false);
+        AdminEndpoints.Map(_web, address.PathBase, services, silo.Token, () => silo, canAuthorize: false);
         try
         {
             await _web.StartAsync(cancellationToken);

@@ -52,6 +52,10 @@ internal static class AdminSettings
             (nameof(options.StatesPolicy), options.StatesPolicy, AdminRights.View | AdminRights.States)
         );
 
+    /// <summary>Whether the console needs a <see cref="GeneratedToken"/>.</summary>
+    public static bool GrantsNothing(this RaftAdminOptions options) =>
+        !options.Tokens().Any() && !options.Policies().Any();
+
     /// <summary>Whether a host name or address can only mean this machine.</summary>
     public static bool IsLoopback(string host) =>
         host.Equals("localhost", StringComparison.OrdinalIgnoreCase)
@@ -97,15 +101,12 @@ internal static class AdminSettings
                 ? Form
             : address.Scheme == "https" && options.Certificate is null && !hasTlsFiles
                 ? "which needs RaftAdminOptions.Certificate, or the files of Orleans:Raft:Tls."
-            : options.Tokens().Any() ? null
-            : !IsLoopback(address.Host)
-                ? "which other machines can reach. Set RaftAdminOptions.Token, or listen on localhost."
-            : options.Policies().Any()
+            : options.Policies().Any() && !options.Tokens().Any()
                 ? "and this port cannot evaluate policies. Set RaftAdminOptions.Token, or use MapRaftAdmin instead."
             : null;
     }
 
-    // A misspelled key is an error: ignoring 'Tokn' would leave the API open to every program on the machine.
+    // A misspelled key is an error: ignoring 'Tokn' would lock out the operators who have that token.
     private static void Bind(IConfiguration? configuration, RaftAdminOptions options)
     {
         try

@@ -3,6 +3,7 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
@@ -47,7 +48,9 @@ internal sealed partial class AdminSilo
         var watch = _watch = new SiloMonitor(services, raft, Logger, stopping);
         lifetime.ApplicationStarted.Register(() => Task.Run(watch.FollowAsync, stopping).Ignore());
         History = new SiloHistory(meters, Time, Logger, () => watch.Sample(_figures.ReadLevels()), stopping);
-        Jobs = new JobRunner(raft.Silo, Options.JobTimeout, Time, Logger, stopping);
+        Jobs = new JobRunner(raft.Silo, Options.JobTimeout, Time, AuditLog.LoggerOf(services), stopping);
+        var isInMemory = services.GetRequiredService<IOptions<RaftOptions>>().Value.InMemory;
+        Token = new GeneratedToken(isInMemory ? null : raft.DataDirectory, Logger, lifetime.ApplicationStopped);
         Status = new ClusterReader(this);
         _metrics = new(() =>
         {
@@ -76,6 +79,8 @@ internal sealed partial class AdminSilo
     public ClusterHistory ClusterHistory { get; } = new();
 
     public JobRunner Jobs { get; }
+
+    public GeneratedToken Token { get; }
 
     public ClusterReader Status { get; }
 

@@ -1,6 +1,8 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Raft.Admin;
 using Orleans.Raft.Hosting;
@@ -11,8 +13,8 @@ namespace Orleans.Hosting;
 public static class RaftAdminHostingExtensions
 {
     /// <summary>
-    /// Serves the console at <paramref name="prefix"/>, and the HTTP API below <c>prefix/api/v1</c>. Only programs on
-    /// the same machine have access, unless <see cref="RaftAdminOptions"/> has a token or a policy.
+    /// Serves the console at <paramref name="prefix"/>, and the HTTP API below <c>prefix/api/v1</c>. Callers need a
+    /// token or a policy of <see cref="RaftAdminOptions"/>. If it has none, the silo generates a token.
     /// </summary>
     /// <example>
     /// <code>
@@ -40,12 +42,13 @@ public static class RaftAdminHostingExtensions
         }
 
         var silo = AdminSilo.Of(services);
-        return AdminEndpoints.Map(endpoints, prefix, AdminSettings.Read(services), () => silo);
+        return AdminEndpoints.Map(endpoints, prefix, services, silo.Token, () => silo);
     }
 
     /// <summary>
     /// Serves the console and the HTTP API for silos that run in other hosts of the same process. The options for
-    /// access are those of the web application. Call <see cref="AddRaftAdmin"/> on each silo.
+    /// access are those of the web application, and a generated token lasts until that stops.
+    /// Call <see cref="AddRaftAdmin"/> on each silo.
     /// </summary>
     /// <param name="endpoints">An ASP.NET Core application.</param>
     /// <param name="prefix">The path of the console.</param>
@@ -61,7 +64,13 @@ public static class RaftAdminHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(endpoints);
         ArgumentNullException.ThrowIfNull(findSilo);
-        return AdminEndpoints.Map(endpoints, prefix, AdminSettings.Read(endpoints.ServiceProvider), () =>
+        var host = endpoints.ServiceProvider;
+        var token = new GeneratedToken(
+            dataDirectory: null,
+            host.GetRequiredService<ILogger<AdminServer>>(),
+            host.GetRequiredService<IHostApplicationLifetime>().ApplicationStopped
+        );
+        return AdminEndpoints.Map(endpoints, prefix, host, token, () =>
             findSilo() is { } services ? AdminSilo.Of(services) : null
         );
     }

@@ -4,14 +4,15 @@ namespace Orleans.Configuration;
 
 /// <summary>
 /// Options of the console and the HTTP API. They are read from the section <c>Orleans:Raft:Admin</c>, and values set in
-/// code take precedence. Without a token or a policy, only programs on the same machine have access, with all rights.
-/// Once a token or a policy is set, every caller needs one, also on the same machine.
+/// code take precedence. If no token or policy is set, the silo generates a token with all rights, and keeps it in the
+/// file <c>admin-token</c> of its data directory, where the tool finds it. In the environment <c>Development</c>, programs on
+/// the same machine then need no token.
 /// </summary>
 public sealed class RaftAdminOptions
 {
     /// <summary>
     /// The address at which <c>AddRaftAdmin</c> opens a port of its own, such as <c>http://localhost:8080/admin</c>.
-    /// The host must be <c>localhost</c>, an IP address or <c>*</c>, and any but a loopback address requires a token. The
+    /// The host must be <c>localhost</c>, an IP address or <c>*</c>. The
     /// console is served at the URL's path. The default, null, opens no port.
     /// </summary>
     public string? Url { get; set; }

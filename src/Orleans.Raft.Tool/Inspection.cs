@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.RegularExpressions;
+using Orleans.Raft.Admin;
 using Orleans.Raft.Storage.Engine;
 
 namespace Orleans.Raft.Tool;
@@ -113,7 +114,11 @@ internal static class Inspection
         }
 
         var voter = EngineInspector.Inspect(folder);
-        if (Directory.GetFileSystemEntries(directory).Length == 1)
+        if (
+            Directory
+                .GetFileSystemEntries(directory)
+                .Count(static one => Path.GetFileName(one) != TokenDiscovery.FileName) == 1
+        )
         {
             return voter;
         }

@@ -194,11 +194,12 @@ public sealed class OperatingTests : IAsyncLifetime
         var silo = await StartAsync(builder =>
             Queues(1)(
                 builder
-                    .AddRaftAdmin(admin => admin.Url = url)
+                    .AddRaftAdmin(admin => (admin.Url, admin.Token) = (url, SiloRig.AdminToken))
                     .AddRaftStreams(Events, options => options.MaxQueueBytes = 16 << 10)
             )
         );
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        http.DefaultRequestHeaders.Authorization = new("Bearer", SiloRig.AdminToken);
         var (inbox, status) = (silo.Inboxes["implicit-a"], "");
         inbox.Before = static _ => throw new InvalidOperationException("No.");
         await silo.PublishAsync("implicit-a", Numbers(0, 14, 1000));

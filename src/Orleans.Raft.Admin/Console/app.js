@@ -50,7 +50,17 @@ function readAddress() {
   return { found: pages.find(one => one.path === path) ?? pages[0], parameters: Object.fromEntries(new URLSearchParams(parameters)) };
 }
 
+// The link of 'orleans-raft console' has the token, which must not stay in the address bar.
+function takeToken() {
+  if (location.hash.startsWith('#token=')) {
+    setToken(new URLSearchParams(location.hash.slice(1)).get('token'));
+    view.access = null;
+    history.replaceState(null, '', '#/');
+  }
+}
+
 function navigate() {
+  takeToken();
   const { found, parameters } = readAddress();
   const isFirst = !page;
   [page, view.parameters, data, problem] = [found, parameters, undefined, null];
@@ -110,6 +120,7 @@ const drawSide = verdict => [
 const drawSignIn = () => h('form.card.sign-in', { onsubmit: event => { event.preventDefault(); signIn(event.target.token.value.trim()); } },
   h('h1', 'Sign in'),
   h('p.soft', 'This cluster requires a token. It is kept only until you close this tab.'),
+  h('p.soft', 'On a silo\'s machine, ', h('code', 'orleans-raft console'), ' prints a link that signs you in.'),
   h('label', 'Token', h('input', { id: 'token', type: 'password', required: true, pattern: '\\s*[!-~]+\\s*', autocomplete: 'current-password', autofocus: true })),
   hasToken() && h('p.notice.bad', { role: 'alert' }, 'The token was not accepted.'),
   h('button.primary', 'Sign in'));

@@ -20,19 +20,30 @@ internal sealed record Caller(string Name, AdminRights Rights, bool IsKnown = tr
 /// <summary>
 /// Decides what a request may do (docs/safety/console.md#the-admin-api).
 /// <para>
-/// With tokens or policies, a caller has the rights of its token and of the policies that it meets. Without any, only
-/// this machine has access, and a request must show that in three ways: it comes from a loopback address, no proxy has
-/// forwarded it, and its <c>Host</c> is a loopback name. The last rule stops a web page whose DNS name was pointed at
-/// 127.0.0.1. In both modes, the API rejects what a browser sends on behalf of another site.
+/// A caller has the rights of its token and of the policies that it meets. If none is configured, the generated token
+/// grants all rights. An address proves nothing, because a reverse proxy makes every visitor look like a local program.
+/// Only the environment <c>Development</c> trusts this machine, and a request must then show that in three ways: it comes
+/// from a loopback address, no proxy has marked it, and its <c>Host</c> is a loopback name. The last rule stops a web
+/// page whose DNS name was pointed at 127.0.0.1. The API always rejects what a browser sends on behalf of another site.
 /// </para>
 /// </summary>
 /// <param name="options">Tokens and policies.</param>
 /// <param name="canAuthorize">False for a server that has no users, where policies grant nothing.</param>
-internal sealed class AdminAccess(RaftAdminOptions options, bool canAuthorize)
+/// <param name="generated">Null if the options have a token or a policy.</param>
+/// <param name="isDevelopment">Whether the host runs in the environment <c>Development</c>.</param>
+internal sealed class AdminAccess(
+    RaftAdminOptions options,
+    bool canAuthorize,
+    GeneratedToken? generated = null,
+    bool isDevelopment = false
+)
 {
     private const string Bearer = "Bearer ";
 
-    public bool HasTokens { get; } = options.Tokens().Any();
+    public bool HasTokens { get; } = generated is not null || options.Tokens().Any();
+
+    private IEnumerable<(string Name, string Value, AdminRights Rights)> Tokens =>
+        generated is null ? options.Tokens() : [("the generated token", generated.Value, AdminRights.All)];
 
     private IEnumerable<(string Name, AdminRights Rights)> Policies =>
         canAuthorize ? options.Policies().Select(policy => (policy.Value, policy.Rights)) : [];
@@ -45,20 +56,13 @@ internal sealed class AdminAccess(RaftAdminOptions options, bool canAuthorize)
                 && !origin.EndsWith($"://{request.Host}", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Finds the caller's rights.</summary>
-    /// <exception cref="AdminException">Only this machine has access, and the request is from elsewhere.</exception>
     public async Task<Caller> IdentifyAsync(HttpContext context)
     {
         var address = context.Connection.RemoteIpAddress;
         var hasPassed = HasPassedAuthorization(context);
-        if (!HasTokens && !options.Policies().Any() && !hasPassed)
+        if (isDevelopment && generated is not null && !hasPassed && IsLocal(context))
         {
-            return IsLocal(context)
-                ? new Caller($"a local program at {address}", AdminRights.All)
-                : throw new AdminException(
-                    403,
-                    "The console and its API answer only requests that are sent directly to localhost. To allow "
-                        + "others, set RaftAdminOptions.Token or an authorization policy."
-                );
+            return new Caller($"a local program at {address}", AdminRights.All);
         }
 
         var (token, rights) = FindToken(context.Request.Headers.Authorization.ToString());
@@ -84,6 +88,25 @@ internal sealed class AdminAccess(RaftAdminOptions options, bool canAuthorize)
             .FirstOrDefault(one => one is not null);
         var name = token is null ? user : $"the holder of {token}";
         return new Caller($"{name ?? "an anonymous caller"} at {address}", rights, name is not null || rights != 0);
+    }
+
+    /// <summary>Adds to a rejection where the tool finds the generated token, if the request asks for that.</summary>
+    public void AnswerDiscovery(HttpContext context)
+    {
+        if (
+            context.Request.Headers[TokenDiscovery.ChallengeHeader] is [{ } challenge]
+            && IsLocal(context)
+            && generated?.Publish() is { } folder
+        )
+        {
+            var headers = context.Response.Headers;
+            headers[TokenDiscovery.FolderHeader] = Uri.EscapeDataString(folder);
+            headers[TokenDiscovery.ProofHeader] = TokenDiscovery.Prove(
+                generated.Value,
+                challenge,
+                context.Connection.LocalPort
+            );
+        }
     }
 
     /// <summary>Asks the caller to sign in, with the scheme of the first policy; false if no policy has one.</summary>
@@ -163,9 +186,7 @@ internal sealed class AdminAccess(RaftAdminOptions options, bool canAuthorize)
     private (string? Name, AdminRights Rights) FindToken(string header)
     {
         var sent = Hash(header.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? header[Bearer.Length..] : "");
-        var found = options
-            .Tokens()
-            .FirstOrDefault(token => CryptographicOperations.FixedTimeEquals(sent, Hash(token.Value)));
+        var found = Tokens.FirstOrDefault(token => CryptographicOperations.FixedTimeEquals(sent, Hash(token.Value)));
         return (found.Name, found.Rights);
 
         static byte[] Hash(string text) => SHA256.HashData(Encoding.UTF8.GetBytes(text));

@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Http;
 namespace Orleans.Raft.Admin;
 
 /// <summary>An authorized request, with its arguments and the silo that answers it.</summary>
-internal sealed class AdminCall(HttpContext context, Caller caller, AdminSilo silo, JsonObject body)
+internal sealed class AdminCall(HttpContext context, Caller caller, AdminSilo silo, JsonObject body, AuditLog audit)
 {
     private const int MaxBodyBytes = 256 * 1024;
 
@@ -69,6 +69,10 @@ internal sealed class AdminCall(HttpContext context, Caller caller, AdminSilo si
         && number <= most
             ? number
         : throw new AdminException(400, $"The argument '{name}' must be a whole number from {least} to {most}.");
+
+    /// <summary>Tells the audit log which grain's state the request is for.</summary>
+    public void NameState(string type, string key) =>
+        audit.NameState(caller, context.Request.Path.ToUriComponent(), type, key);
 
     /// <summary>Starts a job on behalf of the caller.</summary>
     /// <inheritdoc cref="JobRunner.Start" path="/param"/>

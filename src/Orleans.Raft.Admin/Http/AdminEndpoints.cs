@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 
@@ -12,7 +13,12 @@ namespace Orleans.Raft.Admin;
 /// Connects the routes to ASP.NET Core. Every request passes the same steps here: access, logging, the route's own code,
 /// and the translation of its result or exception.
 /// </summary>
-internal sealed partial class AdminEndpoints(AdminAccess access, Func<AdminSilo?> findSilo, ILogger logger)
+internal sealed partial class AdminEndpoints(
+    AdminAccess access,
+    Func<AdminSilo?> findSilo,
+    AuditLog audit,
+    ILogger logger
+)
 {
     private const string Api = "/api/v1/";
 
@@ -25,24 +31,37 @@ internal sealed partial class AdminEndpoints(AdminAccess access, Func<AdminSilo?
             .SelectMany(type => ((IAdminRoutes)Activator.CreateInstance(type)!).Routes),
     ];
 
+    /// <summary>Maps the console and all routes.</summary>
+    /// <param name="endpoints">The web server.</param>
+    /// <param name="prefix">The path of the console.</param>
+    /// <param name="host">The application's host, which has the options, the environment and the log.</param>
+    /// <param name="generated">The token that applies if the options grant nothing.</param>
+    /// <param name="findSilo">The silo that answers; null if none runs.</param>
+    /// <param name="canAuthorize">False for a server that has no users.</param>
     public static IEndpointConventionBuilder Map(
         IEndpointRouteBuilder endpoints,
         string prefix,
-        RaftAdminOptions options,
+        IServiceProvider host,
+        GeneratedToken generated,
         Func<AdminSilo?> findSilo,
-        ILogger? logger = null,
         bool canAuthorize = true
     )
     {
         ArgumentNullException.ThrowIfNull(prefix);
-        var services = endpoints.ServiceProvider;
+        var options = AdminSettings.Read(host);
         if (canAuthorize)
         {
-            RequirePolicies(services, options);
+            RequirePolicies(host, options);
         }
 
-        logger ??= services.GetRequiredService<ILogger<AdminServer>>();
-        var admin = new AdminEndpoints(new AdminAccess(options, canAuthorize), findSilo, logger);
+        var token = options.GrantsNothing() ? generated : null;
+        host.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(() => token?.TryKeep());
+        var admin = new AdminEndpoints(
+            new AdminAccess(options, canAuthorize, token, host.GetService<IHostEnvironment>()?.IsDevelopment() is true),
+            findSilo,
+            new AuditLog(AuditLog.LoggerOf(host)),
+            host.GetRequiredService<ILogger<AdminServer>>()
+        );
         var group = endpoints.MapGroup(prefix.TrimEnd('/'));
         foreach (var routes in All.GroupBy(route => route.Pattern))
         {
@@ -93,6 +112,7 @@ internal sealed partial class AdminEndpoints(AdminAccess access, Func<AdminSilo?
             if (problem.Status == StatusCodes.Status401Unauthorized)
             {
                 headers.WWWAuthenticate = "Bearer";
+                access.AnswerDiscovery(context);
             }
             else if (problem.Status == StatusCodes.Status500InternalServerError)
             {
@@ -137,38 +157,33 @@ internal sealed partial class AdminEndpoints(AdminAccess access, Func<AdminSilo?
         var silo = findSilo() ?? throw new AdminException(503, "No silo is running in this process.");
         if (route.Needs != AdminRights.View)
         {
-            LogRequested(caller.Name, route.Method, target, body.ToJsonString());
+            audit.LogRequested(caller.Name, route.Method, target, body.ToJsonString());
         }
 
         if (route.Needs.HasFlag(AdminRights.Change))
         {
             context.Response.OnCompleted(() =>
             {
-                LogAnswered(route.Method, target, context.Response.StatusCode);
+                audit.LogAnswered(route.Method, target, caller.Name, context.Response.StatusCode);
                 return Task.CompletedTask;
             });
         }
 
-        await WriteAsync(context, await route.AnswerAsync(new AdminCall(context, caller, silo, body)));
+        await WriteAsync(context, await route.AnswerAsync(new AdminCall(context, caller, silo, body, audit)));
     }
 
     private async Task<Caller> AdmitAsync(HttpContext context, AdminRights needs, string target)
     {
-        try
+        var caller = await access.IdentifyAsync(context);
+        var rejection = AdminAccess.IsCrossSite(context.Request)
+            ? new AdminException(403, "The API does not accept requests from the pages of other sites.")
+            : AdminAccess.FindRejection(caller, needs);
+        if (rejection is not null && needs != AdminRights.View)
         {
-            if (AdminAccess.IsCrossSite(context.Request))
-            {
-                throw new AdminException(403, "The API does not accept requests from the pages of other sites.");
-            }
+            audit.LogRejected(context.Request.Method, target, caller.Name, rejection.Message);
+        }
 
-            var caller = await access.IdentifyAsync(context);
-            return AdminAccess.FindRejection(caller, needs) is { } rejection ? throw rejection : caller;
-        }
-        catch (AdminException rejection) when (needs != AdminRights.View)
-        {
-            LogRejected(context.Request.Method, target, $"{context.Connection.RemoteIpAddress}", rejection.Message);
-            throw;
-        }
+        return rejection is null ? caller : throw rejection;
     }
 
     private static Task WriteAsync(HttpContext context, object? answer)
@@ -190,27 +205,6 @@ internal sealed partial class AdminEndpoints(AdminAccess access, Func<AdminSilo?
             return Results.Json(job.View, AdminJson.Options, statusCode: StatusCodes.Status202Accepted);
         }
     }
-
-    [LoggerMessage(
-        EventId = (int)AdminEvent.Requested,
-        Level = LogLevel.Information,
-        Message = "Admin request from {Caller}: {Method} {Target} {Body}"
-    )]
-    private partial void LogRequested(string caller, string method, string target, string body);
-
-    [LoggerMessage(
-        EventId = (int)AdminEvent.Answered,
-        Level = LogLevel.Information,
-        Message = "Admin request {Method} {Target} was answered with {Status}"
-    )]
-    private partial void LogAnswered(string method, string target, int status);
-
-    [LoggerMessage(
-        EventId = (int)AdminEvent.Rejected,
-        Level = LogLevel.Information,
-        Message = "Admin request {Method} {Target} from {Address} was rejected: {Reason}"
-    )]
-    private partial void LogRejected(string method, string target, string address, string reason);
 
     [LoggerMessage(
         EventId = (int)AdminEvent.Unexpected,

@@ -64,8 +64,12 @@ internal sealed class StateIdArguments
     public string[] OtherKeys { get; } = [];
 
     /// <exception cref="AdminException">The arguments are missing or invalid.</exception>
-    public static StateIdArguments Of(AdminCall call, string idArgument = "id", string nameArgument = "name") =>
-        new(call, idArgument, nameArgument);
+    public static StateIdArguments Of(AdminCall call, string idArgument = "id", string nameArgument = "name")
+    {
+        var arguments = new StateIdArguments(call, idArgument, nameArgument);
+        Array.ForEach(arguments.Keys, key => call.NameState(arguments.Type, key));
+        return arguments;
+    }
 
     /// <summary>Whether a record of a backup is of the grain type and has the name, whatever its key is.</summary>
     public bool IsOfKind(RaftStateRecord record) =>

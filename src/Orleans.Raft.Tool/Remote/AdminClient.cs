@@ -2,6 +2,7 @@ using System.Net.Http.Headers;
 using System.Net.Http.Json;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Orleans.Raft.Admin;
 
 namespace Orleans.Raft.Tool;
 
@@ -23,6 +24,10 @@ internal sealed class AdminClient : IDisposable
     private readonly HttpClient _firstTry;
     private readonly TlsSettings _tls;
     private readonly CancellationToken _interrupted;
+    private readonly string? _givenToken;
+
+    // By console, since each silo generates its own.
+    private readonly string?[] _tokens;
     private int _current;
 
     /// <exception cref="CommandException">The addresses, the token or a certificate are missing or invalid.</exception>
@@ -42,6 +47,8 @@ internal sealed class AdminClient : IDisposable
             );
         }
 
+        _givenToken = token.Length == 0 ? null : token;
+        _tokens = Array.ConvertAll(_consoles, _ => _givenToken);
         _tls = tls ?? new();
         var secured = _consoles.Any(console => console.Scheme == "https") ? _tls.ToOptions() : new();
         _http = NewClient(ConnectTimeout);
@@ -59,21 +66,21 @@ internal sealed class AdminClient : IDisposable
             )
             {
                 Timeout = Timeout.InfiniteTimeSpan,
-                DefaultRequestHeaders =
-                {
-                    Authorization = token.Length == 0 ? null : new AuthenticationHeaderValue("Bearer", token),
-                },
             };
     }
 
     /// <summary>What to tell the user before the first request; null if the token stays secret.</summary>
     public string? Warning =>
-        Token is not null
+        _givenToken is not null
         && Array.Find(_consoles, console => console is { Scheme: "http", IsLoopback: false }) is { } open
             ? $"warning: the token is sent to {open.Host} without encryption. Use an https address."
             : null;
 
-    public string? Token => _http.DefaultRequestHeaders.Authorization?.Parameter;
+    /// <summary>The console that has answered last.</summary>
+    public Uri Address => _consoles[_current];
+
+    /// <summary>Its token, whether given or found.</summary>
+    public string? Token => _tokens[_current];
 
     /// <summary>Reads a route below <c>api/v1/</c>; arguments that are null are left out.</summary>
     public Task<JsonNode> GetAsync(string route, params (string Name, string? Value)[] arguments) =>
@@ -91,14 +98,18 @@ internal sealed class AdminClient : IDisposable
 
     /// <summary>A new client for each of the addresses.</summary>
     public AdminClient[] Split() =>
-        Array.ConvertAll(_consoles, console => new AdminClient(console.AbsoluteUri, Token, _interrupted, _tls));
+        Array.ConvertAll(_consoles, console => new AdminClient(console.AbsoluteUri, _givenToken, _interrupted, _tls));
 
     /// <summary>Sends or receives a file, without a time limit, at the silo that has answered last.</summary>
     /// <exception cref="HttpRequestException">It has failed.</exception>
     public async Task<HttpResponseMessage> TransferAsync(string route, Stream? content, CancellationToken stopping)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(_consoles[_current], $"api/v1/{route}"));
-        request.Content = content is null ? null : new StreamContent(content);
+        using var request = NewRequest(
+            _current,
+            HttpMethod.Post,
+            route,
+            content is null ? null : new StreamContent(content)
+        );
         var response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, stopping);
         using var failed = response.IsSuccessStatusCode ? null : response;
         return response.EnsureSuccessStatusCode();
@@ -142,11 +153,9 @@ internal sealed class AdminClient : IDisposable
             var console = _consoles[_current = next.Place];
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_interrupted);
             limit.CancelAfter(isChange ? ChangeTimeout : ReadTimeout);
-            using var request = new HttpRequestMessage(method, new Uri(console, $"api/v1/{route}"));
-            request.Content = body?.Invoke();
             try
             {
-                using var response = await next.Http.SendAsync(request, limit.Token);
+                using var response = await SendWithTokenAsync(next.Place, next.Http, method, route, body, limit.Token);
                 var answer = Read(console, response, await response.Content.ReadAsStringAsync(limit.Token), isChange);
                 if (isChange || !answer.Is("isStarting"))
                 {
@@ -178,6 +187,49 @@ internal sealed class AdminClient : IDisposable
 
         var silence = $"{string.Join(' ', failures)} Any other silo can answer instead.";
         return fallback.Starting ?? throw fallback.Refusal ?? new CommandException(ExitCode.Unreachable, silence);
+    }
+
+    private HttpRequestMessage NewRequest(int place, HttpMethod method, string route, HttpContent? content) =>
+        new(method, new Uri(_consoles[place], $"api/v1/{route}"))
+        {
+            Content = content,
+            Headers =
+            {
+                Authorization = _tokens[place] is { } token ? new AuthenticationHeaderValue("Bearer", token) : null,
+            },
+        };
+
+    // A request that was rejected for its token has changed nothing, so it is safe to repeat.
+    private async Task<HttpResponseMessage> SendWithTokenAsync(
+        int place,
+        HttpClient http,
+        HttpMethod method,
+        string route,
+        Func<HttpContent>? body,
+        CancellationToken limit
+    )
+    {
+        using var request = NewRequest(place, method, route, body?.Invoke());
+        if (_givenToken is not null || !_consoles[place].IsLoopback)
+        {
+            return await http.SendAsync(request, limit);
+        }
+
+        var challenge = TokenDiscovery.NewValue();
+        request.Headers.Add(TokenDiscovery.ChallengeHeader, challenge);
+        var response = await http.SendAsync(request, limit);
+        if (
+            response.StatusCode != System.Net.HttpStatusCode.Unauthorized
+            || LocalToken.Find(_consoles[place], challenge, response) is not { } found
+        )
+        {
+            return response;
+        }
+
+        response.Dispose();
+        _tokens[place] = found;
+        using var again = NewRequest(place, method, route, body?.Invoke());
+        return await http.SendAsync(again, limit);
     }
 
     private async Task<(string Text, bool MayHaveArrived)> ExplainAsync(Uri console, Exception exception)

@@ -43,7 +43,9 @@ internal sealed class RemoteCommands(Terminal terminal)
 
     private readonly Option<string> _token = new("--token")
     {
-        Description = $"The token. Default: {TokenVariable}, which other users of the machine cannot see.",
+        Description =
+            $"The token. Default: {TokenVariable}, which other users of the machine cannot see, or else the token that "
+            + "a silo on this machine has generated.",
         Recursive = true,
     };
 

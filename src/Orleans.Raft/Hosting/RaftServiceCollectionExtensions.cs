@@ -60,6 +60,7 @@ public static class RaftServiceCollectionExtensions
         );
         services.AddPortGuard();
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, StartReport>();
+        AuditCategory.AddTo(services);
         InterruptedStart.AddTo(services);
         MistypedSettings.AddTo(services);
         services.AddTlsFiles();

@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging.Abstractions;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Admin;
@@ -30,37 +31,54 @@ public sealed class AccessTests
     [InlineData(States, "Host: localhost:1234", Admitted)]
     [InlineData(States, "Host: [::1]", Admitted)]
     [InlineData(Change, "Sec-Fetch-Site: same-origin", Admitted)]
-    [InlineData(View, "Host: rebound.example", 403)]
-    [InlineData("GET ", "Host: localhost.example", 403)]
-    [InlineData(View, "X-Forwarded-For: 192.0.2.1", 403)]
-    [InlineData(View, "x-forwarded-host: localhost", 403)]
-    [InlineData(View, "X-Original-Host: rebound.example", 403)]
-    [InlineData(View, "Via: 1.1 proxy", 403)]
+    [InlineData(View, "Host: rebound.example", 401)]
+    [InlineData(View, "Host: localhost.example", 401)]
+    [InlineData(View, "X-Forwarded-For: 192.0.2.1", 401)]
+    [InlineData(View, "x-forwarded-host: localhost", 401)]
+    [InlineData(View, "X-Original-Host: rebound.example", 401)]
+    [InlineData(View, "Via: 1.1 proxy", 401)]
     [InlineData(Change, "Origin: http://other.example", 403)]
     [InlineData(Change, "Origin: null", 403)]
     [InlineData(Change, "Sec-Fetch-Site: same-site", 403)]
     [InlineData(States, "Sec-Fetch-Site: cross-site", 403)]
     [InlineData("GET api/v1/silos/s1/drain", "", 405)]
     [InlineData("GET api/v2/status", "", 404)]
-    public async Task By_default_only_direct_requests_to_localhost_are_admitted(
+    public async Task In_Development_only_direct_requests_to_localhost_are_admitted(
         string request,
         string header,
         int status
     )
     {
-        await using var app = await StartAsync(_ => { });
+        await using var app = await StartAsync(_ => { }, environment: "Development");
         Assert.Equal(status, await SendAsync(app, request, header));
+    }
+
+    [Theory]
+    [InlineData("Production", null)]
+    [InlineData("Staging", null)]
+    [InlineData("Development", "all-0123456789abcdef")]
+    public async Task Outside_Development_or_with_a_token_the_address_grants_nothing(string environment, string? token)
+    {
+        await using var app = await StartAsync(admin => admin.Token = token, environment: environment);
+        foreach (var header in (string[])["", "Authorization: Bearer"])
+        {
+            var answers = await Task.WhenAll(
+                ((string[])[View, Change, States, Clear]).Select(request => SendAsync(app, request, header))
+            );
+            Assert.Equal([401, 401, 401, 401], answers);
+        }
     }
 
     [Theory]
     [InlineData("192.0.2.1")]
     [InlineData(null)]
-    public async Task By_default_another_machine_is_rejected_even_if_it_names_localhost(string? address)
+    public async Task In_Development_another_machine_is_rejected_even_if_it_names_localhost(string? address)
     {
         var context = new DefaultHttpContext { Request = { Host = new HostString("localhost") } };
         context.Connection.RemoteIpAddress = address is null ? null : IPAddress.Parse(address);
-        var access = new AdminAccess(new RaftAdminOptions(), canAuthorize: true);
-        Assert.Equal(403, (await Assert.ThrowsAsync<AdminException>(() => access.IdentifyAsync(context))).Status);
+        var token = new GeneratedToken(dataDirectory: null, NullLogger.Instance, CancellationToken.None);
+        var access = new AdminAccess(new RaftAdminOptions(), canAuthorize: true, token, isDevelopment: true);
+        Assert.Equal(AdminRights.None, (await access.IdentifyAsync(context)).Rights);
     }
 
     [Theory]
@@ -126,7 +144,6 @@ public sealed class AccessTests
         );
 
     [Theory]
-    [InlineData("Url", "http://*:8080", "Set RaftAdminOptions.Token")]
     [InlineData("Url", "http://silo-1:8080", "not of the form")]
     [InlineData("Url", "8080", "not of the form")]
     [InlineData("Url", "https://localhost:8080", "Certificate")]
@@ -154,10 +171,11 @@ public sealed class AccessTests
 
     private static async Task<WebApplication> StartAsync(
         Action<RaftAdminOptions> configure,
-        Action<IEndpointConventionBuilder>? extend = null
+        Action<IEndpointConventionBuilder>? extend = null,
+        string environment = "Production"
     )
     {
-        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { EnvironmentName = environment });
         builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
         builder
             .Services.AddRoutingCore()

@@ -22,8 +22,8 @@ public sealed class AdminHostingTests
     [Fact]
     public async Task MapRaftAdmin_alone_serves_console_and_API_and_logs_each_change()
     {
-        var (ports, log) = (SiloSet.FreePorts(2), new Lines());
-        var builder = WebApplication.CreateSlimBuilder();
+        var (ports, log) = (SiloSet.FreePorts(2), new WarningLines(LogLevel.Information, "Raft.Admin.Audit"));
+        var builder = WebApplication.CreateSlimBuilder(new WebApplicationOptions { EnvironmentName = "Development" });
         builder.WebHost.UseUrls("http://127.0.0.1:0");
         builder.Logging.ClearProviders().AddProvider(log);
         builder.UseOrleans(silo =>
@@ -58,9 +58,11 @@ public sealed class AdminHostingTests
             () => client.GetFromJsonAsync<JsonNode>(started.Headers.Location),
             job => $"{job!["state"]}" == "succeeded"
         );
-        Assert.Contains(
-            "Admin request from a local program at 127.0.0.1: POST /admin/api/v1/groups/shop/0/verify {}",
-            log.All
+        Assert.Contains(log.Lines, line =>
+            line.Contains(
+                "from a local program at 127.0.0.1: POST /admin/api/v1/groups/shop/0/verify {}",
+                StringComparison.Ordinal
+            )
         );
         await app.StopAsync();
     }
@@ -76,13 +78,17 @@ public sealed class AdminHostingTests
         );
         var url = $"https://127.0.0.1:{SiloSet.FreePorts(1)[0]}";
         await using var silos = new SiloSet(1, (silo, _) =>
-            silo.AddRaft(SiloSet.InMemory(1)).AddRaftAdmin(admin => (admin.Url, admin.Certificate) = (url, certificate))
+            silo.AddRaft(SiloSet.InMemory(1))
+                .AddRaftAdmin(admin =>
+                    (admin.Url, admin.Certificate, admin.Token) = (url, certificate, AdminScene.Token)
+                )
         );
         await silos.StartAsync(0);
 
         var handler = new SocketsHttpHandler { UseProxy = false };
         handler.SslOptions.RemoteCertificateValidationCallback = (_, shown, _, _) => certificate.Equals(shown);
         using var client = new HttpClient(handler);
+        client.DefaultRequestHeaders.Authorization = new("Bearer", AdminScene.Token);
         Assert.Contains("app.js", await client.GetStringAsync(url), StringComparison.Ordinal);
         Assert.Equal("s1", $"{(await client.GetFromJsonAsync<JsonNode>($"{url}/api/v1/status"))!["answeredBy"]}");
     }
@@ -115,27 +121,5 @@ public sealed class AdminHostingTests
 
         AdminClient Connect(params string[] paths) =>
             new(string.Join(',', paths.Select(path => $"{app.Urls.Single()}/{path}")), null, CancellationToken.None);
-    }
-
-    private sealed class Lines : ILoggerProvider, ILogger
-    {
-        public System.Collections.Concurrent.ConcurrentQueue<string> All { get; } = new();
-
-        public ILogger CreateLogger(string categoryName) => this;
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(
-            LogLevel level,
-            EventId id,
-            TState state,
-            Exception? error,
-            Func<TState, Exception?, string> format
-        ) => All.Enqueue(format(state, error));
-
-        public void Dispose() => All.Clear();
     }
 }

@@ -65,7 +65,10 @@ internal sealed class AdminScene : IAsyncDisposable
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
-        builder.Services.AddRoutingCore().AddHttpContextAccessor();
+        builder
+            .Services.AddRoutingCore()
+            .AddHttpContextAccessor()
+            .Configure<RaftAdminOptions>(admin => admin.Token = Token);
         var app = builder.Build();
         var requests = app.Services.GetRequiredService<IHttpContextAccessor>();
         app.MapRaftAdmin("/", () =>

@@ -37,6 +37,15 @@ public sealed partial class ConsoleTests
         );
         await KeepAsync(browser, "console.png");
 
+        await browser.EvaluateAsync("sessionStorage.clear()");
+        await browser.OpenAsync(
+            new Uri(
+                (await scene.ExpectAsync("console")).Output.Trim().Replace("/#", "/?new#", StringComparison.Ordinal)
+            )
+        );
+        await WaitAsync(browser, "#verdict", "is healthy");
+        Assert.Equal("#/", $"{await browser.EvaluateAsync("return location.hash")}");
+
         await BrowseStatesAsync(browser, scene);
         await MoveLeaderAsync(browser, scene);
         await BackUpAsync(browser);

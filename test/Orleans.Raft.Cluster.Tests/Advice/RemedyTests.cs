@@ -26,6 +26,7 @@ public sealed partial class RemedyTests
     private static readonly string[] OtherTexts =
     [
         // Help on the console's pages.
+        "app.js",
         "backups.js",
         "states.js",
         // Refusals of a request.

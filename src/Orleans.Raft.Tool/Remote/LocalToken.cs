@@ -1,0 +1,55 @@
+using Orleans.Raft.Admin;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary>The tool's side of <see cref="TokenDiscovery"/>.</summary>
+internal static class LocalToken
+{
+    /// <summary>The token to which a silo's rejection leads; null if it names none.</summary>
+    /// <exception cref="CommandException">The token can't be read, or is not that of this console.</exception>
+    public static string? Find(Uri console, string challenge, HttpResponseMessage rejection)
+    {
+        if (
+            !rejection.Headers.TryGetValues(TokenDiscovery.FolderHeader, out var folders)
+            || !rejection.Headers.TryGetValues(TokenDiscovery.ProofHeader, out var proofs)
+        )
+        {
+            return null;
+        }
+
+        // Windows would sign in to the server of a network path.
+        var folder = Uri.UnescapeDataString(folders.First());
+        if (
+            !Path.IsPathFullyQualified(folder)
+            || folder is ['/' or '\\', '/' or '\\' or '?', ..]
+            || folder.Contains('\0')
+        )
+        {
+            return null;
+        }
+
+        try
+        {
+            return
+                TokenDiscovery.Read(folder) is { } token
+                && TokenDiscovery.Prove(token, challenge, console.Port) == proofs.First()
+                ? token
+                : throw Refusal("is not known to belong to this port");
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            throw Refusal("can't be read by this user on this machine");
+        }
+
+        CommandException Refusal(string reason) =>
+            new(
+                ExitCode.Unreachable,
+                $"{console} needs a valid token. Its silo has one in {Path.Combine(folder, TokenDiscovery.FileName)}, which "
+                    + $"{reason}. Run this command on the silo's machine, as its user and with its own address, or set "
+                    + $"{RemoteCommands.TokenVariable} to the file's content."
+            )
+            {
+                Status = 401,
+            };
+    }
+}
