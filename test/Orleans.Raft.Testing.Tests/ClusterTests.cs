@@ -18,6 +18,7 @@ public sealed class ClusterTests
         await Assert.ThrowsAsync<OutcomeUnknownException>(() => plain.AddAsync("late"));
         await basket.AnnounceAsync("a", "unique");
 
+        Assert.Empty(await plain.ListAsync());
         var killed = test.SiloOf(plain);
         var other = killed == "s1" ? "s2" : "s1";
         await test.KillSiloAsync(killed);

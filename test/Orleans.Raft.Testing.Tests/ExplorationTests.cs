@@ -40,7 +40,7 @@ public sealed class ExplorationTests(SharedCluster shared)
                 async () => Assert.Equal(["a"], await Plain.ListAsync())
             )
         );
-        Assert.Equal("plain/p; q write 1: Unavailable", found.Plan);
+        Assert.Equal("no faults", found.Plan);
         Assert.Contains("after the crash of plain/p; q", found.Message, StringComparison.Ordinal);
     }
 

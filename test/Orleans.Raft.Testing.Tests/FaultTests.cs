@@ -21,12 +21,12 @@ public sealed class FaultTests(SharedCluster shared) : IAsyncLifetime
     public Task DisposeAsync() => _test.ResetAsync();
 
     [Theory]
-    [InlineData(RaftWriteFault.Unavailable, typeof(RaftUnavailableException), "", "a b")]
-    [InlineData(RaftWriteFault.Busy, typeof(RaftBusyException), "", "a b")]
+    [InlineData(RaftWriteFault.Unavailable, typeof(RaftUnavailableException), "", "b")]
+    [InlineData(RaftWriteFault.Busy, typeof(RaftBusyException), "", "b")]
     [InlineData(RaftWriteFault.Conflict, typeof(InconsistentStateException), "", "b")]
     [InlineData(RaftWriteFault.UnknownApplied, typeof(OutcomeUnknownException), "a", "a b")]
-    [InlineData(RaftWriteFault.UnknownLost, typeof(OutcomeUnknownException), "", "a b")]
-    [InlineData(RaftWriteFault.Late, typeof(OutcomeUnknownException), "", "a b")]
+    [InlineData(RaftWriteFault.UnknownLost, typeof(OutcomeUnknownException), "", "b")]
+    [InlineData(RaftWriteFault.Late, typeof(OutcomeUnknownException), "", "b")]
     public async Task A_faulted_write_has_the_error_and_the_result_of_production_and_the_next_one_succeeds(
         RaftWriteFault fault,
         Type error,

@@ -14,7 +14,7 @@ public sealed class SharedCluster : IAsyncLifetime
 
     public static void Configure(ISiloBuilder silo) =>
         silo.AddRaftGrainStorage("raft", options => options.Groups = 4)
-            .AddRaftGrainStorage("careful", options => (options.Groups, options.DeactivateOnFailedWrite) = (1, true))
+            .AddRaftGrainStorage("careful", options => (options.Groups, options.DeactivateOnFailedWrite) = (1, false))
             .AddStateStorageBasedLogConsistencyProviderAsDefault()
             .AddRaftStreams("events", options => options.Groups = 2)
             .UseRaftReminderService(options => options.Groups = 1)
@@ -124,7 +124,7 @@ public interface IPlainGrain : IGrainWithStringKey
 {
     Task AddAsync(string item);
 
-    /// <summary>Takes an item that is only in memory for a stored one.</summary>
+    /// <summary>Changes the state after its write, so the item is only in memory.</summary>
     Task AddOnceAsync(string item);
 
     Task<string[]> ListAsync();
@@ -139,7 +139,11 @@ public sealed class PlainGrain : Grain<Basket>, IPlainGrain
         return WriteStateAsync();
     }
 
-    public Task AddOnceAsync(string item) => State.Items.Contains(item) ? Task.CompletedTask : AddAsync(item);
+    public async Task AddOnceAsync(string item)
+    {
+        await WriteStateAsync();
+        State.Items = [.. State.Items.Union([item])];
+    }
 
     public Task<string[]> ListAsync() => Task.FromResult(State.Items.ToArray());
 }

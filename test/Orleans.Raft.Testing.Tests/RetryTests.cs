@@ -36,7 +36,7 @@ public sealed class RetryTests(SharedCluster shared)
     public async Task A_deposit_and_a_transfer_over_the_outbox_count_once_under_every_fault()
     {
         await using var test = await RaftTestCluster.StartAsync(1, silo =>
-            silo.AddRaftGrainStorage("raft", options => (options.Groups, options.DeactivateOnFailedWrite) = (1, true))
+            silo.AddRaftGrainStorage("raft", options => options.Groups = 1)
                 .AddRaftStreams("events", options => options.Groups = 1)
         );
         var (payer, payee) = (test.Client.GetGrain<IWalletGrain>("a"), test.Client.GetGrain<IWalletGrain>("b"));
@@ -142,7 +142,7 @@ public interface IJarGrain : IGrainWithStringKey
     Task<int> GetCentsAsync();
 }
 
-/// <summary>Tries on deactivation to store what a failed write has left in memory.</summary>
+/// <summary>Tries on deactivation to store what a failed write has left in memory. Its provider opts out in vain.</summary>
 public sealed class JarGrain([PersistentState("jar", "careful")] IPersistentState<Wallet> jar) : Grain, IJarGrain
 {
     private bool _writesOnDeactivation;

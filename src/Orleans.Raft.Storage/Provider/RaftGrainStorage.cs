@@ -30,6 +30,9 @@ internal sealed class RaftGrainStorage(
     /// <inheritdoc/>
     public ProviderSeams Seams => seams;
 
+    /// <summary>Discards the changes of failed writes; null if no grain uses this instance directly.</summary>
+    public FailedWriteGuard? Guard { get; init; }
+
     /// <summary>The states whose last write or clear has an unknown outcome.</summary>
     public InDoubtWrites InDoubt => inDoubt;
 
@@ -148,10 +151,7 @@ internal sealed class RaftGrainStorage(
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    ) =>
-        seams.Attachments.TryStoreAsync(this, new(grainId, stateName), grainState, isClear: false, cancellationToken)
-        ?? router.RejectEarly(grainId, stateName, isRead: false)
-        ?? WriteAsync(new(grainId, stateName), grainState, attachment: null, cancellationToken);
+    ) => GuardStoreAsync(new(grainId, stateName), grainState, isClear: false, cancellationToken);
 
     /// <inheritdoc/>
     public Task ReadStateAsync<T>(
@@ -159,10 +159,13 @@ internal sealed class RaftGrainStorage(
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    ) =>
-        router.RejectEarly(grainId, stateName, isRead: true)
-        ?? seams.Attachments.TryReadAsync(this, new(grainId, stateName), grainState, cancellationToken)
-        ?? ReadAsync(new(grainId, stateName), grainState, staged: null, cancellationToken);
+    )
+    {
+        var read = router.RejectEarly(grainId, stateName, isRead: true)
+            ?? seams.Attachments.TryReadAsync(this, new(grainId, stateName), grainState, cancellationToken)
+            ?? ReadAsync(new(grainId, stateName), grainState, staged: null, cancellationToken);
+        return Guard?.WatchReadAsync(grainId, grainState, read) ?? read;
+    }
 
     /// <inheritdoc/>
     public Task ClearStateAsync<T>(
@@ -170,10 +173,7 @@ internal sealed class RaftGrainStorage(
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    ) =>
-        seams.Attachments.TryStoreAsync(this, new(grainId, stateName), grainState, isClear: true, cancellationToken)
-        ?? router.RejectEarly(grainId, stateName, isRead: false)
-        ?? ClearAsync(new(grainId, stateName), grainState, attachment: null, cancellationToken);
+    ) => GuardStoreAsync(new(grainId, stateName), grainState, isClear: true, cancellationToken);
 
     /// <inheritdoc/>
     public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
@@ -186,6 +186,25 @@ internal sealed class RaftGrainStorage(
     /// <inheritdoc/>
     public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         ClearStateAsync(stateName, grainId, grainState, CancellationToken.None);
+
+    private Task GuardStoreAsync<T>(
+        RaftStateId id,
+        IGrainState<T> state,
+        bool isClear,
+        CancellationToken cancellationToken
+    )
+    {
+        return Guard?.StoreAsync(id, state, StoreAsync) ?? StoreAsync();
+
+        Task StoreAsync() =>
+            seams.Attachments.TryStoreAsync(this, id, state, isClear, cancellationToken)
+            ?? router.RejectEarly(id.GrainId, id.StateName, isRead: false)
+            ?? (
+                isClear
+                    ? ClearAsync(id, state, attachment: null, cancellationToken)
+                    : WriteAsync(id, state, attachment: null, cancellationToken)
+            );
+    }
 
     private async ValueTask<StateLocation> LocateAsync(RaftStateId id, CancellationToken cancellationToken)
     {

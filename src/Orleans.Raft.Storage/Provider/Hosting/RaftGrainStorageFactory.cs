@@ -48,15 +48,10 @@ internal static class RaftGrainStorageFactory
     }
 
     /// <summary>Creates the grain storage: the provider, behind its move if it declares one.</summary>
-    public static IGrainStorage CreateForGrains(IServiceProvider services, string name)
-    {
-        IGrainStorage storage = MoveHost.Find(services, name) is { } host
-            ? new MovingGrainStorage(Create(services, name), host.Move)
-            : Create(services, name);
-        return OptionsOf(services, name).DeactivateOnFailedWrite
-            ? new DeactivatingStorage(storage, services.GetRequiredService<IGrainContextAccessor>())
-            : storage;
-    }
+    public static IGrainStorage CreateForGrains(IServiceProvider services, string name) =>
+        MoveHost.Find(services, name) is { } host
+            ? new MovingGrainStorage(Create(services, name), host.Move) { Guard = GuardOf(services, outbox: null) }
+            : Create(services, name, isGuarded: true);
 
     /// <summary>Creates what the parts of the provider's move share.</summary>
     public static ProviderMove CreateMove(IServiceProvider services, string name)
@@ -66,14 +61,15 @@ internal static class RaftGrainStorageFactory
     }
 
     /// <summary>Creates the provider.</summary>
-    public static RaftGrainStorage Create(IServiceProvider services, string name)
+    public static RaftGrainStorage Create(IServiceProvider services, string name, bool isGuarded = false)
     {
         var (options, router, serializers) = PartsOf(services, name);
         var activators = services.GetRequiredService<IActivatorProvider>();
         var logger = services.GetSummarizedLog<RaftGrainStorage>();
         var meter = services.GetService<IMeterFactory>()?.Create(RaftMetrics.Name);
+        var outbox = new ProviderOutbox(name, options, services);
         var seams = new ProviderSeams(
-            new OutboxAttachments(new ProviderOutbox(name, options, services), router),
+            new OutboxAttachments(outbox, router),
             new IndexAnnotator(services.GetRequiredKeyedService<LocalIndexes>(name), router, serializers),
             new StatePacker(name, router, services.GetRequiredService<BaseCache>(), meter),
             ExpiryOf(services, name, options),
@@ -83,15 +79,10 @@ internal static class RaftGrainStorageFactory
         var inDoubt = new InDoubtWrites(router);
         var proposer = new CommandProposer(router, inDoubt, seams, logger);
         services.GetKeyedService<ProviderCheck>(name)?.IsCreated = true;
-        return new RaftGrainStorage(
-            options,
-            router,
-            codec,
-            proposer,
-            inDoubt,
-            seams,
-            ClusterMetadataStore.Of(services)
-        );
+        return new RaftGrainStorage(options, router, codec, proposer, inDoubt, seams, ClusterMetadataStore.Of(services))
+        {
+            Guard = isGuarded ? GuardOf(services, outbox) : null,
+        };
     }
 
     /// <summary>Creates the samples of the provider's state classes.</summary>
@@ -160,6 +151,12 @@ internal static class RaftGrainStorageFactory
         );
         return new StateBackupFamily(name, catalog, router, options, indexes, time);
     }
+
+    // Only a silo has grains.
+    private static FailedWriteGuard? GuardOf(IServiceProvider services, ProviderOutbox? outbox) =>
+        services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(Silo))
+            ? new(services.GetRequiredService<IGrainContextAccessor>(), outbox)
+            : null;
 
     private static StateCopier ForeignOf(IServiceProvider services, string name, RaftGrainStorageOptions options) =>
         new(

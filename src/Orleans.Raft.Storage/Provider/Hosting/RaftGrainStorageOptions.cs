@@ -70,12 +70,11 @@ public sealed class RaftGrainStorageOptions
     public RaftStatePacking Packing { get; set; } = RaftStatePacking.Patch;
 
     /// <summary>
-    /// True: a grain whose write or clear has failed is deactivated when its running calls have ended, so its next call
-    /// sees the stored state. Unless the outcome is unknown, further writes of that state are refused until it is read.
-    /// Transactional and event-sourced states, and writes through an outbox, recover by themselves instead.
+    /// Has no effect. A grain whose write or clear has failed is always deactivated, unless its call repeats the write.
     /// </summary>
-    /// <value>False by default: as with other providers, the change stays in memory, and a retry makes it again.</value>
-    public bool DeactivateOnFailedWrite { get; set; }
+    /// <value>True by default. False is ignored.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public bool DeactivateOnFailedWrite { get; set; } = true;
 
     /// <summary>
     /// How long a read or write may take, elections included, before it fails with a timeout. In a burst, it may take

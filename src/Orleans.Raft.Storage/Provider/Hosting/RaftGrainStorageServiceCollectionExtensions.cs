@@ -131,6 +131,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
             services.AddSummarizedLog<RaftGrainStorage>(["Name", "GrainType"]);
             services.AddSummarizedLog<BackedStateMachine>(["Backing", "Group"]);
             services.AddSingleton<IConfigureGrainContextProvider>(new MigrationVeto());
+            services.Insert(0, ServiceDescriptor.Singleton<IIncomingGrainCallFilter>(new FailedWriteFilter()));
             services.AddSingleton<BackingStorageStartGate>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
                 provider.GetRequiredService<BackingStorageStartGate>()

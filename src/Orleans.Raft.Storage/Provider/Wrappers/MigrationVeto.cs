@@ -18,6 +18,9 @@ internal sealed class MigrationVeto : IConfigureGrainContextProvider, IConfigure
     /// <summary>From now on, a migration of this activation takes no state along.</summary>
     public static void Raise(IGrainContext activation) => activation.SetComponent(new Raised());
 
+    /// <summary>Takes <see cref="Raise"/> back.</summary>
+    public static void Lower(IGrainContext activation) => activation.SetComponent<Raised>(null);
+
     /// <inheritdoc/>
     public bool TryGetConfigurator(
         GrainType grainType,

@@ -24,6 +24,9 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         Clear,
     }
 
+    /// <summary>Discards the changes of failed writes; null where there are no grains.</summary>
+    public FailedWriteGuard? Guard { get; init; }
+
     // A provider whose groups do not exist yet has no states.
     private bool MayHideStates => !move.IsKnownEmpty && move.State.Epoch == 0 && move.Family is not null;
 
@@ -45,7 +48,11 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    ) => RunAsync(new Call<T>(Operation.Read, new(grainId, stateName), grainState), cancellationToken);
+    )
+    {
+        var read = RunAsync(new Call<T>(Operation.Read, new(grainId, stateName), grainState), cancellationToken);
+        return Guard?.WatchReadAsync(grainId, grainState, read) ?? read;
+    }
 
     /// <inheritdoc/>
     public Task WriteStateAsync<T>(
@@ -53,7 +60,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    ) => RunAsync(new Call<T>(Operation.Write, new(grainId, stateName), grainState), cancellationToken);
+    ) => StoreAsync(new Call<T>(Operation.Write, new(grainId, stateName), grainState), cancellationToken);
 
     /// <inheritdoc/>
     public Task ClearStateAsync<T>(
@@ -61,7 +68,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    ) => RunAsync(new Call<T>(Operation.Clear, new(grainId, stateName), grainState), cancellationToken);
+    ) => StoreAsync(new Call<T>(Operation.Clear, new(grainId, stateName), grainState), cancellationToken);
 
     private static Task PassAsync<T>(
         IGrainStorage storage,
@@ -75,6 +82,10 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
             Operation.Write => storage.WriteStateAsync(call.Id.StateName, call.Id.GrainId, state, cancellationToken),
             Operation.Clear => storage.ClearStateAsync(call.Id.StateName, call.Id.GrainId, state, cancellationToken),
         };
+
+    private Task StoreAsync<T>(Call<T> call, CancellationToken cancellationToken) =>
+        Guard?.StoreAsync(call.Id, call.State, () => RunAsync(call, cancellationToken))
+        ?? RunAsync(call, cancellationToken);
 
     private async Task RunAsync<T>(Call<T> call, CancellationToken cancellationToken)
     {

@@ -1,0 +1,53 @@
+using Orleans.Configuration;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// Shows <see cref="FailedChanges"/> where each call of a grain begins and ends, and which call's code is running. A timer's
+/// tick is a call too. This is the outermost filter, so that a write of another filter belongs to the call.
+/// </summary>
+internal sealed class FailedWriteFilter : IIncomingGrainCallFilter
+{
+    private static readonly AsyncLocal<object?> Flow = new();
+
+    /// <summary>The call whose code is running; null during an activation or deactivation.</summary>
+    public static object? CurrentCall => Flow.Value;
+
+    /// <inheritdoc/>
+    public Task Invoke(IIncomingGrainCallContext context) =>
+        context.TargetContext is SystemTarget
+        || context.TargetId.IsClient()
+        || context.Grain.GetType().Assembly == typeof(RaftOptions).Assembly
+            ? context.Invoke()
+            : InvokeAsync(context);
+
+    private static async Task InvokeAsync(IIncomingGrainCallContext context)
+    {
+        var call = Flow.Value =
+            context.Request.GetInterfaceType() == typeof(IAsyncEnumerableGrainExtension)
+            && context.Request.GetArgument(0) is Guid id
+                ? new Enumeration(id)
+                : new object();
+        var changes = FailedChanges.Of(context.TargetContext);
+        var running = changes.BeginCall(call);
+        var continues = false;
+        try
+        {
+            await context.Invoke();
+            continues =
+                call is Enumeration
+                && context.Response is { Exception: null, Result: ValueTuple<EnumerationResult, object> step }
+                && step.Item1 is EnumerationResult.Heartbeat or EnumerationResult.Element or EnumerationResult.Batch;
+        }
+        finally
+        {
+            changes.EndCall(running, continues);
+        }
+    }
+
+    /// <summary>
+    /// A method that returns <see cref="IAsyncEnumerable{T}"/>. Orleans runs it in several calls of an extension, and
+    /// between them. Together they count as one call.
+    /// </summary>
+    internal sealed record Enumeration(Guid Id);
+}
