@@ -50,11 +50,11 @@ public static class RaftClusteringClientBuilderExtensions
         {
             configure?.Invoke(services.AddOptions<RaftClusteringOptions>());
             services.ConfigureFormatter<RaftClusteringOptions>();
-            services.AddTransient<IConfigurationValidator>(static services => new RaftClusteringOptionsValidator(
-                Options(services),
-                null,
-                isSilo: false
-            ));
+            services.AddTransient<IConfigurationValidator>(provider =>
+                ClusteringChoice.IsIdle<IGatewayListProvider>(services, provider)
+                    ? new IdleClustering()
+                    : new RaftClusteringOptionsValidator(Options(provider), null, isSilo: false)
+            );
             services.TryAddSingleton(TimeProvider.System);
             ClusteringTls.AddTo(services);
             services.RelyOnOrleans(
@@ -62,7 +62,13 @@ public static class RaftClusteringClientBuilderExtensions
                 OrleansConnections.FindDifferences,
                 OrleansConnections.Loss
             );
-            services.Configure<GatewayOptions>(RaftGatewayListProvider.RefreshOften);
+            services.Configure<GatewayOptions>(gateways =>
+            {
+                if (ClusteringChoice.IsRaft<IGatewayListProvider>(services))
+                {
+                    RaftGatewayListProvider.RefreshOften(gateways);
+                }
+            });
             services.AddSingleton<IGatewayListProvider>(static services => new RaftGatewayListProvider(
                 new ClusteringNode(
                     ClusteringNodeSettings.From(

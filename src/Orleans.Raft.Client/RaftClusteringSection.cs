@@ -64,7 +64,8 @@ internal static class RaftClusteringSection
         AddVoters(voters.Value ?? "", options);
     }
 
-    private static void AddVoters(string text, RaftClusteringOptions options)
+    /// <summary>Adds the voters of a text such as <c>n1=host:port,n2=host:port</c>.</summary>
+    public static void AddVoters(string text, RaftClusteringOptions options)
     {
         foreach (var voter in text.Split([.. ",; \t\r\n\"'"], StringSplitOptions.RemoveEmptyEntries))
         {

@@ -112,6 +112,12 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"Core Abstractions Replication Hosting Client Internals Clustering {Hosts}"
         ),
         new(
+            "Setup",
+            $"{Storage}/Features/Setup",
+            $"{Storage}.Setup",
+            $"Abstractions Hosting Client Reminders Provider Clustering {Hosts}"
+        ),
+        new(
             "Admin",
             "Orleans.Raft.Admin",
             "Orleans.Raft.Admin",

@@ -59,11 +59,14 @@ public static class RaftClusteringHostingExtensions
         {
             configure?.Invoke(services.AddOptions<RaftClusteringOptions>());
             services.ConfigureFormatter<RaftClusteringOptions>();
-            services.AddTransient<IConfigurationValidator>(static services => new RaftClusteringOptionsValidator(
-                Options(services),
-                NameOfSilo(services),
-                isSilo: true
-            ));
+            services.AddUnlessIdle<IConfigurationValidator>(
+                static services => new RaftClusteringOptionsValidator(
+                    Options(services),
+                    NameOfSilo(services),
+                    isSilo: true
+                ),
+                new IdleClustering()
+            );
             services.TryAddSingleton(TimeProvider.System);
             services.AddRaftEngine();
             services.AddPortGuard();
@@ -73,7 +76,7 @@ public static class RaftClusteringHostingExtensions
             ClusteringTls.AddTo(services);
             services.AddSingleton<CodedCertificate>(static services => () => CertificateOf(Options(services)));
             services.AddPlacementSource();
-            services.AddSingleton(static services => new ClusteringVoters(
+            services.AddUnlessIdle(static services => new ClusteringVoters(
                 [.. Options(services).Voters.Keys],
                 Options(services).SiloName
             )
@@ -85,11 +88,11 @@ public static class RaftClusteringHostingExtensions
                     ? VoterSettings.Bind(Options(services).BindAddress, Options(services).Voters[own])
                     : null
             ));
-            services.AddSingleton(NewNode);
-            services.AddSingleton<IClusteringVote, ClusteringVote>();
-            services.AddSingleton<IHealthFindings, ClusteringVote>();
-            services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ClusteringLifecycle>();
-            services.AddSingleton<IRaftClusteringManagement, RaftClusteringManagement>();
+            services.AddUnlessIdle(NewNode);
+            services.AddUnlessIdle<IClusteringVote, ClusteringVote>();
+            services.AddUnlessIdle<IHealthFindings, ClusteringVote>(IdleService.Instance);
+            services.AddUnlessIdle<ILifecycleParticipant<ISiloLifecycle>, ClusteringLifecycle>(IdleService.Instance);
+            services.AddUnlessIdle<IRaftClusteringManagement, RaftClusteringManagement>();
             AddEvictions(services);
             services.AddSingleton<IMembershipTable>(static services => new RaftMembershipTable(
                 services.GetRequiredService<ClusteringNode>(),
@@ -137,8 +140,9 @@ public static class RaftClusteringHostingExtensions
         services.RelyOnOrleans(OrleansConnections.Feature, OrleansConnections.FindDifferences, OrleansConnections.Loss);
         services.AddSingleton<OrleansConnections>();
         services.AddSingleton<ProbeSettings>();
-        services.AddSingleton<IValidateOptions<ClusterMembershipOptions>>(static services =>
-            services.GetRequiredService<ProbeSettings>()
+        services.AddUnlessIdle<IValidateOptions<ClusterMembershipOptions>>(
+            static services => services.GetRequiredService<ProbeSettings>(),
+            IdleService.Instance
         );
         services
             .AddOptions<GrainDirectoryOptions>()
@@ -147,7 +151,10 @@ public static class RaftClusteringHostingExtensions
             );
         services.AddSingleton<EvictionGate>();
         services.Decorate<IClusterMembershipService>(
-            static (services, orleans) => new RequestedKills(orleans, services.GetRequiredService<EvictionGate>())
+            (provider, orleans) =>
+                ClusteringChoice.IsIdle<IMembershipTable>(services, provider)
+                    ? orleans
+                    : new RequestedKills(orleans, provider.GetRequiredService<EvictionGate>())
         );
         services.RelyOnOrleans(
             "A graceful stop",
@@ -155,7 +162,7 @@ public static class RaftClusteringHostingExtensions
             "A few calls may fail when a silo stops."
         );
         services.AddSingleton<DirectoryCaches>();
-        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SiloMonitor>();
+        services.AddUnlessIdle<ILifecycleParticipant<ISiloLifecycle>, SiloMonitor>(IdleService.Instance);
     }
 
     // One object of settings serves the process and its voter.

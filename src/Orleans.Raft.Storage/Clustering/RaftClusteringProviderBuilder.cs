@@ -4,12 +4,14 @@ using Orleans.Providers;
 using Orleans.Raft.Storage.Clustering;
 
 [assembly: RegisterProvider("Raft", "Clustering", "Silo", typeof(RaftClusteringProviderBuilder))]
+[assembly: RegisterProvider("Default", "Clustering", "Silo", typeof(RaftClusteringProviderBuilder))]
 
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Sets up a silo's clustering from configuration: <c>Orleans:Clustering:ProviderType = Raft</c>. The other keys have
-/// the names of the options. Clients use <see cref="RaftClusteringClientProviderBuilder"/>.
+/// Sets up a silo's clustering from configuration: <c>Orleans:Clustering</c> with the <c>ProviderType</c> Raft or
+/// with none, for which Orleans asks for the provider Default. The other keys have the names of the options.
+/// Clients use <see cref="RaftClusteringClientProviderBuilder"/>.
 /// </summary>
 internal sealed class RaftClusteringProviderBuilder : IProviderBuilder<ISiloBuilder>
 {

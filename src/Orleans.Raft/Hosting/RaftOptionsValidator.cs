@@ -11,7 +11,7 @@ internal sealed class RaftOptionsValidator(
     IOptions<SiloOptions> silo,
     IEnumerable<RaftGroupFamily> families,
     IEnumerable<ILogStoreFactory> stores,
-    IEnumerable<ClusteringVoters> voters,
+    ClusteringVoters? voters = null,
     MistypedSettings? mistyped = null,
     FallbackEngine? remaining = null
 ) : IConfigurationValidator
@@ -134,13 +134,14 @@ internal sealed class RaftOptionsValidator(
         var (option, names) =
             value.InitialSilos.Count > 0
                 ? ("RaftOptions.InitialSilos", value.InitialSilos)
-                : ("RaftClusteringOptions.Voters", [.. voters.SelectMany(static voters => voters.Names)]);
+                : ("RaftClusteringOptions.Voters", [.. voters?.Names ?? []]);
         if (!value.InMemory && names.Count > 0 && SingleSiloNameConfigurator.IsRandom(silo.Value.SiloName))
         {
             throw new OrleansConfigurationException(
                 $"SiloOptions.SiloName is {silo.Value.SiloName}, which is Orleans' random default: with a new name at "
                     + $"every start the silo's data "
-                    + $"would belong to no silo. Set SiloOptions.SiloName (Orleans:Name) to a stable name, one of "
+                    + $"would belong to no silo. Set SiloOptions.SiloName (Orleans:Name, or the variable "
+                    + "Orleans__Name) to a stable name, one of "
                     + $"{option} [{string.Join(", ", names)}] "
                     + "where the silo holds the first replicas, and start all of those. To run one silo alone, as in "
                     + "development, also list only that one. A silo that has data from a run without a name is "

@@ -9,17 +9,15 @@ namespace Orleans.Raft.Hosting;
 /// Gives a single silo without a configured name the fixed name <c>silo</c>: Orleans' own default is random in every
 /// process, and with it every restart would look like another silo.
 /// </summary>
-internal sealed partial class SingleSiloNameConfigurator(
-    IOptions<RaftOptions> raft,
-    IEnumerable<ClusteringVoters> voters
-) : IPostConfigureOptions<SiloOptions>
+internal sealed partial class SingleSiloNameConfigurator(IOptions<RaftOptions> raft, ClusteringVoters? voters = null)
+    : IPostConfigureOptions<SiloOptions>
 {
     /// <inheritdoc/>
     public void PostConfigure(string? name, SiloOptions options)
     {
         if (
             raft.Value is { InitialSilos.Count: 0, InMemory: false }
-            && voters.All(static voters => voters.Names.Count <= 1)
+            && voters is not { Names.Count: > 1 }
             && (string.IsNullOrEmpty(options.SiloName) || IsRandom(options.SiloName))
         )
         {

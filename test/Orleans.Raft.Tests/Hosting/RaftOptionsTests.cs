@@ -209,7 +209,7 @@ public sealed class RaftOptionsTests
     public void A_silo_alone_without_a_name_of_its_own_is_called_silo(string? name, string expected)
     {
         var options = new SiloOptions { SiloName = name! };
-        new SingleSiloNameConfigurator(Options.Create(new RaftOptions()), []).PostConfigure(null, options);
+        new SingleSiloNameConfigurator(Options.Create(new RaftOptions())).PostConfigure(null, options);
         Assert.Equal(expected, options.SiloName);
     }
 
@@ -276,7 +276,6 @@ public sealed class RaftOptionsTests
             provider.GetRequiredService<IOptions<RaftOptions>>(),
             provider.GetRequiredService<IOptions<SiloOptions>>(),
             provider.GetServices<RaftGroupFamily>(),
-            [],
             []
         ).ValidateConfiguration();
         return provider.GetRequiredService<IOptions<RaftOptions>>().Value;
