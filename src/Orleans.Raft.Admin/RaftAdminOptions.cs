@@ -5,8 +5,8 @@ namespace Orleans.Configuration;
 /// <summary>
 /// Options of the console and the HTTP API. They are read from the section <c>Orleans:Raft:Admin</c>, and values set in
 /// code take precedence. If no token or policy is set, the silo generates a token with all rights, and keeps it in the
-/// file <c>admin-token</c> of its data directory, where the tool finds it. In the environment <c>Development</c>, programs on
-/// the same machine then need no token.
+/// file <c>admin-token</c> of its data directory, where the tool finds it. In the environment <c>Development</c>,
+/// programs on the same machine then need no token.
 /// </summary>
 public sealed class RaftAdminOptions
 {

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.RegularExpressions;
-using Orleans.Raft.Admin;
 using Orleans.Raft.Storage.Engine;
 
 namespace Orleans.Raft.Tool;

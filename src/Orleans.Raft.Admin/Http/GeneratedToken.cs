@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 
 namespace Orleans.Raft.Admin;
@@ -27,7 +28,8 @@ internal sealed partial class GeneratedToken(string? dataDirectory, ILogger logg
         {
             lock (_lock)
             {
-                return field ??= ReadPrivate(dataDirectory) ?? TokenDiscovery.NewValue();
+                return field ??= ReadPrivate(dataDirectory)
+                    ?? RandomNumberGenerator.GetHexString(TokenDiscovery.Length, lowercase: true);
             }
         }
     }

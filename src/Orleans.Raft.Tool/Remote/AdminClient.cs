@@ -1,8 +1,8 @@
 using System.Net.Http.Headers;
 using System.Net.Http.Json;
+using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using Orleans.Raft.Admin;
 
 namespace Orleans.Raft.Tool;
 
@@ -215,7 +215,7 @@ internal sealed class AdminClient : IDisposable
             return await http.SendAsync(request, limit);
         }
 
-        var challenge = TokenDiscovery.NewValue();
+        var challenge = RandomNumberGenerator.GetHexString(TokenDiscovery.Length, lowercase: true);
         request.Headers.Add(TokenDiscovery.ChallengeHeader, challenge);
         var response = await http.SendAsync(request, limit);
         if (

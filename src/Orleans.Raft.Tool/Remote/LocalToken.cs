@@ -1,5 +1,3 @@
-using Orleans.Raft.Admin;
-
 namespace Orleans.Raft.Tool;
 
 /// <summary>The tool's side of <see cref="TokenDiscovery"/>.</summary>
@@ -45,8 +43,8 @@ internal static class LocalToken
             new(
                 ExitCode.Unreachable,
                 $"{console} needs a valid token. Its silo has one in {Path.Combine(folder, TokenDiscovery.FileName)}, which "
-                    + $"{reason}. Run this command on the silo's machine, as its user and with its own address, or set "
-                    + $"{RemoteCommands.TokenVariable} to the file's content."
+                    + $"{reason}. Run this command on the silo's machine, as its user and with its own address, or name the "
+                    + "file or a copy with --token-file."
             )
             {
                 Status = 401,

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 
-namespace Orleans.Raft.Admin;
+namespace Orleans.Raft;
 
 /// <summary>
 /// How the tool finds the token that a silo on its machine has generated (docs/safety/console.md#the-generated-token).
@@ -23,10 +23,8 @@ internal static class TokenDiscovery
 
     public const string ProofHeader = "Raft-Token-Proof";
 
-    private const int Length = 64;
-
-    /// <summary>A new token or challenge.</summary>
-    public static string NewValue() => RandomNumberGenerator.GetHexString(Length, lowercase: true);
+    /// <summary>The hexadecimal digits of a token or a challenge.</summary>
+    public const int Length = 64;
 
     public static string Prove(string token, string challenge, int port) =>
         Convert.ToHexString(
