@@ -49,6 +49,7 @@ internal sealed class RemoteCommands(Terminal terminal)
         Recursive = true,
     };
 
+    private readonly Option<string> _tokenFile = Shared("--token-file", "A file that has the token.");
     private readonly Option<string> _caFile = Shared(
         "--ca-file",
         "The authorities whose certificates an https address may have."
@@ -105,7 +106,10 @@ internal sealed class RemoteCommands(Terminal terminal)
 
     /// <summary>Lets the shared options stand anywhere in a command line.</summary>
     public void AddOptionsTo(Command root) =>
-        Array.ForEach<Option>([_url, _token, _caFile, _serverName, _clientCert, _clientKey, _json], root.Options.Add);
+        Array.ForEach<Option>(
+            [_url, _token, _tokenFile, _caFile, _serverName, _clientCert, _clientKey, _json],
+            root.Options.Add
+        );
 
     /// <summary>Makes a command.</summary>
     /// <param name="name">Its word.</param>
@@ -140,6 +144,21 @@ internal sealed class RemoteCommands(Terminal terminal)
             ? value
             : null;
 
+    // The command line takes precedence over both variables.
+    private string? TokenOf(ParseResult parsed)
+    {
+        var token = parsed.GetValue(_token)
+            ?? (parsed.GetValue(_tokenFile) is null ? Environment.GetEnvironmentVariable(TokenVariable) : null);
+        try
+        {
+            return token is null && ValueOf(parsed, _tokenFile) is { } file ? File.ReadAllText(file) : token;
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            throw new CommandException(ExitCode.Misused, $"the token's file can't be read: {exception.Message}");
+        }
+    }
+
     private async Task<int> RunAsync(
         ParseResult parsed,
         Func<Session, Task<int>> run,
@@ -153,7 +172,7 @@ internal sealed class RemoteCommands(Terminal terminal)
                 ? null
                 : new AdminClient(
                     UrlOf(parsed),
-                    parsed.GetValue(_token) ?? Environment.GetEnvironmentVariable(TokenVariable),
+                    TokenOf(parsed),
                     interrupted,
                     new(
                         ValueOf(parsed, _caFile),
