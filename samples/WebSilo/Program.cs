@@ -5,21 +5,9 @@ using WebSilo;
 
 var builder = WebApplication.CreateBuilder(args);
 
-// The providers are in appsettings.json. The silo's name, addresses and secrets come from its environment.
-// Without a name and without voters, as after a plain "dotnet run" or "docker run", it is a cluster of one.
-if (
-    builder.Configuration["Orleans:Name"] is null
-    && !builder.Configuration.GetSection("Orleans:Clustering:Voters").Exists()
-)
-{
-    builder.Configuration["Orleans:Name"] = "s1";
-    builder.Configuration["Orleans:Clustering:Voters"] = "s1=127.0.0.1:11311";
-    builder.Configuration["Orleans:Endpoints:AdvertisedIPAddress"] ??= "127.0.0.1";
-    builder.Configuration["Orleans:Endpoints:GatewayPort"] ??= "0";
-    builder.Configuration["Orleans:Raft:Admin:Url"] ??= "http://127.0.0.1:8081";
-}
-
-builder.UseOrleans(silo => silo.AddRaftAdmin());
+// The silo's name, addresses, secret and directory come from its environment. Without them, as after a plain
+// "dotnet run", it is a cluster of one. appsettings.json has the service's id, and adds the counter's named provider.
+builder.UseOrleans(silo => silo.UseRaft().AddRaftAdmin());
 builder.Services.AddHealthChecks().AddRaft().AddRaftClustering();
 
 var app = builder.Build();

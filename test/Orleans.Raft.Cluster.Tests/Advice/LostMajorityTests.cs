@@ -33,7 +33,7 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
         await silos[1].ExpectAsync("/traffic", HttpStatusCode.OK);
 
         await silos.KillAsync(2, 3);
-        var lost = await silos.OperatorAt(1).FindAsync("catalog-lost", "in 3 groups");
+        var lost = await silos.OperatorAt(1).FindAsync("catalog-lost", "in 9 groups");
         var command = $"recover --from-survivor {silos.PathOf("s1")}";
         Assert.Equal(command, Operator.CommandIn(lost, "recover"));
         await silos
