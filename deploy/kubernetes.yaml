@@ -1,7 +1,7 @@
-# Three silos in three zones, with backups and without TLS. docs/deployment.md has the procedures, and the commands that
-# create the two Secrets. In your copy, CHANGE the image, the memory, and the size and the storageClassName of the volume.
+# Three silos in three zones, with backups and without certificates. docs/deployment.md has the procedures, and the commands
+# that create the two Secrets. In your copy, CHANGE the image, the memory, and the size and the storageClassName of the volume.
 # For anything else, render the chart with your own values. eng/render-kubernetes.sh renders this file.
-# A process that is let in at the silo port can read and change all states, so only silos may reach it.
+# A second barrier beside the secret: each port admits only the pods that need it.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -5,8 +5,8 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 cat <<'HEAD'
-# Three silos in three zones, with backups and without TLS. docs/deployment.md has the procedures, and the commands that
-# create the two Secrets. In your copy, CHANGE the image, the memory, and the size and the storageClassName of the volume.
+# Three silos in three zones, with backups and without certificates. docs/deployment.md has the procedures, and the commands
+# that create the two Secrets. In your copy, CHANGE the image, the memory, and the size and the storageClassName of the volume.
 # For anything else, render the chart with your own values. eng/render-kubernetes.sh renders this file.
 HEAD
 helm template shop deploy/chart --show-only templates/network.yaml --show-only templates/silos.yaml \

@@ -19,8 +19,8 @@ voters: null
 stopped: false
 
 # A Secret with the keys admin-token, view-token, clustering-secret and, while that is being changed,
-# alternate-clustering-secret. By default the chart generates one. Name your own if you use Argo CD or
-# "helm template", which would generate other values each time.
+# alternate-clustering-secret. By default the chart generates one, and never replaces it. Argo CD can't do that, so create
+# it yourself there. With "helm template", name the generated one here after the first time.
 existingSecret: ""
 
 volume:
@@ -36,7 +36,8 @@ zones:
   # Gives each silo a node of its own.
   onePerNode: true
 
-# Set secret or certManager.issuer to secure all ports but the application's.
+# The clustering secret protects the ports between silos and clients. Set secret or certManager.issuer to use certificates
+# instead, which also protect the console's port.
 tls:
   # A Secret with the keys tls.crt, tls.key and ca.crt.
   secret: ""

@@ -10,8 +10,9 @@ learns what is deployed from a ConfigMap, which changes only after the guard has
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $isStopped := and $set (eq (add (dig "spec" "replicas" 0 $set) (dig "status" "replicas" 0 $set)) 0) }}
 {{- $scheme := include "raft.scheme" . }}
-{{- if and $set (not $isStopped) (ne $scheme (dig "metadata" "annotations" "orleans-raft/scheme" "http" $set)) }}
-{{- fail "Silos with and without TLS can't talk to each other. Upgrade with stopped=true first, wait until all pods are gone, and then change tls." }}
+{{- $isSettled := and $set (not $isStopped) (eq (dig "status" "currentRevision" "" $set) (dig "status" "updateRevision" "" $set)) }}
+{{- if and $isSettled (eq $scheme "http") (eq "https" (dig "metadata" "annotations" "orleans-raft/scheme" "http" $set)) }}
+{{- fail "Silos with certificates reject those without. Upgrade with stopped=true first, wait until all pods are gone, and then remove tls." }}
 {{- end }}
 {{- if and $isStopped .Values.guard.canRemove (lt (int .Values.silos) (int (dig "metadata" "annotations" "orleans-raft/silos" 0 $set))) }}
 {{- fail "The cluster is stopped, so it can't say whether the silos that would go still have replicas. Start it first, or set guard.canRemove=false." }}
@@ -87,7 +88,11 @@ spec:
           refuse() { echo "The upgrade is refused: $1.${2:+ To upgrade anyway, set $2=false.}"; exit 1; }
           {{- end }}
           {{- if not .Values.existingSecret }}
-          [ -n "$ORLEANS_RAFT_TOKEN" ] || refuse "only helm install generates the Secret {{ $name }}. Create your own, and name it in existingSecret"
+          [ -n "$ORLEANS_RAFT_TOKEN" ] || refuse "the Secret {{ $name }} is missing, and Argo CD can't keep a generated one. Create it with the keys admin-token, view-token and clustering-secret, each from 'orleans-raft secret new'"
+          {{- end }}
+          {{- if eq $scheme "https" }}
+          # An update that brings the first certificates finds consoles without them.
+          [ "$DEPLOYED_SCHEME" != http ] || ORLEANS_RAFT_URL=$(echo "$ORLEANS_RAFT_URL" | sed s/https:/http:/g)
           {{- end }}
           {{- if not .isRunning }}
           shrinks() { [ {{ .canRemove }} = true ] && [ "$DEPLOYED_SILOS" -gt {{ int .Values.silos }} ]; }
@@ -100,9 +105,10 @@ spec:
           elif [ "$DEPLOYED_STOPPED" = true ]; then
             shrinks || exit 0
             refuse "the cluster is stopped, so it can't say whether the silos that would go still have replicas" guard.canRemove
-          {{- if not .Values.stopped }}
-          elif [ "$DEPLOYED_SCHEME" != {{ $scheme }} ]; then
-            refuse "silos with and without TLS can't talk to each other. Set stopped=true first, and wait until all pods are gone"
+          {{- if and (not .Values.stopped) (eq $scheme "http") }}
+          # While a console still answers without certificates, this reverts an update that has failed to bring them.
+          elif [ "$DEPLOYED_SCHEME" = https ] && ! orleans-raft silo list >/dev/null 2>&1; then
+            refuse "silos with certificates reject those without. Set stopped=true first, and wait until all pods are gone"
           {{- end }}
           {{- if not .canStop }}
           elif ! shrinks; then

@@ -43,7 +43,7 @@ spec:
 
 {{- define "raft.object.networkPolicy" -}}
 {{- $name := include "raft.name" . -}}
-# A process that is let in at the silo port can read and change all states, so only silos may reach it.
+# A second barrier beside the secret: each port admits only the pods that need it.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -17,6 +17,9 @@ metadata:
     helm.sh/hook-weight: "-1"
     # Argo CD can't see that it exists, and would replace it at each sync.
     argocd.argoproj.io/hook: Skip
+# "helm template" can't see it either, and renders other values each time. Kubernetes rejects a change of the type, so
+# applying them leaves the existing Secret as it is. Set existingSecret to its name to avoid that error.
+type: orleans-raft/generated-once-{{ randAlphaNum 12 | lower }}
 data:
   {{- range $key := list "admin-token" "view-token" "clustering-secret" }}
   {{ $key }}: {{ randAlphaNum 48 | b64enc | quote }}

@@ -13,6 +13,11 @@
 {{- range $label, $_ := pick (.Values.podLabels | default dict) "app.kubernetes.io/name" "orleans-raft/cluster" }}
 {{- fail (printf "The chart selects its pods by the label %s. Remove it from podLabels." $label) }}
 {{- end }}
+{{- range .Values.env }}
+{{- if and $.Values.workers.enabled (eq (lower .name) "orleans__raft__holdsreplicas") }}
+{{- fail "The chart tells each pod whether it holds replicas, since a worker has no volume for them. Remove Orleans__Raft__HoldsReplicas from env." }}
+{{- end }}
+{{- end }}
 {{- if gt (int .Values.voters) (int .Values.silos) }}
 {{- fail "voters is more than silos." }}
 {{- end }}

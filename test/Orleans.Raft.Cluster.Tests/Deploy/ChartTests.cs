@@ -41,6 +41,10 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
         await AssertRefusedAsync($"helm template {Chart},backups.interval=1d", "interval");
         await AssertRefusedAsync($"helm template {Chart},tls.dnsName=silos", "TLS needs");
         await AssertRefusedAsync($"helm template {Chart},tls.secret=a,tls.certManager.issuer=b", "only one");
+        await AssertRefusedAsync(
+            $"helm template {Chart},workers.enabled=true,env[0].name=Orleans__Raft__HoldsReplicas,env[0].value=yes",
+            "a worker has no volume"
+        );
 
         var rendered = await Child.RunAsync(_server.Command("bash eng/render-kubernetes.sh"));
         Assert.Equal(
@@ -55,7 +59,7 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
         await _server.StartAsync();
         await _server.ApplyAsync(
             await Child.RunAsync(
-                new ProcessStartInfo("git", ["-C", Programs.Repository, "show", "cc98086f:deploy/kubernetes.yaml"])
+                new ProcessStartInfo("git", ["-C", Programs.Repository, "show", "b679f127:deploy/kubernetes.yaml"])
             )
         );
         await _server.AwaitPodsAsync(3);
@@ -81,7 +85,7 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [SkippableFact]
-    public async Task With_all_values_the_pods_are_admitted_and_TLS_changes_only_while_the_cluster_is_stopped()
+    public async Task With_all_values_the_pods_are_admitted_and_certificates_go_only_while_the_cluster_is_stopped()
     {
         await _server.StartAsync();
         await DefineAsync("cert-manager.io", "Certificate");
@@ -111,7 +115,8 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
 
         // A rollback keeps a rotated secret.
         await _server.RunAsync("""kubectl patch secret shop -p {"data":{"clustering-secret":"bmV3"}}""");
-        await AssertGuardedAsync("helm rollback shop 1", "with and without TLS");
+        await AssertGuardedAsync("helm rollback shop 1", refusal: null);
+        await AssertGuardedAsync("helm rollback shop 3", "reject those without");
         await AssertGuardedAsync("helm rollback shop 2", refusal: null);
         Assert.Equal("bmV3", (await _server.GetAsync("secret shop"))["data"]!.Text("clustering-secret"));
     }
@@ -209,6 +214,41 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
             await WriteToolAsync($"[ $2 = list ] && printf '{list}'");
             return await SyncAsync(Values);
         }
+    }
+
+    [SkippableFact]
+    public async Task The_guard_lets_certificates_come_and_go_again_only_while_a_console_answers_without_them()
+    {
+        const string Values = $"{Chart},existingSecret=ours";
+        const string Answer = "printf 'shop-0  live\\nshop-1  live\\nshop-2  live\\n'";
+        await _server.StartAsync();
+        await _server.RunAsync($"helm install {Values}");
+        await WriteToolAsync($"case $ORLEANS_RAFT_URL in *https:*) exit 3;; esac; {Answer}");
+        Assert.Equal(0, (await SyncAsync($"{Values},tls.secret=tls", static same => same)).Code);
+        await AssertGuardedAsync($"helm upgrade {Values},tls.secret=tls", refusal: null, static same => same);
+
+        // Without nodes, the update stops at its first pod.
+        Assert.Equal(0, (await SyncAsync(Values, static same => same)).Code);
+        await WriteToolAsync($"case $ORLEANS_RAFT_URL in *http:*) exit 3;; esac; {Answer}");
+        Assert.Matches("reject those without", (await SyncAsync(Values, static same => same)).Text);
+        Assert.Equal(0, (await SyncAsync($"{Values},tls.secret=tls", static same => same)).Code);
+    }
+
+    [SkippableFact]
+    public async Task A_second_rendering_does_not_replace_the_generated_secret_and_neither_does_Helm()
+    {
+        var render = $"helm template {Chart} --output-dir {_server.PathOf("once")}";
+        var apply = $"kubectl apply -f {_server.PathOf("once/orleans-raft/templates/secrets.yaml")}";
+        await _server.StartAsync();
+        await _server.RunAsync(render);
+        await _server.RunAsync(apply);
+        var secrets = (await _server.GetAsync("secret shop"))["data"]!;
+        Assert.Equal(64, secrets.Text("clustering-secret").Length);
+
+        await _server.RunAsync(render);
+        await AssertRefusedAsync(apply, "immutable");
+        await _server.RunAsync($"helm install {Chart}");
+        Assert.True(JsonNode.DeepEquals(secrets, (await _server.GetAsync("secret shop"))["data"]));
     }
 
     [SkippableFact]
