@@ -1,7 +1,7 @@
 # An image with a silo and the tool orleans-raft. Build it in the root of the repository:
 #
 #   docker build -f deploy/Dockerfile -t shop:1 .
-#   docker run -p 127.0.0.1:8080:8080 -v shop:/data shop:1    # one silo
+#   docker run -p 127.0.0.1:8080:8080 -v shop:/data -e Orleans__Raft__DataDirectory=/data/raft shop:1    # one silo
 #
 # "CHANGE" marks what to adapt for your own application.
 
@@ -19,13 +19,12 @@ RUN dotnet publish src/Orleans.Raft.Tool --use-current-runtime --no-self-contain
 FROM mcr.microsoft.com/dotnet/aspnet:10.0
 COPY --from=build /out/app /app
 COPY --from=build /out/tool /opt/orleans-raft
-# A new named volume takes the owner of this directory.
-RUN install -d -o "$APP_UID" -g "$APP_UID" /data
+# A new named volume takes the owner of these directories. The image names no data directory, so that a container that
+# was given no volume refuses to start, instead of losing its states when it is replaced.
+RUN install -d -o "$APP_UID" -g "$APP_UID" /data /secrets
 USER $APP_UID
-VOLUME /data
 WORKDIR /app
 ENV PATH="/opt/orleans-raft:$PATH" ASPNETCORE_URLS="http://*:8080" ASPNETCORE_HTTP_PORTS=""
-ENV Orleans__Raft__DataDirectory=/data/raft
 # The application and its probes, the console and the metrics, calls between silos, and the membership table.
 EXPOSE 8080 8081 11111 11311
 # CHANGE: your silo's assembly. In this form of ENTRYPOINT, the silo gets the stop signal and hands its groups over.

@@ -1,5 +1,5 @@
 # Three silos on one machine, and optionally Prometheus and Grafana. docs/deployment.md has the procedures.
-# "CHANGE" marks what to adapt for your own application. The secrets come from the file .env beside this one.
+# "CHANGE" marks what to adapt for your own application. The first start generates the secrets.
 name: shop
 
 x-settings: &settings
@@ -10,14 +10,11 @@ x-settings: &settings
   # List every silo that you add, up to nine. Those that do not vote are spares, which replace a lost voter.
   Orleans__Clustering__Voters: s1=s1:11311,s2=s2:11311,s3=s3:11311
   Orleans__Clustering__VoterCount: "3"
-  Orleans__Clustering__Secret: ${CLUSTERING_SECRET:?set it in deploy/.env}
   Orleans__Raft__DataDirectory: /data/raft
   Orleans__Raft__HoldsReplicas: "true"
   Orleans__Raft__Admin__Url: http://*:8081
-  Orleans__Raft__Admin__Token: ${ADMIN_TOKEN:?set it in deploy/.env}
-  Orleans__Raft__Admin__ViewToken: ${VIEW_TOKEN:?set it in deploy/.env}
-  # A backup every day and an increment every five minutes, once .env names a bucket. The endpoint is for a server
-  # other than Amazon S3.
+  # A backup every day and an increment every five minutes, once the file .env beside this one names a bucket. The
+  # endpoint is for a server other than Amazon S3.
   Orleans__Raft__Backup__Interval: ${BACKUP_BUCKET:+1.00:00:00}
   Orleans__Raft__Backup__IncrementInterval: ${BACKUP_BUCKET:+00:05:00}
   Orleans__Raft__Backup__S3__Bucket: ${BACKUP_BUCKET:-}
@@ -27,14 +24,24 @@ x-settings: &settings
   Orleans__Raft__Backup__S3__SecretKey: ${BACKUP_SECRET_KEY:-}
   # For "docker compose exec s1 orleans-raft status".
   ORLEANS_RAFT_URL: http://localhost:8081
-  ORLEANS_RAFT_TOKEN: ${ADMIN_TOKEN:?set it in deploy/.env}
+  ORLEANS_RAFT_TOKEN_FILE: /secrets/Orleans__Raft__Admin__Token
 
 # The silos must not depend on each other: the cluster's first start needs all three at once.
 x-silo: &silo
   # CHANGE: "image: NAME:TAG" instead, for an image that is already built.
-  build:
+  build: &build
     context: ..
     dockerfile: deploy/Dockerfile
+  depends_on:
+    secrets: { condition: service_completed_successfully }
+  # Each file in /secrets becomes a variable.
+  entrypoint:
+    - sh
+    - -ec
+    - for file in /secrets/Orleans__*; do value=$$(cat "$$file"); export "$${file##*/}=$$value"; done; exec "$$@"
+    - silo
+  # CHANGE: your silo's assembly.
+  command: [dotnet, WebSilo.dll]
   # Orleans ends the process of a silo that was declared dead, and expects it to be started again.
   restart: unless-stopped
   # .NET gives a host 30 s to stop.
@@ -57,12 +64,43 @@ x-silo: &silo
     start_period: 10m
 
 services:
+  # Writes each secret into a volume: the value in .env, or else the former one, or else a new one.
+  secrets:
+    # CHANGE: the silos' image.
+    build: *build
+    network_mode: none
+    read_only: true
+    cap_drop: [ALL]
+    environment:
+      CLUSTERING_SECRET: ${CLUSTERING_SECRET:-}
+      ADMIN_TOKEN: ${ADMIN_TOKEN:-}
+      VIEW_TOKEN: ${VIEW_TOKEN:-}
+    volumes: ["secrets:/secrets"]
+    entrypoint:
+      - sh
+      - -ec
+      - |
+        cd /secrets
+        umask 077
+        keep() {
+          [ -n "$$2" ] || [ ! -s "$$1" ] || return 0
+          printf %s "$${2:-$$(od -An -v -N32 -tx1 /dev/urandom | tr -d ' \n')}" >new
+          chmod "$$3" new
+          sync new
+          mv new "$$1"
+          sync .
+        }
+        keep Orleans__Clustering__Secret "$$CLUSTERING_SECRET" 600
+        keep Orleans__Raft__Admin__Token "$$ADMIN_TOKEN" 600
+        # Prometheus runs as another user.
+        keep Orleans__Raft__Admin__ViewToken "$$VIEW_TOKEN" 644
+
   s1:
     <<: *silo
     environment:
       <<: *settings
       Orleans__Name: s1
-    volumes: ["s1:/data"]
+    volumes: ["s1:/data", "secrets:/secrets:ro"]
     # The application, and the console.
     ports: ["127.0.0.1:8001:8080", "127.0.0.1:8091:8081"]
 
@@ -71,7 +109,7 @@ services:
     environment:
       <<: *settings
       Orleans__Name: s2
-    volumes: ["s2:/data"]
+    volumes: ["s2:/data", "secrets:/secrets:ro"]
     ports: ["127.0.0.1:8002:8080", "127.0.0.1:8092:8081"]
 
   s3:
@@ -79,7 +117,7 @@ services:
     environment:
       <<: *settings
       Orleans__Name: s3
-    volumes: ["s3:/data"]
+    volumes: ["s3:/data", "secrets:/secrets:ro"]
     ports: ["127.0.0.1:8003:8080", "127.0.0.1:8093:8081"]
 
   prometheus:
@@ -90,7 +128,9 @@ services:
       - ./monitoring/prometheus-compose.yaml:/etc/prometheus/prometheus.yml:ro
       - ./monitoring/alerts.yaml:/etc/prometheus/alerts.yaml:ro
       - prometheus:/prometheus
-    secrets: [view-token]
+      - secrets:/secrets:ro
+    depends_on:
+      secrets: { condition: service_completed_successfully }
     ports: ["127.0.0.1:9090:9090"]
 
   grafana:
@@ -107,11 +147,8 @@ services:
       - ./monitoring/dashboard.json:/etc/grafana/dashboard.json:ro
     ports: ["127.0.0.1:3000:3000"]
 
-secrets:
-  view-token:
-    environment: VIEW_TOKEN
-
 volumes:
+  secrets:
   s1:
   s2:
   s3:

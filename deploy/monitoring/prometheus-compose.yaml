@@ -10,7 +10,7 @@ scrape_configs:
   - job_name: orleans-raft
     metrics_path: /api/v1/metrics
     authorization:
-      credentials_file: /run/secrets/view-token
+      credentials_file: /secrets/Orleans__Raft__Admin__ViewToken
     static_configs:
       - targets: ["s1:8081", "s2:8081", "s3:8081"]
         labels: { raft_cluster: shop }

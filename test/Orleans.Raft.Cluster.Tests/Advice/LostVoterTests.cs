@@ -20,7 +20,7 @@ public sealed class LostVoterTests(ITestOutputHelper output)
     {
         const string Count = "Orleans__Clustering__VoterCount";
         await using var silos = AdviceRig.Create(output);
-        silos.Variables[Count] = Deployment.OfCompose().Containers[0].Variables[Count];
+        silos.Variables[Count] = $"{DeployFiles.ReadYaml("compose.yaml")[0]["x-settings"]![Count]}";
         Assert.Equal(silos.Variables[Count], Deployment.OfKubernetes().Containers[0].Variables[Count]);
         silos.Launch(1, 2, 3);
         var first = silos.OperatorAt(1);

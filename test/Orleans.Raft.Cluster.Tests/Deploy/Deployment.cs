@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Orleans.Raft.Tool;
@@ -24,14 +26,15 @@ internal sealed record Container(
 /// <summary>What the files for one orchestrator say: the containers, and how Prometheus scrapes them.</summary>
 internal sealed partial record Deployment(Container[] Containers, string Job, string[] Targets, string ScrapeToken)
 {
-    public static Deployment OfCompose()
+    /// <param name="secrets">The volume of that name, which this fills as Compose would.</param>
+    public static async Task<Deployment> OfComposeAsync(string secrets)
     {
-        var compose = DeployFiles.ReadYaml("compose.yaml")[0];
         var job = JobIn("prometheus-compose.yaml");
+        var read = await ComposeSecrets.StartAsync(secrets);
         var containers =
-            from service in compose["services"]!.AsObject()
+            from service in DeployFiles.ReadYaml("compose.yaml")[0]["services"]!.AsObject()
             let silo = service.Value!
-            where silo["build"] is not null
+            where silo["healthcheck"] is not null
             select new Container(
                 service.Key,
                 silo["environment"]!
@@ -43,8 +46,10 @@ internal sealed partial record Deployment(Container[] Containers, string Job, st
                                 .Replace($"{pair.Value}", match =>
                                     match.Groups[2].Success ? match.Groups[2].Value : Secret(match.Groups[1].Value)
                                 )
-                    ),
-                $"{silo.Items("volumes").Single()}".Split(':')[1],
+                    )
+                    .Concat(read)
+                    .ToDictionary(),
+                $"{silo.Items("volumes")[0]}".Split(':')[1],
                 $"http://{service.Key}:{$"{silo.Items("ports")[0]}".Split(':')[^1]}",
                 [],
                 [.. silo["healthcheck"].Items("test").Skip(1).Select(word => $"{word}")]
@@ -53,7 +58,7 @@ internal sealed partial record Deployment(Container[] Containers, string Job, st
             [.. containers],
             job.Text("job_name"),
             [.. job.Items("static_configs")[0].Items("targets").Select(one => $"http://{one}{job["metrics_path"]}")],
-            Secret(compose["secrets"]![TokenFileOf(job)]!.Text("environment"))
+            read[TokenFileOf(job)]
         );
     }
 
@@ -147,7 +152,7 @@ internal sealed partial record Deployment(Container[] Containers, string Job, st
 
     private static string TokenFileOf(JsonNode job) => Path.GetFileName(job["authorization"]!.Text("credentials_file"));
 
-    private static string Secret(string name) => $"the-secret-named-{name}";
+    private static string Secret(string name) => Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(name)));
 
     // ${NAME:+TEXT} is the text, if the variable is set.
     [GeneratedRegex(@"\$\{(\w+)(?::\+([^}]*))?[^}]*\}")]

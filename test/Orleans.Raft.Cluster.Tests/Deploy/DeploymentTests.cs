@@ -10,15 +10,21 @@ namespace Orleans.Raft.Cluster.Tests.Deploy;
 public sealed class DeploymentTests(ITestOutputHelper output) : IDisposable
 {
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
+    private readonly TemporaryDirectory _secrets = new();
 
-    public void Dispose() => _http.Dispose();
+    public void Dispose()
+    {
+        _http.Dispose();
+        _secrets.Dispose();
+    }
 
     [SkippableTheory]
     [InlineData("compose.yaml")]
     [InlineData("kubernetes.yaml")]
     public async Task Silos_with_the_settings_of_a_file_pass_its_probes_and_have_all_metrics_that_are_named(string file)
     {
-        var deployment = file == "compose.yaml" ? Deployment.OfCompose() : Deployment.OfKubernetes();
+        var deployment =
+            file == "compose.yaml" ? await Deployment.OfComposeAsync(_secrets.Path) : Deployment.OfKubernetes();
         await using var store = await S3Server.StartAsync();
         await using var local = new LocalContainers(deployment.Containers, store);
         try
@@ -35,12 +41,26 @@ public sealed class DeploymentTests(ITestOutputHelper output) : IDisposable
         }
     }
 
+    [SkippableFact]
+    public async Task Compose_generates_its_secrets_once_and_takes_those_that_are_given()
+    {
+        const string Secret = "Orleans__Clustering__Secret";
+        var first = await ComposeSecrets.StartAsync(_secrets.Path);
+        Assert.Equal(3, first.Values.Distinct().Count(value => value.Length == 64));
+        Assert.Equal(first, await ComposeSecrets.StartAsync(_secrets.Path));
+
+        first[Secret] = "from an $earlier release";
+        Assert.Equal(first, await ComposeSecrets.StartAsync(_secrets.Path, first[Secret]));
+        Assert.Equal(first, await ComposeSecrets.StartAsync(_secrets.Path));
+    }
+
     [Fact]
     [Trait("Suite", "Quick")]
     public void The_image_runs_the_tested_program_and_every_alert_has_a_remedy()
     {
         var program = Path.GetFileName(SiloPrograms.Web);
         Assert.Contains($"\"dotnet\", \"{program}\"]", DeployFiles.Read("Dockerfile"), StringComparison.Ordinal);
+        Assert.Contains($"[dotnet, {program}]", DeployFiles.Read("compose.yaml"), StringComparison.Ordinal);
         Assert.All(Queries.Rules.Where(rule => rule["alert"] is not null), alert =>
         {
             Assert.NotEmpty(alert["annotations"]!.Text("remedy"));
@@ -145,7 +165,11 @@ public sealed class DeploymentTests(ITestOutputHelper output) : IDisposable
         Task<string> RunToolAsync(string line) =>
             SucceedWithToolAsync(
                 $"{line} --url {local.Map(first.Variables[RemoteCommands.UrlVariable], first)} "
-                    + $"--token {first.Variables[RemoteCommands.TokenVariable]}"
+                    + (
+                        first.Variables.TryGetValue(ComposeSecrets.TokenFileVariable, out var file)
+                            ? $"--token-file {ComposeSecrets.Map(file, _secrets.Path)}"
+                            : $"--token {first.Variables[RemoteCommands.TokenVariable]}"
+                    )
             );
     }
 

@@ -69,7 +69,8 @@ internal sealed partial class LocalContainers : IAsyncDisposable
         var variables = container.Variables.ToDictionary(
             pair => pair.Key,
             pair =>
-                pair.Value.StartsWith('/') ? MapPath(pair.Value, container)
+                pair.Key == ComposeSecrets.TokenFileVariable ? pair.Value
+                : pair.Value.StartsWith('/') ? MapPath(pair.Value, container)
                 : pair.Key.EndsWith("Port", StringComparison.Ordinal) && pair.Value != "0"
                     ? $"{PortOf(container.Host, pair.Value)}"
                 : TimeSpan.TryParse(pair.Value, CultureInfo.InvariantCulture, out _) ? pair.Value
