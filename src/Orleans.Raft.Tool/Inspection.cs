@@ -66,11 +66,6 @@ internal static class Inspection
     /// <summary>Runs <c>orleans-raft inspect</c> with the arguments that follow it.</summary>
     /// <returns>The exit code.</returns>
     public static int Run(IReadOnlyList<string> arguments, TextWriter output, TextWriter errors) =>
-        TryRun(arguments, output, errors) ?? CommandLine.Misused(errors, "inspect", MistakeIn(arguments));
-
-    /// <summary>As <see cref="Run"/>, but without a message for a wrong command line.</summary>
-    /// <returns>The exit code; null when the command line is wrong.</returns>
-    public static int? TryRun(IReadOnlyList<string> arguments, TextWriter output, TextWriter errors) =>
         arguments switch
         {
             ["check", var directory] => Check(Inspect(directory), output),
@@ -82,7 +77,7 @@ internal static class Inspection
                 output,
                 errors
             ),
-            _ => null,
+            _ => CommandLine.Misused(errors, "inspect", MistakeIn(arguments)),
         };
 
     private static int? TryRunAsJson(string[] arguments, Terminal terminal)

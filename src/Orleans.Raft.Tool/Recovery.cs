@@ -113,23 +113,6 @@ internal static class Recovery
         return await RunAsync(survivors, survivors.Length == 1 && !allowsMissing, asksVoters, input, output, errors);
     }
 
-    /// <summary>Recovers from one directory that exists.</summary>
-    /// <returns>The exit code.</returns>
-    public static Task<int> RunAsync(
-        LogStoreSettings settings,
-        TextReader input,
-        TextWriter output,
-        TextWriter errors
-    ) =>
-        RunAsync(
-            [new(settings.Directory, settings.ServiceId, settings.SiloName)],
-            isSole: true,
-            asksVoters: true,
-            input,
-            output,
-            errors
-        );
-
     // A sole survivor must have all groups, and becomes the only member of each.
     private static async Task<int> RunAsync(
         Survivor[] named,

@@ -29,7 +29,7 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
         Assert.InRange(acknowledged.Count, records.Count / 3, records.Count - 1);
         foreach (var directory in Directories("n1", "n2", "n3"))
         {
-            // What LogInspector says of a killed silo's directory: whole but for what was never acknowledged, and not
+            // What the inspector says of a killed silo's directory: whole but for what was never acknowledged, and not
             // closed.
             var report = EngineInspector.Inspect(directory);
             Assert.True(

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Reflection;
 using Orleans.Raft.Tool;
 using Xunit;
@@ -93,30 +92,6 @@ public sealed class CommandLineTests : IDisposable
         Assert.Contains("belongs to silo 'silo-1' of service 'service'", errors, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task The_samples_print_and_return_what_the_tool_does_and_have_their_own_usage()
-    {
-        await EngineDirectory.MakeAsync(_directory.Path);
-        foreach (var command in new[] { "status", "check", "dump" })
-        {
-            var tool = await RunAsync("inspect", command, _directory.Path);
-            Assert.Equal(0, tool.Code);
-            Assert.Equal(tool, await SampleAsync("LogInspector", command, _directory.Path));
-        }
-
-        string[] recovery = ["--from-survivor", _directory.Path, "--service", "service", "--silo", "silo-1"];
-        var refused = await RunAsync(["recover", .. recovery]);
-        Assert.Equal(1, refused.Code);
-        Assert.Equal(refused, await SampleAsync("RaftRecover", recovery));
-
-        var (code, _, errors) = await SampleAsync("LogInspector", "repair");
-        Assert.Equal(64, code);
-        Assert.StartsWith("LogInspector status DIR", errors, StringComparison.Ordinal);
-        (code, _, errors) = await SampleAsync("RaftRecover", "--silo");
-        Assert.Equal(64, code);
-        Assert.StartsWith("RaftRecover --from-survivor DIR", errors, StringComparison.Ordinal);
-    }
-
     private static Task<(int Code, string Output, string Errors)> RecoverAsync(string directory, string silo) =>
         RunAsync("recover", "--from-survivor", directory, "--service", "service", "--silo", silo);
 
@@ -126,26 +101,5 @@ public sealed class CommandLineTests : IDisposable
         using var errors = new StringWriter();
         var code = await CommandLine.RunAsync(arguments, TextReader.Null, output, errors);
         return (code, output.ToString(), errors.ToString());
-    }
-
-    private static async Task<(int Code, string Output, string Errors)> SampleAsync(
-        string sample,
-        params string[] arguments
-    )
-    {
-        var program = Programs.Sample(sample);
-        using var process = Process.Start(
-            new ProcessStartInfo("dotnet", [program, .. arguments])
-            {
-                RedirectStandardInput = true,
-                RedirectStandardOutput = true,
-                RedirectStandardError = true,
-            }
-        )!;
-        process.StandardInput.Close();
-        var output = process.StandardOutput.ReadToEndAsync();
-        var errors = process.StandardError.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        return (process.ExitCode, await output, await errors);
     }
 }
