@@ -45,8 +45,7 @@ public interface IRaftClusteringManagement
     /// </summary>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="Runtime.OrleansException">The wait was cancelled.</exception>
-    Task<IReadOnlyList<RaftClusteringSpare>> GetSparesAsync(CancellationToken cancellationToken) =>
-        Task.FromResult<IReadOnlyList<RaftClusteringSpare>>([]);
+    Task<IReadOnlyList<RaftClusteringSpare>> GetSparesAsync(CancellationToken cancellationToken);
 
     /// <summary>
     /// Replaces a voter. A voter that lost its data directory is replaced under the same name; a voter that is to leave

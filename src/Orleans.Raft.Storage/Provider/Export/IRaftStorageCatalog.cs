@@ -60,8 +60,7 @@ public interface IRaftStorageCatalog
     /// <typeparam name="TState">Type of the state, as the grain declares it.</typeparam>
     /// <param name="index">One of <see cref="Configuration.RaftGrainStorageOptions.Indexes"/>.</param>
     /// <exception cref="ArgumentException">This silo does not declare the index for this provider.</exception>
-    RaftQuery<TState> Query<TState>(RaftIndex<TState> index) =>
-        throw new NotSupportedException($"{GetType()} has no indexes.");
+    RaftQuery<TState> Query<TState>(RaftIndex<TState> index);
 
     /// <summary>
     /// Copies states from any other grain storage. The caller supplies the ids, because grain storages can't list them.
@@ -118,7 +117,7 @@ public interface IRaftStorageCatalog
         IAsyncEnumerable<GrainId> imported,
         bool clearUntraced = false,
         CancellationToken cancellationToken = default
-    ) => throw new NotSupportedException($"{GetType()} does not export to other grain storages.");
+    );
 
     /// <summary>
     /// Writes records returned by <see cref="ExportAsync"/> or <see cref="ReadAllAsync"/> of any provider or cluster. A
@@ -147,7 +146,7 @@ public interface IRaftStorageCatalog
         RaftImportMode mode,
         IProgress<RaftImportProgress>? progress,
         CancellationToken cancellationToken
-    ) => throw new NotSupportedException($"{GetType()} has no import modes.");
+    );
 
     /// <summary>
     /// Writes all existing states to a stream, each group's as of one index, as in <see cref="ExportAsync"/>. To resume
@@ -167,7 +166,7 @@ public interface IRaftStorageCatalog
         Stream destination,
         IProgress<RaftExportProgress>? progress,
         CancellationToken cancellationToken
-    ) => throw new NotSupportedException($"{GetType()} has no backups.");
+    );
 
     /// <summary>
     /// Restores a backup made by <see cref="BackupAsync"/> of any provider or cluster. A seekable stream is verified
@@ -186,7 +185,7 @@ public interface IRaftStorageCatalog
         RaftImportMode mode,
         IProgress<RaftImportProgress>? progress,
         CancellationToken cancellationToken
-    ) => throw new NotSupportedException($"{GetType()} has no backups.");
+    );
 
     /// <summary>
     /// Writes the stored states of one kind again with the provider's present serializer, while their grains run. Those
@@ -204,5 +203,5 @@ public interface IRaftStorageCatalog
         string stateName,
         IProgress<RaftImportProgress>? progress,
         CancellationToken cancellationToken
-    ) => throw new NotSupportedException($"{GetType()} can't rewrite states.");
+    );
 }

@@ -131,7 +131,7 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// <exception cref="RaftException">The group <c>$meta/0</c> has no majority either; use <c>orleans-raft recover</c>.
     /// Or some silos still run release 0.1.0.</exception>
     [Alias("GetRecoveryPlans")]
-    Task<ImmutableArray<RaftRecoveryPlan>> GetRecoveryPlansAsync() => throw new NotSupportedException();
+    Task<ImmutableArray<RaftRecoveryPlan>> GetRecoveryPlansAsync();
 
     /// <summary>
     /// Restarts a group whose majority is lost for good from its best surviving replica, and gives it new replicas on
@@ -145,7 +145,7 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// <exception cref="RaftException">The group has a majority, can't be recovered now, or its plan has changed;
     /// nothing was changed.</exception>
     [Alias("RecoverGroup")]
-    Task RecoverGroupAsync(string name, int index, string confirmation) => throw new NotSupportedException();
+    Task RecoverGroupAsync(string name, int index, string confirmation);
 
     /// <summary>
     /// The autopilot's plan: the moves under way, the next steps, and the obstacles, each with its reason. Changes
@@ -153,7 +153,7 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// </summary>
     /// <exception cref="RaftUnavailableException">The called silo does not know the cluster's groups yet.</exception>
     [Alias("GetPlan")]
-    Task<RaftPlan> GetPlanAsync() => throw new NotSupportedException();
+    Task<RaftPlan> GetPlanAsync();
 
     /// <summary>
     /// The last 200 steps of the autopilot and requests of operators, the oldest first. They are stored in the catalog,
@@ -161,20 +161,20 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// </summary>
     /// <exception cref="RaftUnavailableException">The called silo does not know the cluster's groups yet.</exception>
     [Alias("GetEvents")]
-    Task<ImmutableArray<RaftPlanStep>> GetEventsAsync() => throw new NotSupportedException();
+    Task<ImmutableArray<RaftPlanStep>> GetEventsAsync();
 
     /// <summary>
     /// Whether a silo can be stopped now: every group and the membership table keep a majority without it. The answer
     /// reserves nothing, so check and stop one silo at a time.
     /// </summary>
     [Alias("CheckCanStop")]
-    Task<RaftSiloCheck> CheckCanStopAsync(string silo) => throw new NotSupportedException();
+    Task<RaftSiloCheck> CheckCanStopAsync(string silo);
 
     /// <summary>
     /// Whether a silo can be removed for good, with its data: it has no replica and no vote, and will be given no replica.
     /// </summary>
     [Alias("CheckRemovable")]
-    Task<RaftSiloCheck> CheckRemovableAsync(string silo) => throw new NotSupportedException();
+    Task<RaftSiloCheck> CheckRemovableAsync(string silo);
 
     /// <summary>
     /// Hands a group back to the autopilot. After a replica of a group was added, removed or replaced by hand, the group
@@ -182,7 +182,7 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// </summary>
     /// <exception cref="RaftException">There is no such group.</exception>
     [Alias("UnpinGroup")]
-    Task UnpinGroupAsync(string name, int index) => throw new NotSupportedException();
+    Task UnpinGroupAsync(string name, int index);
 
     /// <summary>
     /// Splits a group of grain states, reminders or journals while it serves: half of its slots move to a new group.
@@ -192,7 +192,7 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// <exception cref="RaftException">The group can't be split, or not now. The message says why.</exception>
     /// <exception cref="OutcomeUnknownException">The request may have been stored.</exception>
     [Alias("SplitGroup")]
-    Task<int> SplitGroupAsync(string name, int index) => throw new NotSupportedException();
+    Task<int> SplitGroupAsync(string name, int index);
 
     /// <summary>
     /// Finishes an upgrade that <c>RaftOptions.HoldUpgrade</c> has held. The cluster then writes this release's formats,
@@ -201,7 +201,7 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// <returns>False if there was nothing to finish.</returns>
     /// <exception cref="RaftException">A silo in service runs an earlier release, or does not answer.</exception>
     [Alias("FinishUpgrade")]
-    Task<bool> FinishUpgradeAsync() => throw new NotSupportedException();
+    Task<bool> FinishUpgradeAsync();
 
     /// <summary>Silos and groups as a table for a terminal.</summary>
     [Alias("Describe")]

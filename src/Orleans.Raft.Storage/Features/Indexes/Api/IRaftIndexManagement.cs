@@ -50,8 +50,7 @@ public interface IRaftIndexManagement
     /// <param name="cancellationToken">Ends the trial.</param>
     /// <exception cref="ArgumentException">The declaration does not fit the grain's class.</exception>
     /// <exception cref="RaftException">A group could not answer.</exception>
-    Task<RaftIndexVerification> PreviewAsync(RaftIndex index, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException($"{GetType()} cannot try a declaration.");
+    Task<RaftIndexVerification> PreviewAsync(RaftIndex index, CancellationToken cancellationToken = default);
 
     /// <summary>
     /// Runs this silo's selectors on every state, and compares the results with the index. It changes nothing.

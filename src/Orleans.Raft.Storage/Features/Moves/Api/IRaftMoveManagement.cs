@@ -55,7 +55,7 @@ public interface IRaftMoveManagement
         IProgress<RaftMoveReport>? progress,
         bool force = false,
         CancellationToken cancellationToken = default
-    ) => throw new NotSupportedException();
+    );
 
     /// <summary>Brings states from the other storage into Raft, during a move or after a move in.</summary>
     /// <param name="state">A state whose version in Raft is replaced, even if it was cleared. With null, only the listed
@@ -72,7 +72,7 @@ public interface IRaftMoveManagement
         IProgress<RaftMoveReport>? progress,
         bool force = false,
         CancellationToken cancellationToken = default
-    ) => throw new NotSupportedException();
+    );
 
     /// <summary>
     /// Undoes the move. On the way in, all copied states are compared, and then calls wait until the old storage has every
@@ -104,16 +104,16 @@ public interface IRaftMoveManagement
         RaftMoveEnd ending,
         IProgress<RaftMoveReport>? progress,
         CancellationToken cancellationToken = default
-    ) => throw new NotSupportedException();
+    );
 
     /// <summary>
     /// Lets Raft serve the copies that it has kept, so that the move is under way again. States that have changed in the
     /// other storage since are outdated in Raft. They are reported as differences, and are not overwritten there.
     /// </summary>
     /// <exception cref="RaftException">Raft keeps no copies, or the switch was given up.</exception>
-    Task ResumeAsync(CancellationToken cancellationToken = default) => throw new NotSupportedException();
+    Task ResumeAsync(CancellationToken cancellationToken = default);
 
     /// <summary>Deletes the copies that Raft has kept since the other storage took over.</summary>
     /// <exception cref="RaftException">The other storage has not taken over.</exception>
-    Task DiscardAsync(CancellationToken cancellationToken = default) => throw new NotSupportedException();
+    Task DiscardAsync(CancellationToken cancellationToken = default);
 }

@@ -39,8 +39,7 @@ public interface IRaftOutbox
     /// <exception cref="Orleans.Storage.InconsistentStateException">Nothing was stored, because another activation has
     /// changed the state, or because this call has not read the state since its last failure.</exception>
     /// <exception cref="InvalidOperationException">The grain has not loaded a state with the outbox's name.</exception>
-    Task WriteAsync(IEnumerable<RaftOutboxEvent> events, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException($"{GetType()} does not implement {nameof(WriteAsync)}.");
+    Task WriteAsync(IEnumerable<RaftOutboxEvent> events, CancellationToken cancellationToken = default);
 
     /// <summary>Writes the state together with one event.</summary>
     /// <typeparam name="T">The type of the stream's events.</typeparam>
@@ -58,8 +57,7 @@ public interface IRaftOutbox
     /// <param name="events">The events in their order; may be empty.</param>
     /// <param name="cancellationToken">Ends the wait. The outcome is then unknown.</param>
     /// <inheritdoc cref="WriteAsync(IEnumerable{RaftOutboxEvent}, CancellationToken)" path="/exception"/>
-    Task ClearAsync(IEnumerable<RaftOutboxEvent> events, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException($"{GetType()} does not implement {nameof(ClearAsync)}.");
+    Task ClearAsync(IEnumerable<RaftOutboxEvent> events, CancellationToken cancellationToken = default);
 
     /// <summary>Clears the state together with one event.</summary>
     /// <typeparam name="T">The type of the stream's events.</typeparam>
