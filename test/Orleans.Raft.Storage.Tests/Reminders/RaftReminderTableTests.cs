@@ -2,6 +2,7 @@ using CsCheck;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Tests.Provider;
 using Orleans.Runtime;
 using Xunit;
@@ -203,17 +204,22 @@ public sealed class RaftReminderTableTests
         return services.BuildServiceProvider().GetRequiredService<IReminderTable>();
     }
 
-    private sealed class LateGroups(IRaftGroupFactory groups) : IRaftGroupFactory
+    private sealed class LateGroups(IFamilyCatalog groups) : IFamilyCatalog
     {
         public int Failures { get; set; }
 
+        public int FeatureLevel => groups.FeatureLevel;
+
         public IRaftGroup GetGroup(string name, int index) => groups.GetGroup(name, index);
 
-        public ValueTask<int> CountGroupsAsync(string name, CancellationToken cancellationToken)
+        public ValueTask<int> CountGroupsAsync(string name, CancellationToken cancellationToken) =>
+            groups.CountGroupsAsync(name, cancellationToken);
+
+        public ValueTask<Wire.CatalogFamily> FindFamilyAsync(string name, CancellationToken cancellationToken)
         {
             if (Failures == 0)
             {
-                return groups.CountGroupsAsync(name, cancellationToken);
+                return groups.FindFamilyAsync(name, cancellationToken);
             }
 
             Failures--;

@@ -143,9 +143,7 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
 
     private async Task CheckAtStartAsync(CancellationToken cancellationToken)
     {
-        _isNeeded =
-            CustomGroupFactoryAdapter.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster
-            && FindsStates();
+        _isNeeded = IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster && FindsStates();
         if (!_isNeeded)
         {
             return;

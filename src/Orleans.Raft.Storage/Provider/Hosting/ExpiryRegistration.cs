@@ -30,7 +30,7 @@ internal static class ExpiryRegistration
     }
 
     private static bool IsOfCluster(IServiceProvider services) =>
-        CustomGroupFactoryAdapter.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
+        IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
 
     private static ExpiryServices CreateShared(IServiceProvider services) =>
         new(

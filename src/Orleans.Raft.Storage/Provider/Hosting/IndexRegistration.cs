@@ -85,7 +85,7 @@ internal static class IndexRegistration
         OptionsOf(services, name).Indexes.Count > 0 && IsOfCluster(services);
 
     private static bool IsOfCluster(IServiceProvider services) =>
-        CustomGroupFactoryAdapter.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
+        IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
 
     private static IndexPeers? CreatePeers(IServiceProvider services, string name) =>
         IsOfCluster(services) ? ActivatorUtilities.CreateInstance<IndexPeers>(services, name) : null;

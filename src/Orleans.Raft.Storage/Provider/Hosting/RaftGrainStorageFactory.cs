@@ -121,7 +121,7 @@ internal static class RaftGrainStorageFactory
     public static IndexGroups CreateIndexGroups(IServiceProvider services, string name)
     {
         var (_, router, serializers) = PartsOf(services, name);
-        var catalog = CustomGroupFactoryAdapter.Adapt(services.GetRequiredService<IRaftGroupFactory>());
+        var catalog = IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>());
         return new IndexGroups(name, router, new StateRecords(router, serializers), catalog);
     }
 

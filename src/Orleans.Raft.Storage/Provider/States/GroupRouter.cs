@@ -19,7 +19,7 @@ internal readonly record struct StateLocation(ushort Slot, ushort Groups, byte[]
 /// </summary>
 internal sealed class GroupRouter(string serviceId, string providerName, IRaftGroupFactory factory)
 {
-    private readonly IFamilyCatalog _catalog = CustomGroupFactoryAdapter.Adapt(factory);
+    private readonly IFamilyCatalog _catalog = IFamilyCatalog.Of(factory);
     private volatile Family? _family;
 
     // Null until the silo is crowded for the first time.

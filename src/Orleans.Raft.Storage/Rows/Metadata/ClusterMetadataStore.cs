@@ -9,7 +9,7 @@ internal sealed class ClusterMetadataStore(IFeatureHost raft, bool waitsForResto
 {
     /// <summary>The silo's metadata store; null where a test supplies the groups, and there is no catalog.</summary>
     public static ClusterMetadataStore? Of(IServiceProvider services) =>
-        CustomGroupFactoryAdapter.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster
+        IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster
             ? services.GetService<ClusterMetadataStore>()
             : null;
 

@@ -23,7 +23,7 @@ internal sealed record GroupFamily(IFamilyCatalog Catalog, string Name, IRaftGro
         CancellationToken cancellationToken
     )
     {
-        var catalog = CustomGroupFactoryAdapter.Adapt(factory);
+        var catalog = IFamilyCatalog.Of(factory);
         var known = await catalog.FindFamilyAsync(name, cancellationToken);
         IRaftGroup[] groups = [.. Enumerable.Range(0, known.Groups).Select(index => catalog.GetGroup(name, index))];
         return new GroupFamily(catalog, name, groups, known.SlotRule);

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Hosting;
 /// <summary>A silo's groups with what the catalog says of their families, for code that spreads keys over groups.</summary>
 internal interface IFamilyCatalog : IRaftGroupFactory
 {
-    /// <summary>False for groups that the application supplies, which belong to no cluster.</summary>
+    /// <summary>False for the fake groups of tests, which belong to no cluster.</summary>
     bool IsOfCluster => false;
 
     /// <summary>False while the silo admits all requests, which is much cheaper to find out than <see cref="Reject"/>.</summary>
@@ -16,6 +16,15 @@ internal interface IFamilyCatalog : IRaftGroupFactory
     /// What may be written now (<see cref="FeatureLevels"/>). It only rises, and may be more already.
     /// </summary>
     int FeatureLevel { get; }
+
+    /// <summary>The catalog of the silo's own factory.</summary>
+    /// <exception cref="OrleansConfigurationException">The application has replaced that service.</exception>
+    static IFamilyCatalog Of(IRaftGroupFactory factory) =>
+        factory as IFamilyCatalog
+        ?? throw new OrleansConfigurationException(
+            $"The application registers {factory.GetType()} as IRaftGroupFactory, and Raft's providers work only with "
+                + "the silo's own. Remove that registration. For tests, use the package Orleans.Raft.Testing."
+        );
 
     /// <summary>
     /// The family. Waits, within the request budget, until the catalog has it.

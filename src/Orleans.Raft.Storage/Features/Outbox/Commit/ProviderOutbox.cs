@@ -27,9 +27,7 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
     /// <summary>Orleans' grains for subscriptions. Each new stream writes such a state, so its changes could feed themselves.</summary>
     public static readonly GrainType Subscriptions = GrainType.Create("pubsubrendezvous");
 
-    private readonly IFamilyCatalog _catalog = CustomGroupFactoryAdapter.Adapt(
-        services.GetRequiredService<IRaftGroupFactory>()
-    );
+    private readonly IFamilyCatalog _catalog = IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>());
 
     // Null until some activation has an outbox.
     private volatile IGrainContextAccessor? _contexts;
