@@ -255,12 +255,9 @@ internal sealed class BackupCommand : IRemoteCommand
 
     private static string ExactTime(JsonNode node, string name) => RestorePointTime.Show((DateTimeOffset)node[name]!);
 
-    // A silo of 0.3.0 names only the increment.
     private static string DamageOf(JsonNode backup) =>
-        backup["damagedIncrement"] is { } damaged
-            ? backup.Text("damage", $"The increment {damaged} has failed a verification.")
-                + " It and the later ones of its chain cannot be restored."
-            : backup.Text("damage");
+        backup.Text("damage")
+        + (backup["damagedIncrement"] is null ? "" : " It and the later ones of its chain cannot be restored.");
 
     private static IEnumerable<string> RemarksOn(JsonNode all) =>
         [

@@ -18,17 +18,8 @@ internal sealed class ChecklistCommand : IRemoteCommand
             RunAsync
         );
 
-    private static async Task<int> RunAsync(Session session)
-    {
-        try
-        {
-            return session.Show(await session.Client.GetAsync("checklist"), list => Print(session, list));
-        }
-        catch (CommandException exception) when (exception.IsUnknownRoute)
-        {
-            throw new CommandException(ExitCode.Failed, "Nothing was checked. Ask a silo of release 0.5.0 or later.");
-        }
-    }
+    private static async Task<int> RunAsync(Session session) =>
+        session.Show(await session.Client.GetAsync("checklist"), list => Print(session, list));
 
     private static void Print(Session session, JsonNode list)
     {

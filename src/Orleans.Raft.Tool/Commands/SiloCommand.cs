@@ -95,24 +95,15 @@ internal sealed class SiloCommand : IRemoteCommand
         );
     }
 
-    // The silo checks the removal before the operator is asked. One of release 0.2.0 does not have that route.
+    // The silo checks the removal before the operator is asked.
     private async Task<(string Effect, string? Successor)> PreviewRemovalAsync(
         Session session,
         (string, string?) address
     )
     {
         var successor = session.Get(_successor);
-        try
-        {
-            var plan = await session.Client.GetAsync($"{Route(session)}/removal", ("successor", successor), address);
-            return (plan.Text("effect"), plan["successor"]?.ToString());
-        }
-        catch (CommandException exception) when (exception.IsUnknownRoute)
-        {
-            var silo = await session.Client.GetAsync(Route(session));
-            var vote = silo.Is("isVoter") ? $" Its vote will pass to {successor ?? "a spare"}." : "";
-            return (silo.Text("drainEffect") + vote, successor);
-        }
+        var plan = await session.Client.GetAsync($"{Route(session)}/removal", ("successor", successor), address);
+        return (plan.Text("effect"), plan["successor"]?.ToString());
     }
 
     private async Task<int> CheckAsync(Session session, string name)

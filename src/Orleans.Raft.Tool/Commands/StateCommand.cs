@@ -101,9 +101,7 @@ internal sealed class StateCommand : IRemoteCommand
         };
     }
 
-    // A silo of release 0.2.0 does not describe the grain.
-    private static string NameOf(JsonNode state) =>
-        $"'{state["name"]}' of {state.Text("grain", $"{state["type"]}/{state["key"]}")}";
+    private static string NameOf(JsonNode state) => $"'{state["name"]}' of {state["grain"]}";
 
     private static string Describe(JsonNode state) =>
         state["group"] is null

@@ -36,9 +36,9 @@ internal sealed class VoterCommand : IRemoteCommand
                 [.. all.Items("voters"), .. all.Items("spares")],
                 "There are no voters, because this cluster does not use UseRaftClustering.",
                 ("voter", voter => voter.Text("name")),
-                ("role", voter => (voter["store"] is null ? "spare" : "voter")
-                    // A silo of release 0.3.0 does not say whether voters run.
-                    + (voter["isRunning"] is null || voter.Is("isRunning") ? "" : " (down)")),
+                ("role", voter =>
+                    (voter["store"] is null ? "spare" : "voter") + (voter.Is("isRunning") ? "" : " (down)")
+                ),
                 ("address", voter => voter.Text("address")),
                 ("replica", voter => NumericText.Of(voter.Number("replica"))),
                 ("store", voter => voter.Text("store", "-"))

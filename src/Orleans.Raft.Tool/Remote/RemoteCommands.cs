@@ -14,16 +14,10 @@ internal interface IRemoteCommand
 /// <summary>Ends a command with a message and an exit code.</summary>
 internal sealed class CommandException(int exitCode, string message) : Exception(message)
 {
-    // A silo of 0.2.0 or later says only by this text that it lacks a route. What a route does not find has the same status.
-    private const string UnknownRouteText = "no such route";
-
     public int ExitCode { get; } = exitCode;
 
     /// <summary>The HTTP status, if a silo has answered.</summary>
     public int? Status { get; init; }
-
-    /// <summary>Whether the silo does not have the route, as a rule because it runs an older release.</summary>
-    public bool IsUnknownRoute => Status is 404 && Message.Contains(UnknownRouteText, StringComparison.Ordinal);
 }
 
 /// <summary>What the commands for a running cluster share: their options, the connection, and error handling.</summary>

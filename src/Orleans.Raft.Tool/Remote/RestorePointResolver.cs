@@ -78,14 +78,6 @@ internal static class RestorePointResolver
     public static async Task<RaftBackup> AskAsync(Session session, params (string Name, string? Value)[] arguments)
     {
         var answer = await session.Client.GetAsync("backups/mark", arguments);
-        if (answer["cluster"] is null && arguments.Any(static one => one is ("cluster", not null)))
-        {
-            throw new CommandException(
-                ExitCode.Failed,
-                "The silo runs a release before 0.4.0, which does not know --cluster. Name the backups' place with --from."
-            );
-        }
-
         if (answer["message"] is { } message)
         {
             session.Note($"{message}");
