@@ -100,10 +100,5 @@ internal sealed class TransferRelay(AdminSilo silo, JobView job)
                     AdminRequestKind.Transfer,
                     JsonSerializer.Serialize(message, AdminJson.Options)
                 )
-        )
-        ?? throw new AdminException(
-            404,
-            $"The silo {job.Silo} does not transfer files for the job '{job.Id}'. If it runs release 0.2.0, send all "
-                + "requests to its own address."
-        );
+        ) ?? throw new AdminException(404, $"The silo {job.Silo} does not transfer files for the job '{job.Id}'.");
 }

@@ -7,10 +7,10 @@ namespace Orleans.Raft.Admin;
 /// <summary>Figures of a silo that are read at a moment, unlike those that are counted over an interval.</summary>
 internal sealed record SiloGaugeValues(int UnderReplicated, int Unavailable, long DataBytes)
 {
-    /// <summary>The process's share of its processors during the interval; null from silos of release 0.2.0.</summary>
+    /// <summary>The process's share of its processors during the interval.</summary>
     public double? ProcessorPercent { get; init; }
 
-    /// <summary>The process's working set; null from silos of release 0.2.0.</summary>
+    /// <summary>The process's working set.</summary>
     public long? MemoryBytes { get; init; }
 }
 

@@ -27,7 +27,7 @@ internal sealed class BackupPeers(BackupContext silo)
 {
     private const int ChunkBytes = 512 * 1024;
 
-    // In a request for a time, asks for traces in place of restore points. Silos of 0.3.0 ignore it.
+    // In a request for a time, say how far to search. Release 0.6.0 needs one of them.
     private const string WithTraces = "traces";
     private const string WithThoroughTraces = "thorough-traces";
 
@@ -193,19 +193,6 @@ internal sealed class BackupPeers(BackupContext silo)
             ),
         };
 
-    // A silo of 0.3.0 answers with its restore points alone.
-    private static IEnumerable<RestorePointSearchResult> TracesIn(ByteString answer) =>
-        answer.Span is [(byte)'[', ..]
-            ? JsonSerializer
-                .Deserialize<RaftBackup[]>(answer.Span, JsonSerializerOptions.Web)!
-                .Select(static restorePoint =>
-                    RestorePointSearchResult.Of(restorePoint) with
-                    {
-                        RestorePoint = restorePoint,
-                    }
-                )
-            : JsonSerializer.Deserialize<SearchAnswer>(answer.Span, JsonSerializerOptions.Web)!.Traces;
-
     private static RaftException NotFound(string backup, SiloBackups[] places) =>
         new(
             $"No running silo has a backup {backup}. "
@@ -243,7 +230,9 @@ internal sealed class BackupPeers(BackupContext silo)
         {
             if (reply.Answer is { HasData: true } found)
             {
-                traces.AddRange(TracesIn(found.Data));
+                traces.AddRange(
+                    JsonSerializer.Deserialize<SearchAnswer>(found.Data.Span, JsonSerializerOptions.Web)!.Traces
+                );
             }
             else if (reply.IsMissing && !silo.Peers.IsGone(reply.Silo))
             {
@@ -290,16 +279,7 @@ internal sealed class BackupPeers(BackupContext silo)
             request.File == WithThoroughTraces,
             cancellationToken
         );
-        if (request.File is WithTraces or WithThoroughTraces)
-        {
-            return AnswerOf(new SearchAnswer(traces));
-        }
-
-        // A silo of 0.3.0 takes the newest restore point that it is told, so the choice is made here.
-        var query = new RaftBackupQuery { Time = time, ServiceId = silo.ServiceId };
-        return AnswerOf<RaftBackup[]>(
-            RestorePointChoice.Of(traces, query, silo.Cluster).RestorePoint is { } restorePoint ? [restorePoint] : []
-        );
+        return AnswerOf(new SearchAnswer(traces));
     }
 
     private async Task<BackupAnswer> FollowHereAsync(long version, CancellationToken cancellationToken)

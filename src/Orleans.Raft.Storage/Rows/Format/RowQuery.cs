@@ -2,20 +2,18 @@ namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
 /// Asks for the rows of some ranges of keys. Format 1, little-endian: format byte, flags byte (bit 0 export, bit 1
-/// facts, bit 2 live, bit 3 work), view (16), bytes of a page (4), the key after which the page begins (4 + n), then of
-/// each range its two keys (4 + n each). Release 0.1.0 ignores bits 2 and 3, so reminders must not use them.
+/// unused, bit 2 live, bit 3 work), view (16), bytes of a page (4), the key after which the page begins (4 + n), then of
+/// each range its two keys (4 + n each).
 /// </summary>
 /// <param name="Ranges">In ascending order. A query without ranges closes the view.</param>
 /// <param name="PageBytes">Bytes after which a page ends; it has one row at least.</param>
 /// <param name="IsExport">Whether all pages are read from a view, so that each answer reports its log index.</param>
-/// <param name="AreFactsWanted">Whether the answer has the group's facts as its only row.</param>
 /// <param name="After">The last key of the page before; empty for the first page.</param>
 /// <param name="View">The view from which the page before was read; none for the first page.</param>
 internal readonly record struct RowQuery(
     KeyRange[] Ranges,
     int PageBytes,
     bool IsExport = false,
-    bool AreFactsWanted = false,
     ReadOnlyMemory<byte> After = default,
     Guid View = default
 )
@@ -24,7 +22,6 @@ internal readonly record struct RowQuery(
     public const byte Format = StoredTags.RowMessageTags.Row;
 
     private const byte ExportFlag = 1;
-    private const byte FactsFlag = 2;
     private const byte LiveFlag = 4;
     private const byte WorkFlag = 8;
 
@@ -34,13 +31,7 @@ internal readonly record struct RowQuery(
     /// <summary>Whether the answer has the commands that are due at the time in <see cref="After"/>.</summary>
     public bool IsWorkWanted { get; private init; }
 
-    private byte Flags =>
-        (byte)(
-            (IsExport ? ExportFlag : 0)
-            | (AreFactsWanted ? FactsFlag : 0)
-            | (IsLive ? LiveFlag : 0)
-            | (IsWorkWanted ? WorkFlag : 0)
-        );
+    private byte Flags => (byte)((IsExport ? ExportFlag : 0) | (IsLive ? LiveFlag : 0) | (IsWorkWanted ? WorkFlag : 0));
 
     /// <summary>Asks for <see cref="IRowMachine.FindWork"/>.</summary>
     public static RowQuery ForWork(DateTimeOffset now)
@@ -83,7 +74,7 @@ internal readonly record struct RowQuery(
             ranges.Add(new KeyRange(reader.Bytes(), reader.Bytes()));
         }
 
-        query = new RowQuery([.. ranges], pageBytes, (flags & ExportFlag) != 0, (flags & FactsFlag) != 0, after, view)
+        query = new RowQuery([.. ranges], pageBytes, (flags & ExportFlag) != 0, after, view)
         {
             IsLive = (flags & LiveFlag) != 0,
             IsWorkWanted = (flags & WorkFlag) != 0,

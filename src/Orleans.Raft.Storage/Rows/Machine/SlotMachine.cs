@@ -40,7 +40,6 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Query(GenerationRows rows, ReadOnlyMemory<byte> query) =>
         !RowQuery.TryDecode(query, out var decoded) ? RowAnswer.Of(RowResult.Malformed).Encode()
-        : decoded.AreFactsWanted ? ReadFacts(rows).Encode()
         : decoded.IsWorkWanted ? FindWork(rows, decoded.After.Span).Encode()
         : Read(rows, decoded);
 
@@ -87,10 +86,6 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
         };
         return command.Kind == RowCommand.Restore ? RowBackupFamily.Restore(own, command) : machine.Apply(own, command);
     }
-
-    // Release 0.1.0 asks for them after a refusal.
-    private RowAnswer ReadFacts(GenerationRows rows) =>
-        _hasSlots ? RowAnswer.Of(RowResult.Done, Facts.Of(rows).Encode()) : RowAnswer.Of(RowResult.Malformed);
 
     private RowAnswer FindWork(GenerationRows rows, ReadOnlySpan<byte> time)
     {

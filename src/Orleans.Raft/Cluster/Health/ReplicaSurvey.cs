@@ -224,8 +224,7 @@ internal sealed class ReplicaSurvey(
         {
             if (await peers.AskAsync(silo, new PeerRequest { Findings = true }) is { Findings: { } findings })
             {
-                var borrowed = FindingsCodec.Read(findings);
-                rest.Borrowed = findings.ListsReported ? borrowed : borrowed with { Reported = rest.Own.Reported };
+                rest.Borrowed = FindingsCodec.Read(findings);
                 _isUnaided = false;
                 return;
             }

@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Wire;
 
@@ -29,23 +28,8 @@ internal sealed class ExtensionClient(
             return null;
         }
 
-        // A release without extensions sees only this request, which is cheap to answer.
-        var request = new PeerRequest
-        {
-            Protocol = ChannelCodec.ProtocolVersion,
-            Silo = raft.Silo,
-            Address = local.SiloAddress.ToParsableString(),
-            Report = CatalogGroups.MetaId.ToString(),
-        };
-        var answer = await endpoints
-            .On(address)
-            .AskAsync(
-                new EndpointQuestion(request.Silo, request.Address)
-                {
-                    Request = request.ToByteArray(),
-                    ForExtension = question,
-                }
-            );
+        var request = new EndpointQuestion(raft.Silo, local.SiloAddress.ToParsableString()) { ForExtension = question };
+        var answer = await endpoints.On(address).AskAsync(request);
         return answer.FromExtension;
     }
 }

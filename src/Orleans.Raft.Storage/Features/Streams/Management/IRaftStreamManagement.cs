@@ -16,7 +16,7 @@ public interface IRaftStreamManagement
 {
     /// <summary>
     /// The deliveries that are failing now, the oldest first, and up to 200 of each queue. The list is about a second
-    /// behind. It is empty until all silos run release 0.3.0 or a later one.
+    /// behind.
     /// </summary>
     Task<IReadOnlyList<RaftFailedDelivery>> ListFailingAsync(CancellationToken cancellationToken = default);
 

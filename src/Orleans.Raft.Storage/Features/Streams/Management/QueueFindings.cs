@@ -104,7 +104,7 @@ internal sealed class QueueFindings(IEnumerable<StreamQueues> providers) : IHeal
     }
 }
 
-/// <summary>A stuck delivery, which silos up to release 0.4.0 send as JSON.</summary>
+/// <summary>A stuck delivery.</summary>
 /// <param name="Provider">Its stream provider.</param>
 /// <param name="Id">Its id for operators.</param>
 /// <param name="Text">What is stuck, and why.</param>
