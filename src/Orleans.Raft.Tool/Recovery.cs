@@ -138,8 +138,8 @@ internal static class Recovery
         {
             var survivors = Array.ConvertAll(named, Identify);
             var description = isSole
-                ? await RaftRecovery.DescribeAsync(engine, engine, survivors[0], none)
-                : await RaftRecovery.DescribeSurvivorsAsync(engine, engine, survivors, none);
+                ? await StoreRecovery.DescribeAsync(engine, engine, survivors[0], none)
+                : await StoreRecovery.DescribeSurvivorsAsync(engine, engine, survivors, none);
             foreach (var survivor in asksVoters ? survivors : [])
             {
                 await output.WriteLineAsync(await AskVotersAsync(engine, survivor.Directory));
@@ -148,8 +148,8 @@ internal static class Recovery
             await output.WriteLineAsync(description);
             var typed = (await input.ReadLineAsync() ?? "").Trim();
             var done = isSole
-                ? await RaftRecovery.FromSurvivorAsync(engine, engine, survivors[0], typed, none)
-                : await RaftRecovery.FromSurvivorsAsync(engine, engine, survivors, typed, none);
+                ? await StoreRecovery.FromSurvivorAsync(engine, engine, survivors[0], typed, none)
+                : await StoreRecovery.FromSurvivorsAsync(engine, engine, survivors, typed, none);
             Array.ForEach(survivors, static silo => ResetMembership(silo.Directory));
 
             // The second line asks for what has just been done.

@@ -1,8 +1,6 @@
 using System.IO.Compression;
 using System.Text.RegularExpressions;
 using System.Xml.Linq;
-using Orleans.Configuration;
-using Orleans.Raft.Storage.Engine;
 using Xunit;
 
 namespace Orleans.Raft.Package.Tests;
@@ -114,10 +112,11 @@ public sealed partial class PackageTests
         Assert.Empty(needs);
 
         var data = Path.Combine(workshop.Home, "raft-data", "s1");
-        var engine = new StorageEngine(new RaftEngineOptions());
-        var settings = new LogStoreSettings(data, "shop", "s1");
-        await using (var log = await engine.OpenAsync(settings, CancellationToken.None))
-        await using (await engine.OpenAsync(settings, log, CancellationToken.None)) { }
+        await using (var silos = new LocalSilos(1) { Service = "shop" })
+        {
+            await silos.StartAsync([0], (silo, _) => silo.AddRaft(raft => raft.DataDirectory = data).AddRaftEngine());
+            await silos.StopAsync(0);
+        }
 
         var printed = await workshop.RunAsync(
             """

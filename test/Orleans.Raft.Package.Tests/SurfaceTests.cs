@@ -15,13 +15,10 @@ public sealed class SurfaceTests
     ];
 
     [Fact]
-    public void Contracts_of_stores_and_the_engine_are_hidden_from_completion_and_what_users_need_is_not()
+    public void The_engine_is_internal_and_no_public_type_is_hidden_from_completion()
     {
-        var engine = Types.Where(type => type.Namespace!.EndsWith(".Engine", StringComparison.Ordinal));
-        Assert.All([typeof(ILogStore), typeof(IStateStore), .. engine], type => Assert.True(IsHidden(type), type.Name));
-        Assert.All([typeof(IStateMachine), typeof(IStateRows), typeof(StateRow), typeof(IRaftGroup)], type =>
-            Assert.False(IsHidden(type), type.Name)
-        );
+        Assert.DoesNotContain(Types, type => type.Namespace!.EndsWith(".Engine", StringComparison.Ordinal));
+        Assert.DoesNotContain(Types, IsHidden);
     }
 
     [Fact]

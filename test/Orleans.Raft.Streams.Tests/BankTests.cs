@@ -95,28 +95,19 @@ public sealed class BankTests
             File.Copy(file, copy);
         }
 
-        var (lost, service) = await PayAsync(whole);
-        await using (var tool = new ServiceCollection().AddLogging().AddRaftEngine().BuildServiceProvider())
-        {
-            var (logs, states) = (
-                tool.GetRequiredService<ILogStoreFactory>(),
-                tool.GetRequiredService<IStateStoreFactory>()
-            );
-            var settings = new LogStoreSettings(survivor, service, "s1");
-            var phrase = (await RaftRecovery.DescribeAsync(logs, states, settings, default)).Split("type: ")[1];
-            await RaftRecovery.FromSurvivorAsync(logs, states, settings, phrase.Trim(), default);
-        }
+        var lost = await PayAsync(whole);
+        var phrase = (await RaftRecovery.DescribeAsync(survivor, default)).Split("type: ")[1];
+        await RaftRecovery.FromSurvivorAsync(survivor, phrase.Trim(), default);
 
-        Assert.InRange((await PayAsync(survivor)).Token, lost + 1, long.MaxValue);
+        Assert.InRange(await PayAsync(survivor), lost + 1, long.MaxValue);
 
-        static async Task<(long Token, string Service)> PayAsync(string data)
+        static async Task<long> PayAsync(string data)
         {
             var silo = await Bank.StartAsync(queues: 1, data);
             await silo.Grains.GetGrain<IAccountGrain>(0).PayAsync(1, 10);
             var token = (await Bank.ExpectAllMoneyAsync(silo.Grains))[1].Last!.SequenceNumber;
-            var service = silo.Services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
             await silo.DisposeAsync();
-            return (token, service);
+            return token;
         }
     }
 }

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>The engine: opens the durable log of a silo and the state store beside it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory, IDataDirectories
+internal sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory, IDataDirectories
 {
     private readonly RaftEngineOptions _options;
     private readonly TimeProvider _time;

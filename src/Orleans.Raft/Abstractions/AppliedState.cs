@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Orleans.Raft.Core;
 
 namespace Orleans.Raft;
@@ -6,8 +5,7 @@ namespace Orleans.Raft;
 /// <summary>How far the rows are applied, and under which configuration; written in one batch with the rows.</summary>
 /// <param name="Position">Last entry whose effect is in the rows.</param>
 /// <param name="ConfState">Configuration as of that position.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record AppliedState(EntryId Position, ConfState ConfState)
+internal sealed record AppliedState(EntryId Position, ConfState ConfState)
 {
     /// <summary>Nothing is applied.</summary>
     public static readonly AppliedState None = new(default, ConfState.Empty);

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Orleans.Raft;
 
 /// <summary>
@@ -14,8 +12,7 @@ namespace Orleans.Raft;
 /// under a new generation, verifying them, flushing, and making that generation current with
 /// <see cref="WriteBatch.ResetTo"/> (docs/safety/disk.md#snapshots); generations that no log names are deleted.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IStateStore : IAsyncDisposable
+internal interface IStateStore : IAsyncDisposable
 {
     /// <summary>Raised once, on a pool thread, when the store stops for good.</summary>
     event Action<LogStoreException>? Failed;
@@ -62,8 +59,7 @@ public interface IStateStore : IAsyncDisposable
 }
 
 /// <summary>A generation as it was at one moment: the source of a snapshot.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IStateView : IDisposable
+internal interface IStateView : IDisposable
 {
     /// <summary>How far it is applied.</summary>
     AppliedState Applied { get; }

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Orleans.Raft;
 
 /// <summary>
 /// Rows and applied record of one generation that become visible together. Reads through the batch see what it already
 /// changed, so that the second of two commands on one key meets the first one's result (docs/safety/commands.md#overlay).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StateBatch
+internal sealed class StateBatch
 {
     private readonly IStateStore _store;
     private readonly Dictionary<byte[], byte[]?> _rows = new(KeyComparer.Instance);

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Globalization;
 
 namespace Orleans.Raft;
@@ -10,8 +9,7 @@ namespace Orleans.Raft;
 /// </summary>
 /// <param name="StoreId">Random, made once when the directory was made.</param>
 /// <param name="OpenCounter">Raised and synced at every opening; from 1.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct StoreIdentity(Guid StoreId, long OpenCounter)
+internal readonly record struct StoreIdentity(Guid StoreId, long OpenCounter)
 {
     /// <summary>True for a default value, which names no incarnation.</summary>
     public bool IsDefault => OpenCounter == 0;

@@ -759,9 +759,10 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         await _stages.Values[0].OnStart(CancellationToken.None);
     }
 
-    public ValueTask<ILogStore> OpenAsync(LogStoreSettings settings, CancellationToken cancellationToken) => new(_disk);
+    ValueTask<ILogStore> ILogStoreFactory.OpenAsync(LogStoreSettings settings, CancellationToken cancellationToken) =>
+        new(_disk);
 
-    public ValueTask<IStateStore> OpenAsync(
+    ValueTask<IStateStore> IStateStoreFactory.OpenAsync(
         LogStoreSettings settings,
         ILogStore log,
         CancellationToken cancellationToken

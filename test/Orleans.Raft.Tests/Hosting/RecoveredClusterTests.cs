@@ -24,8 +24,8 @@ public sealed class RecoveredClusterTests
         // The second founder is the one that survives.
         var directory = _directories[1];
         var settings = new LogStoreSettings("", "dev", "s2");
-        var shown = await RaftRecovery.DescribeAsync(directory, directory, settings, limit.Token);
-        await RaftRecovery.FromSurvivorAsync(directory, directory, settings, shown.Split("type: ")[1], limit.Token);
+        var shown = await StoreRecovery.DescribeAsync(directory, directory, settings, limit.Token);
+        await StoreRecovery.FromSurvivorAsync(directory, directory, settings, shown.Split("type: ")[1], limit.Token);
         _directories[0] = new();
         silos = [Build(0), Build(1)];
         await Task.WhenAll(silos.Select(silo => silo.StartAsync()));

@@ -159,11 +159,11 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
         }
 
         // The other groups of the last directory that is left must not be lost with it.
-        var shown = await RaftRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
+        var shown = await StoreRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
         Assert.Contains("replica 4 is no full copy: it has no vote", shown, StringComparison.Ordinal);
         var phrase = shown.Split("type: ")[1];
         Assert.Contains("without what is missing", phrase, StringComparison.Ordinal);
-        var done = await RaftRecovery.FromSurvivorAsync(this, this, Settings, phrase, CancellationToken.None);
+        var done = await StoreRecovery.FromSurvivorAsync(this, this, Settings, phrase, CancellationToken.None);
         Assert.Contains("is the only voter of 2 groups", done, StringComparison.Ordinal);
         Assert.Contains("empty its folder 'clustering'", done, StringComparison.Ordinal);
         Assert.Equal(
@@ -192,21 +192,21 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
         await NoteAsync(
             isOfAnother ? CompletenessRow.Of(new ReplicaStoreId(Guid.NewGuid(), 2), 7) : CompletenessRow.Partial
         );
-        var shown = await RaftRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
+        var shown = await StoreRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
         Assert.Contains("replica 1 is no full copy", shown, StringComparison.Ordinal);
         Assert.Contains("Take another silo", shown, StringComparison.Ordinal);
         var phrase = shown.Split("type: ")[1];
         var usual = phrase.Replace("without what is missing ", "", StringComparison.Ordinal);
         await Assert.ThrowsAsync<RaftException>(() =>
-            RaftRecovery.FromSurvivorAsync(this, this, Settings, usual, CancellationToken.None)
+            StoreRecovery.FromSurvivorAsync(this, this, Settings, usual, CancellationToken.None)
         );
 
         await NoteAsync(whole);
-        shown = await RaftRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
+        shown = await StoreRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
         Assert.Equal(usual, shown.Split("type: ")[1]);
 
         await NoteAsync(CompletenessRow.Partial);
-        await RaftRecovery.FromSurvivorAsync(this, this, Settings, phrase, CancellationToken.None);
+        await StoreRecovery.FromSurvivorAsync(this, this, Settings, phrase, CancellationToken.None);
 
         async Task NoteAsync(byte[] note)
         {
@@ -224,10 +224,10 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
         _disk.MostBytes = 0;
         await Assert.ThrowsAsync<InvalidOperationException>(RecoverAsync);
         _disk.MostBytes = long.MaxValue;
-        var shown = await RaftRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
+        var shown = await StoreRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
         Assert.Contains("was interrupted. A replica that it reported as incomplete", shown, StringComparison.Ordinal);
         await RecoverAsync();
-        shown = await RaftRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
+        shown = await StoreRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
         Assert.DoesNotContain("was interrupted", shown, StringComparison.Ordinal);
     }
 
@@ -246,9 +246,10 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
         return replica.ConfState();
     }
 
-    public ValueTask<ILogStore> OpenAsync(LogStoreSettings settings, CancellationToken cancellationToken) => new(_disk);
+    ValueTask<ILogStore> ILogStoreFactory.OpenAsync(LogStoreSettings settings, CancellationToken cancellationToken) =>
+        new(_disk);
 
-    public ValueTask<IStateStore> OpenAsync(
+    ValueTask<IStateStore> IStateStoreFactory.OpenAsync(
         LogStoreSettings settings,
         ILogStore log,
         CancellationToken cancellationToken
@@ -309,10 +310,10 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
 
     private async Task<string> RecoverAsync()
     {
-        var phrase = (await RaftRecovery.DescribeAsync(this, this, Settings, CancellationToken.None)).Split("type: ")[
+        var phrase = (await StoreRecovery.DescribeAsync(this, this, Settings, CancellationToken.None)).Split("type: ")[
             1
         ];
-        return await RaftRecovery.FromSurvivorAsync(this, this, Settings, phrase, CancellationToken.None);
+        return await StoreRecovery.FromSurvivorAsync(this, this, Settings, phrase, CancellationToken.None);
     }
 
     private sealed class WornReader(ILogReader log, long unreadable) : ILogReader

@@ -1,12 +1,9 @@
-using System.ComponentModel;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// The result of inspecting a data directory; the number is the exit code of <c>orleans-raft inspect</c>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum EngineCondition
+internal enum EngineCondition
 {
     /// <summary>Everything is as it was written.</summary>
     Clean = 0,

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// Reads a data directory without changing it, every byte of the log and every row of the state store, while nothing
 /// has it open. <c>orleans-raft inspect</c> prints what it finds.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class EngineInspector
+internal static class EngineInspector
 {
     /// <summary>Inspects a directory. Damage is in the report, never an exception.</summary>
     /// <param name="directory">A silo's data directory, which holds <c>identity</c>, <c>log</c> and

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// What <see cref="EngineInspector"/> found in a data directory. If the directory is damaged, the report has what could
 /// still be read.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record EngineReport
+internal sealed record EngineReport
 {
     /// <summary>The directory.</summary>
     public required string Directory { get; init; }

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>Where an entry stands.</summary>
@@ -10,8 +8,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// <param name="File">Segment that holds it.</param>
 /// <param name="Offset">Offset of its record.</param>
 /// <param name="Checksum">CRC-32C of its payload as read.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record EntryReport(
+internal sealed record EntryReport(
     long Term,
     long Index,
     string Type,

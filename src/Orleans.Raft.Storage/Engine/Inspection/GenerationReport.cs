@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>A group's rows in the state store.</summary>
 /// <param name="Generation">Under which number they are kept.</param>
 /// <param name="Rows">How many rows.</param>
 /// <param name="Bytes">Bytes of their keys and values.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record GenerationReport(long Generation, long Rows, long Bytes)
+internal sealed record GenerationReport(long Generation, long Rows, long Bytes)
 {
     /// <summary>The group whose log names this generation; if null, the next start deletes the generation.</summary>
     public RaftGroupId? Group { get; init; }

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.ComponentModel;
 
 namespace Orleans.Raft.Storage.Engine;
 
@@ -7,8 +6,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// <param name="Group">Its name.</param>
 /// <param name="Number">The number that identifies it in the log's records.</param>
 /// <param name="Generation">The generation of its rows in the state store.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record GroupReport(RaftGroupId Group, long Number, long Generation)
+internal sealed record GroupReport(RaftGroupId Group, long Number, long Generation)
 {
     /// <summary>Term of the position that the log continues after.</summary>
     public long CompactedTerm { get; init; }

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>A file of the log.</summary>
 /// <param name="Segment">Its number.</param>
 /// <param name="File">Its name.</param>
 /// <param name="FileBytes">Its size.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record SegmentReport(long Segment, string File, long FileBytes)
+internal sealed record SegmentReport(long Segment, string File, long FileBytes)
 {
     /// <summary>First sync batch in it; 0 while there is none.</summary>
     public long FirstSequence { get; init; }

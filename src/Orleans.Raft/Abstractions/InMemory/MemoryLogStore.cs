@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Orleans.Raft.Core;
 
 namespace Orleans.Raft;
@@ -7,8 +6,7 @@ namespace Orleans.Raft;
 /// A log store that loses everything when the process ends: for tests, and for clusters that may lose their state
 /// together. Writes complete at once, on the caller's thread.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class MemoryLogStore : ILogStore
+internal sealed class MemoryLogStore : ILogStore
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<RaftGroupId, MemoryGroupLog> _groups = [];

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Orleans.Raft;
 
 /// <summary>
 /// Opens stores that live in memory only. Each opening is a new store: what an earlier one held is gone, so its id is
 /// new too.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class MemoryLogStoreFactory : ILogStoreFactory
+internal sealed class MemoryLogStoreFactory : ILogStoreFactory
 {
     /// <inheritdoc/>
     public ValueTask<ILogStore> OpenAsync(LogStoreSettings settings, CancellationToken cancellationToken) =>

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.ComponentModel;
 
 namespace Orleans.Raft;
 
@@ -7,8 +6,7 @@ namespace Orleans.Raft;
 /// A state store that loses everything when the process ends. Its flush does nothing: what is written
 /// counts as durable.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class MemoryStateStore : IStateStore
+internal sealed class MemoryStateStore : IStateStore
 {
     private readonly Lock _lock = new();
     private ImmutableSortedDictionary<long, MemoryState> _states = ImmutableSortedDictionary<long, MemoryState>.Empty;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Orleans.Raft.Core;
 
 namespace Orleans.Raft;
@@ -7,8 +6,7 @@ namespace Orleans.Raft;
 /// <param name="Group">Which group.</param>
 /// <param name="Owner">Number under which its writes are accepted until the next open.</param>
 /// <param name="Reader">Reads what is written; sees a batch once its write has completed.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record GroupLog(RaftGroupId Group, long Owner, ILogReader Reader)
+internal sealed record GroupLog(RaftGroupId Group, long Owner, ILogReader Reader)
 {
     /// <summary>
     /// Generation of the group's rows in the state store as of the opening: given at creation, replaced by

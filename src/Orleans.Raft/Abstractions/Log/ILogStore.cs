@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Orleans.Raft.Core;
 
 namespace Orleans.Raft;
@@ -7,8 +6,7 @@ namespace Orleans.Raft;
 /// The durable logs of all groups of one silo. One writer gathers what all groups have pending into one write and one
 /// fsync.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface ILogStore : IAsyncDisposable
+internal interface ILogStore : IAsyncDisposable
 {
     /// <summary>Raised once, on a pool thread, when the store stops for good. Hosting hands leadership away.</summary>
     event Action<LogStoreException>? Failed;

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Orleans.Raft;
 
 /// <summary>
 /// Opens the store of a silo. Registered by the storage package; hosting opens it before the silo joins and disposes it
 /// last.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface ILogStoreFactory
+internal interface ILogStoreFactory
 {
     /// <summary>
     /// Opens the store, creating it where the directory is empty: locks it exclusively, checks that it belongs to this
@@ -20,8 +17,7 @@ public interface ILogStoreFactory
 /// <param name="Directory">Data directory of this silo only.</param>
 /// <param name="ServiceId">The Orleans service the data belongs to; a directory of another service is refused.</param>
 /// <param name="SiloName">The silo's stable name; a directory of another silo is refused.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record LogStoreSettings(string Directory, string ServiceId, string SiloName)
+internal sealed record LogStoreSettings(string Directory, string ServiceId, string SiloName)
 {
     /// <summary>
     /// True for the store of the membership table. It holds little, shares volume and memory with the silo's main

@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using Orleans.Raft.Core;
 
 namespace Orleans.Raft;
 
 /// <summary>What an operation of a <see cref="WriteBatch"/> does.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum LogOperationKind
+internal enum LogOperationKind
 {
     /// <summary>Append entries.</summary>
     Append = 1,
@@ -39,8 +37,7 @@ public enum LogOperationKind
 /// <param name="Data">Metadata to store.</param>
 /// <param name="Generation">Generation of the snapshot's rows, 0 to keep the present one.</param>
 /// <param name="Replica">Removed replica.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct LogOperation(
+internal readonly record struct LogOperation(
     LogOperationKind Kind,
     GroupLog Log,
     IReadOnlyList<Entry>? Entries = null,

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Orleans.Raft;
 
 /// <summary>Figures and faults of a log store.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record LogStoreStatus
+internal sealed record LogStoreStatus
 {
     /// <summary>Why the store has stopped for good, or null.</summary>
     public LogStoreException? Failure { get; init; }

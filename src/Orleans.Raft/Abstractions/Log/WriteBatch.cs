@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Runtime.InteropServices;
 using Orleans.Raft.Core;
 
@@ -8,8 +7,7 @@ namespace Orleans.Raft;
 /// What one or many groups make durable together: all of it or none. Filled by replicas, written by
 /// <see cref="ILogStore.WriteAsync"/>, then cleared and used again. Operations take effect in the order of the calls.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class WriteBatch
+internal sealed class WriteBatch
 {
     private readonly List<LogOperation> _operations = [];
 

@@ -7,10 +7,10 @@ namespace Orleans.Raft.Storage.Tests.Conformance;
 /// <content>What payloads hold in memory: they are slices of the messages that brought them.</content>
 public abstract partial class LogStoreConformance
 {
-    protected const int MessageBytes = 100_000;
+    private protected const int MessageBytes = 100_000;
 
     /// <summary>How many messages of <see cref="MessageBytes"/> the store may keep for the entries in them.</summary>
-    protected virtual int MaxMessages => 0;
+    private protected virtual int MaxMessages => 0;
 
     [Fact]
     public async Task Small_entries_keep_no_more_large_messages_in_memory_than_the_store_may_have()
@@ -30,7 +30,7 @@ public abstract partial class LogStoreConformance
         );
     }
 
-    protected async Task<int> CountKeptAsync(GroupLog log, List<WeakReference> messages)
+    private protected async Task<int> CountKeptAsync(GroupLog log, List<WeakReference> messages)
     {
         // The store may hold its latest write until the next one.
         await WriteAsync(batch => batch.SetHardState(log, new HardState(1, default, 0)));
@@ -41,7 +41,7 @@ public abstract partial class LogStoreConformance
     /// <summary>Appends an entry that is a slice of a message, filled with its index.</summary>
     // Neither async nor inlined, or the frame that waits would hold the message.
     [MethodImpl(MethodImplOptions.NoInlining)]
-    protected ValueTask AppendFromAsync(WeakReference message, GroupLog log, long index, int size)
+    private protected ValueTask AppendFromAsync(WeakReference message, GroupLog log, long index, int size)
     {
         var bytes = (byte[]?)message.Target ?? new byte[MessageBytes];
         message.Target = bytes;

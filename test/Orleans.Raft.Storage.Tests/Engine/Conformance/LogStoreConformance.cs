@@ -8,35 +8,35 @@ namespace Orleans.Raft.Storage.Tests.Conformance;
 /// </summary>
 public abstract partial class LogStoreConformance : IAsyncLifetime
 {
-    protected static readonly RaftGroupId Orders = new("orders", 1);
-    protected static readonly RaftGroupId Carts = new("carts", 2);
-    protected static readonly ConfState ThreeVoters = ConfState.Of([new(1), new(2), new(3)]);
+    private protected static readonly RaftGroupId Orders = new("orders", 1);
+    private protected static readonly RaftGroupId Carts = new("carts", 2);
+    private protected static readonly ConfState ThreeVoters = ConfState.Of([new(1), new(2), new(3)]);
 
-    protected ILogStore Store { get; private set; } = null!;
+    private protected ILogStore Store { get; private set; } = null!;
 
     public async Task InitializeAsync() => Store = await OpenStoreAsync();
 
     public virtual async Task DisposeAsync() => await Store.DisposeAsync();
 
     /// <summary>Opens the store, new at first, then with what it held.</summary>
-    protected abstract Task<ILogStore> OpenStoreAsync();
+    private protected abstract Task<ILogStore> OpenStoreAsync();
 
-    protected async Task<GroupLog> OpenAsync(RaftGroupId group) => await Store.OpenAsync(group, default);
+    private protected async Task<GroupLog> OpenAsync(RaftGroupId group) => await Store.OpenAsync(group, default);
 
-    protected async Task ReopenAsync()
+    private protected async Task ReopenAsync()
     {
         await Store.DisposeAsync();
         Store = await OpenStoreAsync();
     }
 
-    protected async Task WriteAsync(Action<WriteBatch> fill)
+    private protected async Task WriteAsync(Action<WriteBatch> fill)
     {
         var batch = new WriteBatch();
         fill(batch);
         await Store.WriteAsync(batch);
     }
 
-    protected Task AppendAsync(GroupLog log, long term, long from, int count) =>
+    private protected Task AppendAsync(GroupLog log, long term, long from, int count) =>
         WriteAsync(batch => batch.Append(log, LogText.Entries(term, from, count)));
 
     [Fact]

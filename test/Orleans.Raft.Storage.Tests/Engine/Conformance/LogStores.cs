@@ -9,7 +9,7 @@ public sealed class MemoryLogStoreTests : LogStoreConformance
 {
     private readonly MemoryLogStore _store = new();
 
-    protected override Task<ILogStore> OpenStoreAsync() => Task.FromResult<ILogStore>(_store);
+    private protected override Task<ILogStore> OpenStoreAsync() => Task.FromResult<ILogStore>(_store);
 }
 
 /// <summary>The durable log on the real disk.</summary>
@@ -17,10 +17,10 @@ public class WalLogStoreTests : LogStoreConformance
 {
     private readonly TemporaryDirectory _directory = new();
 
-    protected virtual RaftEngineOptions Options => new() { SegmentBytes = 256 << 10 };
+    private protected virtual RaftEngineOptions Options => new() { SegmentBytes = 256 << 10 };
 
     // The default cache has room for all that the tests write.
-    protected override int MaxMessages => 40;
+    private protected override int MaxMessages => 40;
 
     public override async Task DisposeAsync()
     {
@@ -28,7 +28,7 @@ public class WalLogStoreTests : LogStoreConformance
         _directory.Dispose();
     }
 
-    protected override async Task<ILogStore> OpenStoreAsync() =>
+    private protected override async Task<ILogStore> OpenStoreAsync() =>
         await new StorageEngine(Options).OpenAsync(new LogStoreSettings(_directory.Path, "service", "silo-1"), default);
 }
 
@@ -38,7 +38,7 @@ public class WalLogStoreTests : LogStoreConformance
 /// </summary>
 public sealed class WalLogStoreWithoutCacheTests : WalLogStoreTests
 {
-    protected override RaftEngineOptions Options =>
+    private protected override RaftEngineOptions Options =>
         new()
         {
             SegmentBytes = 64 << 10,
@@ -46,16 +46,16 @@ public sealed class WalLogStoreWithoutCacheTests : WalLogStoreTests
             MaxBatchBytes = 4 << 10,
         };
 
-    protected override int MaxMessages => 0;
+    private protected override int MaxMessages => 0;
 }
 
 /// <summary>The durable log with room for a few messages in memory.</summary>
 public sealed class WalLogStoreWithSmallCacheTests : WalLogStoreTests
 {
-    protected override RaftEngineOptions Options =>
+    private protected override RaftEngineOptions Options =>
         new() { SegmentBytes = 256 << 10, CacheBytes = MaxMessages * (MessageBytes + 1000) };
 
-    protected override int MaxMessages => 10;
+    private protected override int MaxMessages => 10;
 
     [Fact]
     public async Task A_message_with_entries_of_many_groups_takes_its_room_once()

@@ -9,13 +9,13 @@ public abstract class StateStoreConformance : IAsyncLifetime
 {
     private const long Generation = 7;
 
-    protected IStateStore Store { get; private set; } = null!;
+    private protected IStateStore Store { get; private set; } = null!;
 
     public async Task InitializeAsync() => Store = await OpenStoreAsync();
 
     public virtual async Task DisposeAsync() => await Store.DisposeAsync();
 
-    protected abstract Task<IStateStore> OpenStoreAsync();
+    private protected abstract Task<IStateStore> OpenStoreAsync();
 
     [Fact]
     public void An_empty_store_holds_nothing()
@@ -219,9 +219,13 @@ public abstract class StateStoreConformance : IAsyncLifetime
         await Task.WhenAll(flushes);
     }
 
-    protected static AppliedState At(long index) => new(new EntryId(1, index), ConfState.Of([new(1)]));
+    private protected static AppliedState At(long index) => new(new EntryId(1, index), ConfState.Of([new(1)]));
 
-    protected async Task WriteAsync(long generation, AppliedState? applied, params (string Key, string? Value)[] rows)
+    private protected async Task WriteAsync(
+        long generation,
+        AppliedState? applied,
+        params (string Key, string? Value)[] rows
+    )
     {
         var batch = new StateBatch(Store, generation) { Applied = applied };
         foreach (var (key, value) in rows)
@@ -239,13 +243,13 @@ public abstract class StateStoreConformance : IAsyncLifetime
         await Store.WriteAsync(batch);
     }
 
-    protected string Print(long generation)
+    private protected string Print(long generation)
     {
         using var view = Store.OpenView(generation);
         return Print(view);
     }
 
-    protected async Task ReopenAsync()
+    private protected async Task ReopenAsync()
     {
         await Store.DisposeAsync();
         Store = await OpenStoreAsync();

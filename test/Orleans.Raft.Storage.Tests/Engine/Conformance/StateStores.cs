@@ -7,7 +7,8 @@ namespace Orleans.Raft.Storage.Tests.Conformance;
 /// <summary>The store in memory.</summary>
 public sealed class MemoryStateStoreTests : StateStoreConformance
 {
-    protected override Task<IStateStore> OpenStoreAsync() => Task.FromResult<IStateStore>(new MemoryStateStore());
+    private protected override Task<IStateStore> OpenStoreAsync() =>
+        Task.FromResult<IStateStore>(new MemoryStateStore());
 }
 
 /// <summary>The model that simulations use: RocksDB's promise and nothing beyond it.</summary>
@@ -15,7 +16,7 @@ public sealed class SimulatedStateStoreTests : StateStoreConformance
 {
     private readonly SimulatedStateStore _store = new(seed: 1);
 
-    protected override Task<IStateStore> OpenStoreAsync() => Task.FromResult<IStateStore>(_store);
+    private protected override Task<IStateStore> OpenStoreAsync() => Task.FromResult<IStateStore>(_store);
 
     [Fact]
     public async Task A_crash_loses_a_suffix_of_whole_batches_and_nothing_flushed()
@@ -57,7 +58,7 @@ public sealed class RocksStateStoreTests : StateStoreConformance
         _directory.Dispose();
     }
 
-    protected override Task<IStateStore> OpenStoreAsync() =>
+    private protected override Task<IStateStore> OpenStoreAsync() =>
         Task.FromResult<IStateStore>(RocksStateStore.Open(DatabasePath, StoreId, new RaftEngineOptions()));
 
     [Fact]

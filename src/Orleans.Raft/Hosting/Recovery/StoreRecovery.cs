@@ -2,22 +2,13 @@ using Orleans.Raft.Hosting;
 
 namespace Orleans.Raft;
 
-/// <summary>
-/// Starts a new cluster from the directories of the silos that survived, when a majority of the replicas of
-/// <c>$meta/0</c> is lost for good. Danger: acknowledged writes that had not reached the survivors are lost, and silos
-/// that come back with their old directories are rejected. Stop all silos and copy the directories first. With
-/// <c>UseRaftClustering</c>, empty each survivor's folder <c>clustering</c> afterwards, as <c>orleans-raft recover</c> does.
-/// </summary>
-public static class RaftRecovery
+/// <summary>Opens the stores of surviving silos, and describes or carries out the recovery from them.</summary>
+internal static class StoreRecovery
 {
     /// <summary>
     /// Describes what the directory holds and what recovering from it means, and names the phrase that confirms the
     /// recovery. Only raises the open counter and completes work that a crash interrupted; changes nothing else.
     /// </summary>
-    /// <param name="logs">Opens the log store.</param>
-    /// <param name="states">Opens the state store.</param>
-    /// <param name="settings">The survivor's directory, service and name; the silo must be stopped.</param>
-    /// <param name="cancellationToken">Cancels.</param>
     public static async Task<string> DescribeAsync(
         ILogStoreFactory logs,
         IStateStoreFactory states,
@@ -33,12 +24,6 @@ public static class RaftRecovery
     }
 
     /// <summary>Makes the survivor the only voter of all its groups, under a new incarnation of the cluster.</summary>
-    /// <param name="logs">Opens the log store.</param>
-    /// <param name="states">Opens the state store.</param>
-    /// <param name="settings">The survivor's directory, service and name; the silo must be stopped.</param>
-    /// <param name="confirmation">The phrase that <see cref="DescribeAsync"/> names.</param>
-    /// <param name="cancellationToken">Cancels.</param>
-    /// <returns>What was done.</returns>
     /// <exception cref="RaftException">The confirmation is wrong, or the directory cannot be recovered from; nothing
     /// was changed.</exception>
     public static async Task<string> FromSurvivorAsync(
@@ -61,10 +46,6 @@ public static class RaftRecovery
     /// Describes a recovery from the directories of several silos, in which each group continues from its best replica,
     /// and names the phrase that confirms it. Changes as little as <see cref="DescribeAsync"/>.
     /// </summary>
-    /// <param name="logs">Opens the log stores.</param>
-    /// <param name="states">Opens the state stores.</param>
-    /// <param name="survivors">Directory, service and name of each silo that is left; all must be stopped.</param>
-    /// <param name="cancellationToken">Cancels.</param>
     /// <exception cref="RaftException">The directories can't be recovered from.</exception>
     public static Task<string> DescribeSurvivorsAsync(
         ILogStoreFactory logs,
@@ -85,12 +66,6 @@ public static class RaftRecovery
     /// Makes a new cluster of the directories of several silos. A group of which they have a majority loses nothing.
     /// Every other group continues from its best replica. If the call is interrupted, repeat it with the same silos.
     /// </summary>
-    /// <param name="logs">Opens the log stores.</param>
-    /// <param name="states">Opens the state stores.</param>
-    /// <param name="survivors">Directory, service and name of each silo that is left; all must be stopped.</param>
-    /// <param name="confirmation">The phrase that <see cref="DescribeSurvivorsAsync"/> names.</param>
-    /// <param name="cancellationToken">Cancels.</param>
-    /// <returns>What was done.</returns>
     /// <exception cref="RaftException">The confirmation is wrong, or the directories can't be recovered from; nothing
     /// was changed.</exception>
     public static Task<string> FromSurvivorsAsync(
