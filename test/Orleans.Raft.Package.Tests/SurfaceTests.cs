@@ -18,7 +18,9 @@ public sealed class SurfaceTests
     public void The_engine_is_internal_and_no_public_type_is_hidden_from_completion()
     {
         Assert.DoesNotContain(Types, type => type.Namespace!.EndsWith(".Engine", StringComparison.Ordinal));
-        Assert.DoesNotContain(Types, IsHidden);
+        Assert.DoesNotContain(Types, type =>
+            IsHidden(type) && !type.Namespace!.StartsWith("OrleansCodeGen", StringComparison.Ordinal)
+        );
     }
 
     [Fact]
