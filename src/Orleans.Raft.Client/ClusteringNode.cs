@@ -70,7 +70,15 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
         )
         {
             Network = settings.Network,
+            Security = settings.Security,
         };
+
+        // Behind Orleans' own TLS, the silo port spreads no policy. The handshakes with the voters do so instead.
+        if (settings.Security?.State is { Keys.IsOrleansTlsCoded: true } ports)
+        {
+            ports.Raised += Links.Reconnect;
+        }
+
         Client = new TableClient(Servers, time);
     }
 

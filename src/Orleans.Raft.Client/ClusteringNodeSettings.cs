@@ -33,7 +33,10 @@ internal sealed record ClusteringNodeSettings
     /// <summary>How long an operation of the table may take.</summary>
     public TimeSpan OperationTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>TLS of outgoing connections; null for none.</summary>
+    /// <summary>Secures the connections with the secret or the certificates; null if code sets their TLS.</summary>
+    public ClusteringPortSecurity? Security { get; init; }
+
+    /// <summary>TLS of outgoing connections as code has set it; null for none.</summary>
     public SslClientAuthenticationOptions? ClientTls { get; init; }
 
     /// <summary>Carries all connections of the process.</summary>

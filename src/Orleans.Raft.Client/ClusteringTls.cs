@@ -5,32 +5,30 @@ using Orleans.Configuration;
 
 namespace Orleans.Raft.Storage.Clustering;
 
-/// <summary>Secures the clustering port with the files of <see cref="RaftTlsOptions"/>, unless code has set its TLS.</summary>
-internal sealed class ClusteringTls(TlsFiles files) : IPostConfigureOptions<RaftClusteringOptions>
+/// <summary>Joins the options of Raft clustering with <see cref="RaftTlsOptions"/>, so that all ports have the same secret.</summary>
+internal static class ClusteringTls
 {
     /// <summary>Adds it, once.</summary>
     public static void AddTo(IServiceCollection services) =>
         services
             .AddTlsFiles()
-            .TryAddEnumerable(
-                ServiceDescriptor.Singleton<IPostConfigureOptions<RaftClusteringOptions>, ClusteringTls>()
-            );
+            .TryAddSingleton(static provider =>
+            {
+                var options = provider.GetRequiredService<IOptions<RaftClusteringOptions>>().Value;
+                var isCoded = options.ServerTls is not null || options.ClientTls is not null;
+                return new ClusteringSecurity(options.Secret, options.AlternateSecret, isCoded);
+            });
 
-    /// <inheritdoc/>
-    public void PostConfigure(string? name, RaftClusteringOptions options)
+    /// <summary>Gives a process's settings its secrets, and its TLS unless code has set that.</summary>
+    public static ClusteringNodeSettings Secured(this ClusteringNodeSettings settings, IServiceProvider services)
     {
-        if (files.Rights.HasNames && (options.ServerTls is not null || options.ClientTls is not null))
+        var handshake = services.GetRequiredService<PortHandshake>();
+        var keys = handshake.State.Keys;
+        return settings with
         {
-            throw new OrleansConfigurationException(
-                $"{TlsFiles.Section}:SiloNames would not apply to the clustering port, because code sets "
-                    + "RaftClusteringOptions.ServerTls or ClientTls. Remove those."
-            );
-        }
-
-        if (files.Current is not null)
-        {
-            options.ServerTls ??= files.Server;
-            options.ClientTls ??= files.Client;
-        }
+            Secret = keys.Secrets.ElementAtOrDefault(0)?.Text ?? "",
+            AlternateSecret = keys.Secrets.ElementAtOrDefault(1)?.Text ?? "",
+            Security = keys.IsClusteringTlsCoded ? null : new(handshake, Platform.Current.Time),
+        };
     }
 }

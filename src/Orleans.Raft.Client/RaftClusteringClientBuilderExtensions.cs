@@ -71,13 +71,15 @@ public static class RaftClusteringClientBuilderExtensions
             });
             services.AddSingleton<IGatewayListProvider>(static services => new RaftGatewayListProvider(
                 new ClusteringNode(
-                    ClusteringNodeSettings.From(
-                        Options(services),
-                        services.GetRequiredService<IOptions<ClusterOptions>>().Value,
-                        Options(services).SiloName ?? "client",
-                        isSilo: false,
-                        ownSilo: ""
-                    ),
+                    ClusteringNodeSettings
+                        .From(
+                            Options(services),
+                            services.GetRequiredService<IOptions<ClusterOptions>>().Value,
+                            Options(services).SiloName ?? "client",
+                            isSilo: false,
+                            ownSilo: ""
+                        )
+                        .Secured(services),
                     opener: null,
                     SiloTime.Of(services),
                     services.GetRequiredService<ILoggerFactory>()

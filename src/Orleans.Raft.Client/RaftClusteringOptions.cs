@@ -58,15 +58,16 @@ public sealed class RaftClusteringOptions
     public string? BindAddress { get; set; }
 
     /// <summary>
-    /// Shared by all silos and clients of the cluster; voters refuse connections without it. It is never sent. Without
-    /// <see cref="ServerTls"/> connections are not encrypted.
+    /// The secret that authenticates and encrypts the silo port, the gateway and the clustering port. A new cluster needs
+    /// at least 32 random characters, as from <c>orleans-raft secret new</c>. A client can have the output of
+    /// <c>orleans-raft secret client</c> instead, with which it can't act as a silo.
     /// </summary>
-    /// <value>Default: empty: the cluster's id is enough to connect.</value>
+    /// <value>Default: empty, with which a silo that has no certificates may listen only on the loopback address.</value>
     [Redact]
     public string Secret { get; set; } = "";
 
     /// <summary>
-    /// A second secret that a voter accepts, so that <see cref="Secret"/> can be changed by rolling restarts. A process
+    /// A second secret that a silo accepts, so that <see cref="Secret"/> can be changed by rolling restarts. A process
     /// always proves <see cref="Secret"/> when it connects.
     /// </summary>
     /// <value>Default: empty: only <see cref="Secret"/> is accepted.</value>
@@ -107,11 +108,11 @@ public sealed class RaftClusteringOptions
     public TimeSpan OperationTimeout { get; set; } = DefaultOperationTimeout;
 
     /// <summary>Certificate and checks of a voter as a TLS server.</summary>
-    /// <value>Default: the files of <see cref="RaftTlsOptions"/>, or else no TLS. Set it on all voters, and
+    /// <value>Default: null, which leaves TLS to <see cref="RaftTlsOptions"/>. Set it on all voters, and
     /// <see cref="ClientTls"/> on all silos and clients, or nowhere.</value>
     public SslServerAuthenticationOptions? ServerTls { get; set; }
 
     /// <summary>Certificate and checks of a silo or client that connects to voters.</summary>
-    /// <value>Default: the files of <see cref="RaftTlsOptions"/>, or else no TLS.</value>
+    /// <value>Default: null, which leaves TLS to <see cref="RaftTlsOptions"/>.</value>
     public SslClientAuthenticationOptions? ClientTls { get; set; }
 }

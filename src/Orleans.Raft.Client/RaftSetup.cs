@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
@@ -33,9 +32,11 @@ internal static class RaftSetup
         services.GetService<IHostEnvironment>()?.IsDevelopment() is true;
 
     /// <summary>Whether a secret, certificates or a trusted network keep strangers out.</summary>
-    public static bool IsProtected(IServiceProvider services, RaftClusteringOptions clustering) =>
-        clustering is not { Secret: null or "", ClientTls: null }
-        || services.GetService<IConfiguration>()?.GetSection(TlsFiles.Section).Exists() is true;
+    public static bool IsProtected(IServiceProvider services) =>
+        services.GetRequiredService<PortKeys>()
+            is { Best: > Protection.Plain }
+                or { TrustsNetwork: true }
+                or { IsClusteringTlsCoded: true };
 
     /// <summary>The error for a program that has voters, and whose later call has chosen another clustering.</summary>
     public static OrleansConfigurationException TwoClusterings() =>

@@ -51,7 +51,6 @@ public static class SiloHost
             client.UseRaftClustering(clustering =>
             {
                 clustering.Voters = new Dictionary<string, string>(voters);
-                clustering.Secret = "secret";
                 configure?.Invoke(clustering);
             });
             client.Configure<ClusterOptions>(SetCluster);
@@ -103,7 +102,6 @@ public static class SiloHost
                 {
                     clustering.Voters = new Dictionary<string, string>(arguments.Voters);
                     clustering.DataDirectory = arguments.Data;
-                    clustering.Secret = "secret";
                     configure?.Invoke(clustering);
                 });
                 break;

@@ -32,17 +32,22 @@ internal static class Application
             .AddSimpleConsole(static console =>
                 (console.SingleLine, console.TimestampFormat) = (true, "HH:mm:ss.fff ")
             );
+        builder.Services.Configure<ClusterOptions>(static options =>
+            (options.ClusterId, options.ServiceId) = ("release", "release")
+        );
+        if (builder.Configuration["CLIENT"] is not null)
+        {
+            return builder.UseOrleansClient(client => client.UseRaftClustering(SetClustering)).Build();
+        }
+
         builder.Services.AddHealthChecks().AddRaftClustering();
         builder.UseOrleans(orleans =>
         {
             orleans
                 .Configure<SiloOptions>(options => options.SiloName = silo.Name)
-                .Configure<ClusterOptions>(static options =>
-                    (options.ClusterId, options.ServiceId) = ("release", "release")
-                )
                 .Configure<RaftEngineOptions>(static engine => engine.SegmentBytes = 256 << 10)
                 .ConfigureEndpoints(IPAddress.Loopback, silo.SiloPort, silo.GatewayPort)
-                .UseRaftClustering(clustering => clustering.Voters = new Dictionary<string, string>(silo.Voters))
+                .UseRaftClustering(SetClustering)
                 .AddRaft(raft =>
                     (raft.DataDirectory, raft.CompactionEntries, raft.CompactionTailEntries) = (silo.Data, 100, 10)
                 )
@@ -63,6 +68,12 @@ internal static class Application
             configure?.Invoke(orleans);
         });
         return builder.Build();
+
+        void SetClustering(RaftClusteringOptions clustering)
+        {
+            clustering.Voters = new Dictionary<string, string>(silo.Voters);
+            clustering.Secret = builder.Configuration["SECRET"] ?? "";
+        }
     }
 
     /// <summary>
@@ -145,6 +156,11 @@ internal static class Application
 #if HOLDS
             case "finish":
                 return $"{await grains.GetGrain<IRaftManagementGrain>(0).FinishUpgradeAsync()}";
+#endif
+#if PORTS
+            case "close":
+                await grains.GetGrain<IRaftManagementGrain>(0).ClosePortsAsync();
+                return "closed";
 #endif
             case "level":
                 // The public API does not tell the feature level.

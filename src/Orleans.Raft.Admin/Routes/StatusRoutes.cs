@@ -2,13 +2,14 @@ using Microsoft.AspNetCore.Http;
 
 namespace Orleans.Raft.Admin;
 
-/// <summary>The health status, the end of an upgrade, the caller's rights, the last hour and the metrics.</summary>
+/// <summary>The health status, the end of an upgrade and of open ports, the caller's rights, the last hour and the metrics.</summary>
 internal sealed class StatusRoutes : IAdminRoutes
 {
     public IEnumerable<AdminRoute> Routes =>
         [
             AdminRoute.Get("status", ReadStatusAsync),
             AdminRoute.Post("upgrade/finish", FinishUpgradeAsync),
+            AdminRoute.Post("ports/close", ClosePortsAsync),
             AdminRoute.Get("access", call => Task.FromResult<object?>(Describe(call.Caller))),
             AdminRoute.Get("history", ReadHistoryAsync),
             AdminRoute.Get("metrics", call =>
@@ -32,6 +33,15 @@ internal sealed class StatusRoutes : IAdminRoutes
         await call.Silo.Status.RequireCatalogAsync(call.Aborted);
         var isNew = await call.Silo.Management.FinishUpgradeAsync();
         return new { Message = isNew ? "The upgrade is finished." : "There is no upgrade to finish." };
+    }
+
+    private static async Task<object?> ClosePortsAsync(AdminCall call)
+    {
+        await call.Silo.Management.ClosePortsAsync();
+        return new
+        {
+            Message = "The ports of all running silos are closed. A silo that is down learns it when it returns.",
+        };
     }
 
     private static object Describe(Caller caller) =>

@@ -31,7 +31,7 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
     private SiloView[] Holders => Array.FindAll(status.Silos, silo => silo.IsHolder || silo.Replicas > 0);
 
     public ChecklistItem[] Judge() =>
-        [Copies(), Zones(), Directories(), FileLimits(), Ports(), Schedule(), Verification(), Encryption()];
+        [Ports(), Copies(), Zones(), Directories(), FileLimits(), Schedule(), Verification(), Encryption()];
 
     private ChecklistItem Copies()
     {
@@ -91,15 +91,12 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
         );
 
     private ChecklistItem Ports() =>
-        OfSilos(
-            new("ports", "Secure the ports with mutual TLS.", "docs/security.md#a-secured-cluster", null, []),
-            status.Silos,
-            (_, setup) =>
-                setup.HasTls is true
-                    ? null
-                    : "Unless UseTls or a service mesh protects the ports, any process that reaches them can change "
-                        + $"all states. Set Orleans:Raft:Tls{(setup.LacksSecret ? " and the clustering's Secret" : "")}.",
-            isKnown: setup => setup.HasTls is not null
+        new(
+            "ports",
+            "Close the ports with a secret or certificates.",
+            "docs/security.md",
+            status.Ports is { NeedsAction: true } ports ? ports.Message : null,
+            [.. status.Silos.Select(silo => silo.Name).Except(status.Ports?.Checked ?? [])]
         );
 
     private ChecklistItem Schedule() =>

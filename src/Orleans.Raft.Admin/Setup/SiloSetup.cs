@@ -13,11 +13,6 @@ internal sealed record SiloSetup
 
     public bool HasRelativeDirectory { get; init; }
 
-    /// <summary>Null with certificates from code: Orleans does not show whether its ports use them.</summary>
-    public bool? HasTls { get; init; }
-
-    public bool LacksSecret { get; init; }
-
     public bool HasSchedule { get; init; }
 
     public bool EncryptsBackups { get; init; }
@@ -35,11 +30,6 @@ internal sealed record SiloSetup
         {
             IsInMemory = services.GetRequiredService<IOptions<RaftOptions>>().Value.InMemory,
             HasRelativeDirectory = !directories.All(Path.IsPathFullyQualified),
-            HasTls =
-                services.GetRequiredService<TlsFiles>().Current is not null ? true
-                : clustering.ClientTls is null ? false
-                : null,
-            LacksSecret = silo.Voters is not null && string.IsNullOrEmpty(clustering.Secret),
             HasSchedule = backups?.Options.Interval is not null,
             EncryptsBackups = backups?.Keys.Encrypts is true,
             OpenFileLimit = OpenFiles.Limit,

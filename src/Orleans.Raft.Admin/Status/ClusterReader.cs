@@ -307,7 +307,10 @@ internal sealed class ClusterReader(AdminSilo silo)
             },
             [.. groups.GroupBy(group => group.Family).Select(FamilyView.Of)],
             Forecast(silos, used, await askComings)
-        );
+        )
+        {
+            Ports = PortsView.Of(figures.Select(one => (one.Key, one.Value.Ports))),
+        };
     }
 
     private int CountFewCopies() =>

@@ -69,6 +69,9 @@ internal sealed record ClusterStatus(
     /// <summary>Null unless an upgrade is under way, or held.</summary>
     public UpgradeState? Upgrade { get; init; }
 
+    /// <summary>Null if no silo has said what protects its ports.</summary>
+    public PortsView? Ports { get; init; }
+
     public HealthLevel Verdict => Problems.Select(problem => problem.Severity).DefaultIfEmpty().Max();
 
     /// <summary>Null unless silos are away.</summary>

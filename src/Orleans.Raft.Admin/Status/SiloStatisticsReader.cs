@@ -18,6 +18,9 @@ internal sealed record SiloStatistics(string Version, DateTimeOffset Started, lo
     /// <summary>False up to release 0.4.0, whose reports to the survey lack some of the findings below.</summary>
     public bool ReportsAll { get; init; }
 
+    /// <summary>What protects its ports; null from release 0.6.0.</summary>
+    public PortsReport? Ports { get; init; }
+
     /// <summary>The queues of streams that such a silo leads, and whose lag takes most of their room.</summary>
     public string[] FullQueues { get; init; } = [];
 
@@ -64,6 +67,7 @@ internal sealed class SiloStatisticsReader(IServiceProvider services, LocalRaft 
         return new SiloStatistics(Version, _started, DataBytes, [.. findings.Select(one => one.Message)])
         {
             ReportsAll = true,
+            Ports = services.GetRequiredService<PortCloser>().Report(),
             Findings = findings,
         };
     }

@@ -34,6 +34,11 @@ internal sealed record PeerIdentity(
     public override string ToString() => IsVoter ? $"{Silo} (store {Store:N}#{OpenCounter})" : Silo;
 }
 
+/// <summary>How a process that has a secret or certificates dials a voter.</summary>
+/// <param name="Secret">The secret to prove; empty for none, and null if the process must not speak to a plain voter.</param>
+/// <param name="IsPlain">Whether the connection is plain, because the voter has answered TLS plainly.</param>
+internal sealed record DialPlan(string? Secret, bool IsPlain);
+
 /// <summary>
 /// Both ends prove that they know the secret by a keyed hash over both nonces and their identities; the secret itself
 /// is not sent. The server sends a challenge, the client answers with its identity, and the server sends its own
@@ -54,8 +59,6 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
     private const byte FromClient = 1;
     private const byte FromServer = 2;
 
-    private readonly byte[] _key = KeyOf(secret);
-
     /// <summary>A second secret that the accepting side admits, and then answers with; empty for none.</summary>
     public string AlternateSecret { get; init; } = "";
 
@@ -73,12 +76,14 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
     public async Task<PeerIdentity> ConnectAsync(
         FrameStream stream,
         string expected,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        DialPlan? plan = null
     )
     {
-        var (protocol, theirs, isConverting) = await ReadChallengeAsync(stream, cancellationToken)
-            .ConfigureAwait(false);
-        if (protocol != Protocol && isConverting)
+        var challenge = await ReadChallengeAsync(stream, cancellationToken).ConfigureAwait(false);
+        var protocol = challenge.Protocol.ToCount();
+        var theirs = challenge.Nonce.ToByteArray();
+        if (protocol != Protocol && challenge.Converting)
         {
             throw new SocketException((int)SocketError.ConnectionRefused, "It is converting its directory.");
         }
@@ -91,16 +96,17 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
             );
         }
 
+        var key = KeyOf(plan is null ? secret : SecretFor(plan, challenge));
         var mine = RandomNumberGenerator.GetBytes(NonceBytes);
         var hello = EncodeHello(self(), expected, mine);
-        await stream.WriteAsync(Seal(_key, hello, FromClient, theirs, mine), cancellationToken).ConfigureAwait(false);
+        await stream.WriteAsync(Seal(key, hello, FromClient, theirs, mine), cancellationToken).ConfigureAwait(false);
         var welcome = await ReadAsync(
                 stream,
                 "a welcome (it closes without a word on a wrong secret)",
                 cancellationToken
             )
             .ConfigureAwait(false);
-        var answer = Hello.Decode(Open(welcome, [_key], FromServer, theirs, mine).Content);
+        var answer = Hello.Decode(Open(welcome, [key], FromServer, theirs, mine).Content);
         if (FindDifference(answer, self()) is { } difference)
         {
             throw new TransportException(difference, TransportFailure.OtherVoters);
@@ -123,13 +129,16 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
 
     /// <summary>Runs the handshake as the accepting side.</summary>
     /// <param name="stream">The connection.</param>
-    /// <param name="admit">Returns null to accept the peer, else the reason for refusing it.</param>
+    /// <param name="admit">Gets the peer and the secret that it has proven. Returns null to accept it, else the reason for
+    /// refusing it.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="accepted">Of a voter that has a secret or certificates.</param>
     /// <exception cref="TransportException">The other end does not know the secret, or was refused.</exception>
     public async Task<PeerIdentity> AcceptAsync(
         FrameStream stream,
-        Func<PeerIdentity, string?> admit,
-        CancellationToken cancellationToken
+        Func<PeerIdentity, string, string?> admit,
+        CancellationToken cancellationToken,
+        AcceptedConnection? accepted = null
     )
     {
         var mine = RandomNumberGenerator.GetBytes(NonceBytes);
@@ -138,12 +147,16 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
             Protocol = (uint)Protocol,
             Nonce = ByteString.CopyFrom(mine),
             Converting = Protocol != TransportLimits.Protocol,
+            TakesTls = accepted is not null,
         }.ToByteArray();
         await stream.WriteAsync(challenge, cancellationToken).ConfigureAwait(false);
         var sealedHello = await ReadAsync(stream, "a handshake", cancellationToken).ConfigureAwait(false);
-        var (hello, theirs, key) = ReadHello(sealedHello, mine);
+        var secrets = accepted?.Secrets
+            ?? (string.IsNullOrEmpty(AlternateSecret) ? [secret] : [secret, AlternateSecret]);
+        var keys = Array.ConvertAll(secrets, KeyOf);
+        var (hello, theirs, key) = ReadHello(sealedHello, keys, mine);
         var me = self();
-        var refusal = Refuse(hello, me) ?? admit(hello.Peer);
+        var refusal = Refuse(hello, me) ?? admit(hello.Peer, secrets[Array.IndexOf(keys, key)]);
         var welcome = EncodeHello(me, hello.Peer.Silo, mine, refusal ?? "");
         await stream.WriteAsync(Seal(key, welcome, FromServer, mine, theirs), cancellationToken).ConfigureAwait(false);
         return refusal is null ? hello.Peer : throw new TransportException($"{hello.Peer} was refused: {refusal}");
@@ -160,7 +173,7 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
             TransportFailure.Distrust
         );
 
-    private static async ValueTask<(int Protocol, byte[] Nonce, bool IsConverting)> ReadChallengeAsync(
+    private static async ValueTask<Schema.Challenge> ReadChallengeAsync(
         FrameStream stream,
         CancellationToken cancellationToken
     )
@@ -173,8 +186,8 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
             if (sent is not null)
             {
                 var challenge = SchemaBytes.Read<Schema.Challenge>(sent);
-                return challenge.Nonce.Length == NonceBytes
-                    ? (challenge.Protocol.ToCount(), challenge.Nonce.ToByteArray(), challenge.Converting)
+                return challenge is { Nonce.Length: NonceBytes, Protocol: <= int.MaxValue }
+                    ? challenge
                     : throw new TransportException("The challenge has no nonce.");
             }
         }
@@ -190,11 +203,20 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         );
     }
 
-    private (Hello Hello, byte[] Nonce, byte[] Key) ReadHello(byte[] message, byte[] mine)
+    private static string SecretFor(DialPlan plan, Schema.Challenge challenge) =>
+        plan.IsPlain && challenge.TakesTls
+            ? throw new SocketException((int)SocketError.TryAgain, "It had stopped waiting for TLS.")
+            : plan.Secret
+                ?? throw new TransportException(
+                    "The voter has neither a secret nor certificates, or runs 0.6.0, and this process speaks only TLS. "
+                        + "Secure or upgrade the silos that have data first.",
+                    TransportFailure.Distrust
+                );
+
+    private static (Hello Hello, byte[] Nonce, byte[] Key) ReadHello(byte[] message, byte[][] keys, byte[] mine)
     {
         try
         {
-            byte[][] keys = string.IsNullOrEmpty(AlternateSecret) ? [_key] : [_key, KeyOf(AlternateSecret)];
             var (content, theirs, key) = Open(message, keys, FromClient, mine, null);
             return (Hello.Decode(content), theirs, key);
         }

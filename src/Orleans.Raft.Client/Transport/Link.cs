@@ -1,5 +1,7 @@
+using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Security.Authentication;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Core;
 
@@ -12,7 +14,7 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <param name="name">The voter that must answer.</param>
 /// <param name="handshake">Opens each connection.</param>
 /// <param name="addresses">Addresses of a voter as <c>host:port</c>; called before each dialing.</param>
-/// <param name="tls">For TLS, or none.</param>
+/// <param name="tls">TLS as code has set it, or none.</param>
 /// <param name="time">For waits.</param>
 /// <param name="logger">Logs each failure once.</param>
 internal sealed partial class Link(
@@ -46,6 +48,9 @@ internal sealed partial class Link(
 
     /// <summary>Carries them.</summary>
     public VoterNetwork Network { get; init; } = VoterNetwork.Tcp;
+
+    /// <inheritdoc cref="ClusteringNodeSettings.Security"/>
+    public ClusteringPortSecurity? Security { get; init; }
 
     /// <summary>Whether the link dials again; asked after each pause. <see cref="DialNow"/> dials in any case.</summary>
     public Func<bool> IsNeeded { get; init; } = static () => true;
@@ -250,7 +255,42 @@ internal sealed partial class Link(
         }
     }
 
+    // While a cluster turns its protection on, a voter may be plain, or lack the secret. Each guess takes a connection.
     private async Task ConnectAsync(string address)
+    {
+        if (Security is not { IsUsed: true })
+        {
+            await ConnectAsync(address, plan: null).ConfigureAwait(false);
+        }
+        else if (!await TrySecretsAsync(address, isPlain: false).ConfigureAwait(false))
+        {
+            await TrySecretsAsync(address, isPlain: true).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<bool> TrySecretsAsync(string address, bool isPlain)
+    {
+        var left = new Queue<string>(Security!.SecretsToProve(isPlain));
+        while (true)
+        {
+            try
+            {
+                var plan = new DialPlan(left.TryDequeue(out var secret) ? secret : null, isPlain);
+                return await ConnectAsync(address, plan).ConfigureAwait(false);
+            }
+            catch (TransportException failure)
+                when (failure is { Kind: TransportFailure.Distrust, InnerException: not AuthenticationException }
+                    && left.Count > 0
+                    && Current is null
+                )
+            {
+                // The voter has another secret.
+            }
+        }
+    }
+
+    // False if the voter has answered TLS plainly.
+    private async Task<bool> ConnectAsync(string address, DialPlan? plan)
     {
         if (!VoterAddress.TryParse(address, out var host, out var port))
         {
@@ -261,19 +301,29 @@ internal sealed partial class Link(
         await using var network = connected;
         _acceptedAt = time.GetTimestamp();
         _isUnanswered = true;
-        await using Stream stream = tls is null ? network : new SslStream(network, leaveInnerStreamOpen: true);
-        if (stream is SslStream ssl)
+        using var secured = plan is { IsPlain: false }
+            ? await Within(TransportLimits.HandshakeTime)
+                .RunAsync(token => Security!.ConnectAsync(network, token))
+                .ConfigureAwait(false)
+            : null;
+        if (plan is { IsPlain: false } && secured is null)
         {
-            await SecureAsync(ssl, OptionsFor(tls!, host)).ConfigureAwait(false);
+            return false;
+        }
+
+        await using var coded = tls is null ? null : new SslStream(network, leaveInnerStreamOpen: true);
+        if (coded is not null)
+        {
+            await SecureAsync(coded, OptionsFor(tls!, host)).ConfigureAwait(false);
         }
 
         const string Hint =
             $" Whatever answers there does not speak as a clustering voter does. {Handshake.PortHint} If the "
             + "voters have ServerTls, this process needs ClientTls.";
-        var frames = new FrameStream(stream);
-        var peer = await Within(TransportLimits.HandshakeTime, Hint)
-            .RunAsync(token => ShakeHandsAsync(frames, token))
+        var (frames, peer) = await Within(TransportLimits.HandshakeTime, Hint)
+            .RunAsync(token => ShakeHandsAsync(secured?.Stream ?? coded ?? network, remote, plan, token))
             .ConfigureAwait(false);
+        using var watch = plan is null ? null : Security!.OnConnected(secured, plan.Secret!, network.Dispose);
         var connection = new ClientConnection(frames, peer, time) { OnAddresses = OnAddresses };
         Failure = "";
         _failures = [];
@@ -282,14 +332,25 @@ internal sealed partial class Link(
         _startLogs.End();
         LogConnected(peer.ToString(), address == $"{remote}" ? address : $"{address} ({remote})");
         await connection.RunAsync(_stopping.Token).ConfigureAwait(false);
+        return true;
     }
 
     // With TLS 1.3, a voter rejects a client's certificate only after the client's side of TLS has succeeded.
-    private async Task<PeerIdentity> ShakeHandsAsync(FrameStream frames, CancellationToken cancellationToken)
+    private async Task<(FrameStream Frames, PeerIdentity Peer)> ShakeHandsAsync(
+        Stream stream,
+        EndPoint remote,
+        DialPlan? plan,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
-            return await handshake.ConnectAsync(frames, Name, cancellationToken).ConfigureAwait(false);
+            var frames = new FrameStream(
+                Security is { IsUsed: false }
+                    ? await Security.AwaitChallengeAsync(stream, remote, cancellationToken).ConfigureAwait(false)
+                    : stream
+            );
+            return (frames, await handshake.ConnectAsync(frames, Name, cancellationToken, plan).ConfigureAwait(false));
         }
         catch (IOException failure)
             when (tls is not null && failure is not TransportException { Kind: not TransportFailure.Other })

@@ -38,7 +38,7 @@ internal sealed class TransportException(string message, TransportFailure kind =
         var cause = failure.GetBaseException();
         var text = cause == failure ? failure.Message : $"{failure.Message} ({cause.Message})";
         var kind = failure is AuthenticationException ? TransportFailure.Distrust : TransportFailure.Other;
-        var advice = cause is CertificateException ? "" : $" {hint}";
+        var advice = cause is CertificateException || hint is "" ? "" : $" {hint}";
         return new TransportException($"TLS failed: {text.TrimEnd('.')}.{advice}", kind, failure);
     }
 }

@@ -50,6 +50,9 @@ internal sealed class VoterDirectory(
     /// <summary>Carries the links.</summary>
     public VoterNetwork Network { get; init; } = VoterNetwork.Tcp;
 
+    /// <inheritdoc cref="ClusteringNodeSettings.Security"/>
+    public ClusteringPortSecurity? Security { get; init; }
+
     /// <summary>All links.</summary>
     public IEnumerable<Link> All => _links.Values;
 
@@ -74,6 +77,7 @@ internal sealed class VoterDirectory(
                 await using var link = new Link(name, handshake, Addresses, tls, time, NullLogger.Instance)
                 {
                     Network = Network,
+                    Security = Security,
                 };
                 return await link.ProbeProtocolAsync().ConfigureAwait(false) is { } other
                     ? $"Voter {name}: {other}"
@@ -174,6 +178,7 @@ internal sealed class VoterDirectory(
             _links[name] = new Link(name, handshake, Addresses, tls, time, logger)
             {
                 Network = Network,
+                Security = Security,
                 IsNeeded = () => IsNeeded(name),
                 OnAddresses = body => Learn(SchemaBytes.Read<Schema.Addresses>(body).Voters.Select(VoterBinding.Of)),
             };

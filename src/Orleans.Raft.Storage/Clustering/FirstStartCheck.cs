@@ -5,12 +5,13 @@ using Orleans.Configuration;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Refuses <see cref="MistypedSettings"/> on a voter that has no data, while no other voter listens. It runs before the
+/// Refuses <see cref="MistypedSettings"/> and a weak secret on a voter that has no data, while no other voter listens. It runs before the
 /// voter listens or creates a file. So voters that share a mistake all fail at once, and none waits for those that have
 /// failed.
 /// </summary>
 internal sealed class FirstStartCheck(
     MistypedSettings mistyped,
+    PortKeys keys,
     IOptions<RaftClusteringOptions> clustering,
     IOptions<RaftOptions> raft,
     ILocalSiloDetails silo,
@@ -36,7 +37,7 @@ internal sealed class FirstStartCheck(
             AmbiguousSettingValues.FindInDirectory(options.DataDirectory ?? data)
         );
         if (
-            mistyped.Refusal is not { } refusal
+            (mistyped.Refusal ?? keys.Weakness) is not { } refusal
             || VoterSettings.HasStore(VoterSettings.FolderOf(options, name, data))
             || VoterSettings.HasStore(data ?? Path.Combine("raft-data", silo.Name))
         )

@@ -73,7 +73,7 @@ public static class RaftClusteringHostingExtensions
             InterruptedStart.AddTo(services);
             MistypedSettings.AddTo(services);
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, FirstStartCheck>();
-            ClusteringTls.AddTo(services);
+            ClusteringTls.AddTo(services.AddSiloPorts());
             services.AddSingleton<CodedCertificate>(static services => () => CertificateOf(Options(services)));
             services.AddPlacementSource();
             services.AddUnlessIdle(static services => new ClusteringVoters(
@@ -171,13 +171,15 @@ public static class RaftClusteringHostingExtensions
         var cluster = services.GetRequiredService<IOptions<ClusterOptions>>().Value;
         var raft = services.GetRequiredService<IOptions<RaftOptions>>().Value;
         var loggers = services.GetRequiredService<ILoggerFactory>();
-        var settings = ClusteringNodeSettings.From(
-            Options(services),
-            cluster,
-            NameOfSilo(services),
-            isSilo: true,
-            services.GetRequiredService<ILocalSiloDetails>().SiloAddress.ToParsableString()
-        );
+        var settings = ClusteringNodeSettings
+            .From(
+                Options(services),
+                cluster,
+                NameOfSilo(services),
+                isSilo: true,
+                services.GetRequiredService<ILocalSiloDetails>().SiloAddress.ToParsableString()
+            )
+            .Secured(services);
         MembershipReset.CarryOut(
             raft.DataDirectory ?? Path.Combine("raft-data", services.GetRequiredService<ILocalSiloDetails>().Name),
             VoterSettings.FolderOf(Options(services), settings.Name, raft.DataDirectory)

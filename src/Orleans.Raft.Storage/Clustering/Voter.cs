@@ -61,6 +61,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         _listener = new Listener(node.Handshake, this, settings.ServerTls, _time, loggers.CreateLogger<Listener>())
         {
             Network = settings.Process.Network,
+            Security = settings.Process.Security,
         };
         _turns = new TableWriterQueue(WriterTurn, _time);
         _channels = new SerialScheduler(failure => LogFailed(failure, Name));
@@ -211,8 +212,14 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
                 .ConvertAsync(store, states, settings.Process.Cluster, cancellationToken)
                 .ConfigureAwait(false);
             var voter = new Voter(settings, store, states, node, loggers);
-            return await voter._silo.OpenAsync(cancellationToken).ConfigureAwait(false) is { } reason
-                ? throw new InvalidOperationException(reason)
+            if (await voter._silo.OpenAsync(cancellationToken).ConfigureAwait(false) is { } reason)
+            {
+                throw new InvalidOperationException(reason);
+            }
+
+            var hasCluster = voter._silo.Record.Genesis is not null;
+            return settings.Process.Security?.State.Attach(settings.Directory, hasCluster) is { } closed
+                ? throw new OrleansConfigurationException(closed)
                 : voter;
         }
         catch

@@ -100,6 +100,14 @@ internal sealed class StatusCommand : IRemoteCommand
             session.Line($"{new string(' ', verdict.Length)}  {headline.Text("step")}");
         }
 
+        // Open ports leave the cluster healthy, so that a rolling upgrade goes on, and must still not be overlooked.
+        var ports = status["ports"];
+        var arePortsOpen = (bool?)ports?["isOpen"] is true;
+        if (arePortsOpen)
+        {
+            session.Line($"OPEN PORTS  {ports!.Text("message")}");
+        }
+
         session.Line();
         session.Line(
             $"Service  {status.Text("serviceId")}, as seen by {status.Text("answeredBy")} at {status.Time("time")}"
@@ -122,6 +130,11 @@ internal sealed class StatusCommand : IRemoteCommand
             );
         }
 
+        if (ports is not null && !arePortsOpen)
+        {
+            session.Line($"Ports    {ports.Text("message")}");
+        }
+
         var secured = silos.Where(silo => silo["certificateExpires"] is not null);
         if (secured.MinBy(silo => silo.Time("certificateExpires"), StringComparer.Ordinal) is { } first)
         {
@@ -135,6 +148,11 @@ internal sealed class StatusCommand : IRemoteCommand
             session.Line($"Upgrade  {upgrade.Text("message")}");
         }
 
+        PrintDetails(session, status, silos);
+    }
+
+    private static void PrintDetails(Session session, JsonNode status, JsonNode[] silos)
+    {
         SiloCommand.PrintTable(session, silos);
         foreach (var silo in silos.Where(silo => silo["downSince"] is not null))
         {

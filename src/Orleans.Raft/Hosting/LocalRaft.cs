@@ -265,7 +265,11 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
         }
 
         if (
-            _services.GetRequiredService<MistypedSettings>().Refusal is { } mistyped
+            (
+                _services.GetRequiredService<MistypedSettings>().Refusal
+                ?? _services.GetRequiredService<PortKeys>().Weakness
+            )
+                is { } mistyped
             && await Opened.Join.WouldFoundAsync()
         )
         {
@@ -338,7 +342,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
         );
         try
         {
-            if (await raft.OpenAsync(cancellationToken) is { } reason)
+            if ((await raft.OpenAsync(cancellationToken) ?? AttachPorts(raft)) is { } reason)
             {
                 throw new OrleansConfigurationException(reason);
             }
@@ -363,6 +367,13 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
             );
         }
     }
+
+    private string? AttachPorts(RaftSilo raft) =>
+        _options.InMemory
+            ? null
+            : _services
+                .GetRequiredService<PortState>()
+                .Attach(_settings.DataDirectory, raft.Record.Genesis is not null);
 
     private ISiloLinks NewPeers() => _services.GetRequiredService<ISiloLinks>();
 

@@ -37,14 +37,15 @@ internal sealed partial class PortGuard(
     public void Participate(ISiloLifecycle lifecycle) =>
         lifecycle.Subscribe(nameof(PortGuard), BeforeAnythingListens, CheckAsync);
 
+    /// <summary>False where tests connect their silos in memory; then ports are only names.</summary>
+    public static bool UsesSockets(IServiceProvider services) =>
+        services
+            .GetKeyedServices<IConnectionListenerFactory>(KeyedService.AnyKey)
+            .All(static transport => transport.GetType().Name.StartsWith("Socket", StringComparison.Ordinal));
+
     private async Task CheckAsync(CancellationToken cancellationToken)
     {
-        // Tests may connect their silos in memory; then ports are only names.
-        if (
-            services
-                .GetKeyedServices<IConnectionListenerFactory>(KeyedService.AnyKey)
-                .Any(static transport => !transport.GetType().Name.StartsWith("Socket", StringComparison.Ordinal))
-        )
+        if (!UsesSockets(services))
         {
             return;
         }

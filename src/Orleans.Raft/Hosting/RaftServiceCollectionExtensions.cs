@@ -63,7 +63,7 @@ public static class RaftServiceCollectionExtensions
         AuditCategory.AddTo(services);
         InterruptedStart.AddTo(services);
         MistypedSettings.AddTo(services);
-        services.AddTlsFiles();
+        services.AddSiloPorts();
         services.AddSingleton(static provider => new CertificateMonitor(
             provider.GetRequiredService<TlsFiles>(),
             provider.GetService<CodedCertificate>(),

@@ -48,7 +48,6 @@ internal static class FailoverSilo
             {
                 clustering.Voters = voters;
                 clustering.DataDirectory = Path.Combine(arguments[4], "clustering");
-                clustering.Secret = "secret";
             });
             silo.Configure<SiloOptions>(options => options.SiloName = arguments[1]);
             silo.Configure<ClusterOptions>(static options =>

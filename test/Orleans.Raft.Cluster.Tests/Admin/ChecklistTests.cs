@@ -1,4 +1,5 @@
 using Orleans.Raft.Admin;
+using Orleans.Raft.Hosting;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Admin;
@@ -8,11 +9,17 @@ public sealed class ChecklistTests
 {
     private static readonly SiloSetup Good = new()
     {
-        HasTls = true,
         HasSchedule = true,
         EncryptsBackups = true,
         OpenFileLimit = 8192,
     };
+
+    private static readonly PortsReport Secured = new(
+        Protection.Secret,
+        new(Protection.Secret, Protection.Secret),
+        null,
+        []
+    );
 
     private static readonly SiloView Third = Holder("s3");
 
@@ -28,7 +35,11 @@ public sealed class ChecklistTests
         Assert.Equal("advice data-directory", Open(Judge(Third, Good with { IsInMemory = true })));
         Assert.Equal("advice open-files", Open(Judge(Third, Good with { OpenFileLimit = 1024 })));
         Assert.Equal("advice open-files", Open(Judge(Third with { Disk = new(100L << 30, 0, 0) }, Good)));
-        Assert.Equal("advice ports", Open(Judge(Third, Good with { HasTls = false })));
+        Assert.Equal(
+            "advice ports",
+            Open(Judge(Third, Good, ports: Secured with { Policy = PortPolicy.Open, Obstacle = "it waits" }))
+        );
+        Assert.Equal("advice ports", Open(Judge(Third, Good, ports: Secured with { HasWeakSecret = true })));
         Assert.Equal("advice backup-schedule", Open(Judge(Third, Good with { HasSchedule = false })));
         Assert.Equal("advice backup-verified", Open(Judge(Third, Good, isVerified: false)));
         Assert.Equal("advice backup-encryption", Open(Judge(Third, Good with { EncryptsBackups = false })));
@@ -37,8 +48,11 @@ public sealed class ChecklistTests
     [Fact]
     public void What_a_silo_has_not_told_is_unknown_and_not_ok()
     {
-        var unsure = Good with { HasTls = null, OpenFileLimit = null };
-        Assert.Equal("unknown open-files, unknown ports", Open(Judge(Third, unsure)));
+        var unsure = Good with { OpenFileLimit = null };
+        Assert.Equal(
+            "unknown ports, unknown open-files",
+            Open(Judge(Third, unsure, ports: Secured with { Best = Protection.Plain, TrustsNetwork = true }))
+        );
         Assert.Equal(5, Judge(Third, setup: null).Count(item => item is { Result: "unknown", Unchecked: ["s3"] }));
     }
 
@@ -63,7 +77,13 @@ public sealed class ChecklistTests
     private static string Open(ChecklistItem[] items) =>
         string.Join(", ", items.Where(item => item.Result != "ok").Select(item => $"{item.Result} {item.Name}"));
 
-    private static ChecklistItem[] Judge(SiloView third, SiloSetup? setup, int copies = 3, bool isVerified = true)
+    private static ChecklistItem[] Judge(
+        SiloView third,
+        SiloSetup? setup,
+        int copies = 3,
+        bool isVerified = true,
+        PortsReport? ports = null
+    )
     {
         var setups = new Dictionary<string, SiloSetup> { ["s1"] = Good, ["s2"] = Good };
         if (setup is not null)
@@ -73,7 +93,14 @@ public sealed class ChecklistTests
 
         var groups = GroupCounts.Of([]);
         SiloView[] silos = [Holder("s1"), Holder("s2"), third];
-        var status = new ClusterStatus("shop", "s1", default, [], groups, [new("raft", groups, copies, 0)], silos);
+        var status = new ClusterStatus("shop", "s1", default, [], groups, [new("raft", groups, copies, 0)], silos)
+        {
+            Ports = PortsView.Of([
+                ("s1", Secured),
+                ("s2", Secured),
+                (third.Name, setup is null ? null : ports ?? Secured),
+            ]),
+        };
         return new Checklist(status, setups, isVerified).Judge();
     }
 }

@@ -14,7 +14,7 @@ public sealed class RejectedSiloTests(ITestOutputHelper output)
         silos.Launch(1, 2, 3);
         await silos.OperatorAt(3).BecomeHealthyAsync();
         await silos[3].StopAsync();
-        silos.Settings["Orleans:Clustering:Secret"] = "another-clustering-secret";
+        silos.Settings["Orleans:Clustering:Secret"] = Security.Ends.Second;
         silos.Launch(3);
         foreach (var (silo, verdict, text) in new[] { (3, "unavailable", "s1, s2 run,"), (1, "degraded", "s3 runs,") })
         {

@@ -48,6 +48,9 @@ public sealed partial class RemedyTests
         "StateTransfer.cs",
         // A remark of a healthy status.
         "HeldUpgradeFinisher.cs",
+        "PortsView.cs",
+        // The refusal of a start.
+        "PortKeys.cs",
         // Advice that is no part of the verdict.
         "Checklist.cs",
         // Exceptions for grains.

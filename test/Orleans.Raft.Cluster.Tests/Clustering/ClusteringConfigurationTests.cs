@@ -31,7 +31,7 @@ public sealed class ClusteringConfigurationTests : IDisposable
         await silo.StartAsync(limit.Token);
         var options = silo.Services.GetRequiredService<IOptions<RaftClusteringOptions>>().Value;
         Assert.Equal(
-            (TimeSpan.FromSeconds(7), "secret", _data.Path),
+            (TimeSpan.FromSeconds(7), Security.Ends.First, _data.Path),
             (options.OperationTimeout, options.Secret, options.DataDirectory)
         );
 
@@ -133,7 +133,7 @@ public sealed class ClusteringConfigurationTests : IDisposable
             ["Orleans:Endpoints:GatewayPort"] = $"{_ports[1]}",
             ["Orleans:Clustering:ProviderType"] = "Raft",
             ["Orleans:Clustering:Voters:s1"] = $"127.0.0.1:{_ports[2]}",
-            ["Orleans:Clustering:Secret"] = "secret",
+            ["Orleans:Clustering:Secret"] = Security.Ends.First,
             ["Orleans:Clustering:DataDirectory"] = _data.Path,
             ["Orleans:Clustering:OperationTimeout"] = "00:00:07",
             ["Orleans:GrainStorage:carts:ProviderType"] = "Raft",

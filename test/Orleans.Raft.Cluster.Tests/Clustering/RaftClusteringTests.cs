@@ -71,7 +71,7 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IAsyncLifeti
 
     [Fact]
     [Trait("Pace", "Light")]
-    public async Task A_voter_a_silo_that_is_none_and_a_client_work_over_tls_and_a_stranger_with_the_secret_alone_does_not()
+    public async Task A_voter_a_silo_that_is_none_and_a_client_work_over_tls_and_a_stranger_without_a_certificate_does_not()
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using var certificate = new CertificateRequest("CN=clustering", key, HashAlgorithmName.SHA256).CreateSelfSigned(

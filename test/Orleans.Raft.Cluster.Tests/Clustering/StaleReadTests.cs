@@ -27,7 +27,7 @@ public sealed class StaleReadTests(ITestOutputHelper output) : IAsyncLifetime
 
     public Task InitializeAsync()
     {
-        var handshake = new Handshake(SiloHost.ClusterId, "secret", static () =>
+        var handshake = new Handshake(SiloHost.ClusterId, "", static () =>
             new PeerIdentity("test", Guid.Empty, 0, Guid.Empty)
         );
         for (var i = 0; i < Voters; i++)

@@ -141,7 +141,7 @@ public sealed class AnchorTests
         var errors = chain.Build(peer.Certificate)
             ? SslPolicyErrors.None
             : SslPolicyErrors.RemoteCertificateChainErrors;
-        var accept = new ClusteringPortTls(new(new())).RemoteCertificateValidationCallback!;
+        var accept = new PeerCertificateRoles(new()).Accepting(onlySilos: false);
         return Record.Exception(() => accept(chain, peer.Certificate, chain, errors))?.Message;
     }
 }

@@ -37,7 +37,7 @@ public sealed partial class LocalFileTests
         Assert.DoesNotContain("Every user", await RunSiloAsync(current.Path), StringComparison.Ordinal);
         Assert.Equal(mode, File.GetUnixFileMode(volume.FullName));
         Assert.Equal(
-            ["ballast", "identity", "lock"],
+            ["ballast", "identity", "lock", "ports"],
             volume.GetFiles().Select(static one => one.Name).Order(StringComparer.Ordinal)
         );
         Assert.NotEmpty(volume.GetDirectories());

@@ -14,11 +14,11 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Security;
 
-/// <summary>The cluster of docs/security.md.</summary>
+/// <summary>A cluster whose certificates come from code: through the options, or through Orleans' own TLS.</summary>
 [Trait("Pace", "Light")]
 public sealed class SecuredClusterTests : IAsyncLifetime
 {
-    private const string Secret = "the secret of this test";
+    private const string Secret = Ends.First;
 
     private readonly TemporaryDirectory _data = new();
     private readonly X509Certificate2 _authority = NewAuthority("ours");
@@ -61,18 +61,6 @@ public sealed class SecuredClusterTests : IAsyncLifetime
         Assert.False(await ConnectsAsync(_ => { }));
     }
 
-    [Fact]
-    public void The_page_shows_the_code_that_is_run_here()
-    {
-        var root = Programs.Repository;
-        var code = File.ReadAllText(Path.Combine(root, "test/Orleans.Raft.Cluster.Tests/Security/ClusterSecurity.cs"));
-        Assert.Contains(
-            code.Replace($"namespace {typeof(ClusterSecurity).Namespace};\n\n", "", StringComparison.Ordinal),
-            File.ReadAllText(Path.Combine(root, "docs/security.md")),
-            StringComparison.Ordinal
-        );
-    }
-
     private static void UseTls(IClientBuilder client, X509Certificate2? certificate) =>
         client.UseTls(tls =>
         {
@@ -88,7 +76,7 @@ public sealed class SecuredClusterTests : IAsyncLifetime
     {
         using var client = Client(builder =>
         {
-            builder.UseStaticClustering(new IPEndPoint(IPAddress.Loopback, _ports[1]));
+            builder.UseStaticClustering(new IPEndPoint(IPAddress.Loopback, _ports[4]));
             builder.UseConnectionRetryFilter((_, _) => Task.FromResult(false));
             configure(builder);
         });
@@ -127,7 +115,19 @@ public sealed class SecuredClusterTests : IAsyncLifetime
                 .AddRaft(raft => raft.DataDirectory = Path.Combine(_data.Path, name))
                 .UseRaftClustering(SetVoters)
                 .AddRaftGrainStorageAsDefault(storage => storage.Groups = 2);
-            new ClusterSecurity(Issue(_authority, "silos.example.internal"), _authority, Secret).Secure(silo);
+            var certificate = Issue(_authority, "silos.example.internal");
+            if (index == 0)
+            {
+                new ClusterSecurity(certificate, _authority, Secret).Secure(silo);
+                return;
+            }
+
+            silo.UseRaftTls(tls =>
+            {
+                tls.Secret = Secret;
+                tls.Certificates.Add(certificate);
+                tls.Authorities.Add(_authority);
+            });
         });
         return builder.Build();
     }

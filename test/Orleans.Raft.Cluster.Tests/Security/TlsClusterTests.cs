@@ -109,13 +109,9 @@ public sealed class TlsClusterTests(ITestOutputHelper output) : IAsyncLifetime
 
         // The client knows the secret, and still can't change the membership table.
         using var stop = new CancellationTokenSource();
-        var settings = ClusteringNodeSettings.From(
-            Get<RaftClusteringOptions>(),
-            Get<ClusterOptions>(),
-            "client",
-            isSilo: false,
-            ownSilo: ""
-        );
+        var settings = ClusteringNodeSettings
+            .From(Get<RaftClusteringOptions>(), Get<ClusterOptions>(), "client", isSilo: false, ownSilo: "")
+            .Secured(_silos["client"]);
         await using var node = new ClusteringNode(
             settings,
             opener: null,
@@ -286,7 +282,9 @@ public sealed class TlsClusterTests(ITestOutputHelper output) : IAsyncLifetime
             {
                 Assert.Equal(
                     connects,
-                    await Record.ExceptionAsync(() => server.AcceptAsync(new(accepted.GetStream()), _ => null, default))
+                    await Record.ExceptionAsync(() =>
+                        server.AcceptAsync(new(accepted.GetStream()), (_, _) => null, default)
+                    )
                         is null
                 );
             }
@@ -301,10 +299,10 @@ public sealed class TlsClusterTests(ITestOutputHelper output) : IAsyncLifetime
     [Fact]
     public async Task A_silo_and_a_client_with_the_next_secret_join_silos_that_have_it_as_their_alternate()
     {
-        _silos.Secrets = ("first", "second");
+        _silos.Secrets = (Ends.First, Ends.Second);
         await StartAsync();
         await _silos.StopAsync("s3");
-        _silos.Secrets = ("second", "first");
+        _silos.Secrets = (Ends.Second, Ends.First);
         await _silos.StartAsync("s3");
         _silos.Mount("client", ClientOf(_root), _root);
         await _silos.StartAsync("client");

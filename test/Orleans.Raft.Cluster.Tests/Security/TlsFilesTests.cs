@@ -53,7 +53,7 @@ public sealed class TlsFilesTests : IDisposable
         Assert.All([Silo, RsaSilo], silo =>
         {
             var options = Write(silo.Chain, silo.KeyPem, Other.Pem + Root.Pem);
-            Rewrite(form, silo, options);
+            Rewrite(form, silo, options).SiloNames.Add("silo");
             using var files = Open(options);
             Assert.Equal(["CN=silo", "CN=middle", "CN=root"], files.Current!.Chain.Select(one => one.Subject));
             Assert.True(files.Current.Context.TargetCertificate.HasPrivateKey);
@@ -99,6 +99,28 @@ public sealed class TlsFilesTests : IDisposable
     }
 
     [Fact]
+    public void Certificates_from_code_pass_the_checks_of_files()
+    {
+        using var files = Open(FromCode(Silo, Root));
+        Assert.Equal(["CN=silo", "CN=middle", "CN=root"], files.Current!.Chain.Select(one => one.Subject));
+        AssertRefused("Certificates expired at", FromCode(Root.Issue("silo", left: TimeSpan.FromHours(-1)), Root));
+        AssertRefused("lacks the usage serverAuth", FromCode(Root.Issue("silo", usages: [Issuer.Client]), Root));
+        AssertRefused("leads to no authority", FromCode(Silo, Other));
+        AssertRefused("could act as a silo", FromCode(Silo, Middle, Root));
+        AssertRefused("must be set together", FromCode(Silo));
+        AssertRefused("exactly one certificate with a private key", FromCode(Silo, Root), options =>
+            options.Certificates.RemoveAt(0)
+        );
+
+        static RaftTlsOptions FromCode(Issuer own, params Issuer[] trusted)
+        {
+            var options = new RaftTlsOptions { Certificates = { own.WithKey, own.Parent!.Certificate } };
+            Array.ForEach(trusted, one => options.Authorities.Add(one.Certificate));
+            return options;
+        }
+    }
+
+    [Fact]
     public void A_misspelled_setting_is_refused()
     {
         var settings = new ConfigurationBuilder()
@@ -125,15 +147,14 @@ public sealed class TlsFilesTests : IDisposable
         Assert.Contains("does not match", files.Finding, StringComparison.Ordinal);
         Assert.Single(CertificateFindings.WhyNotStop([ReportOf("s1", files)], "s1"));
         Assert.Contains(files.Finding!, Assert.Single(_lines.Lines), StringComparison.Ordinal);
-        Assert.Equal("CN=silo", files.Server.ServerCertificateContext!.TargetCertificate.Subject);
+        Assert.Equal("CN=silo", files.Current!.Context.TargetCertificate.Subject);
         Assert.Equal("certificate-files", Assert.Single(CertificateFindings.Of([ReportOf("s1", files)])).Kind);
 
         Write(renewed);
         Pass(1);
         Assert.Equal("CN=silo", files.Current!.Chain[0].Subject);
         Pass(1);
-        Assert.Equal("CN=renewed", files.Server.ServerCertificateContext.TargetCertificate.Subject);
-        Assert.Equal("CN=renewed", files.Client.ClientCertificateContext!.TargetCertificate.Subject);
+        Assert.Equal("CN=renewed", files.Current.Context.TargetCertificate.Subject);
         Assert.Null(files.Finding);
     }
 
@@ -190,17 +211,18 @@ public sealed class TlsFilesTests : IDisposable
     }
 
     [Fact]
-    public void A_root_beside_its_intermediate_gets_a_warning_and_silos_with_either_or_both_trust_each_other()
+    public void A_root_beside_its_intermediate_needs_the_silos_names_and_silos_with_either_or_both_trust_each_other()
     {
         using var narrow = Open(Write(Silo.Chain + Root.Pem, Silo.KeyPem, Middle.Pem));
         using var wide = Open(Write(Silo));
         Assert.Empty(_lines.Lines);
-        using var both = Open(Write(Silo.Pem, Silo.KeyPem, Middle.Pem + Root.Pem));
-        Assert.Contains(
+        var options = Write(Silo.Pem, Silo.KeyPem, Middle.Pem + Root.Pem);
+        AssertRefused(
             $"'CN=root' (SHA-256 {BitConverter.ToString(Root.Certificate.GetCertHash(HashAlgorithmName.SHA256)).Replace('-', ':')}) above it",
-            Assert.Single(_lines.Lines),
-            StringComparison.Ordinal
+            options
         );
+        options.SiloNames.Add("silo");
+        using var both = Open(options);
         Assert.Equal(["CN=silo", "CN=middle"], narrow.Current!.Chain.Select(one => one.Subject));
         Assert.Empty(CertificateFindings.Of([ReportOf("s1", narrow), ReportOf("s2", wide), ReportOf("s3", both)]));
     }

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Hosting;
 using Orleans.Raft.Tool;
+using Orleans.Runtime;
 
 namespace Orleans.Raft.Cluster.Tests.Security;
 
@@ -15,7 +16,8 @@ internal sealed class TlsSilos : IAsyncDisposable
     public const string Token = "the-token-of-this-test";
 
     private readonly TemporaryDirectory _folder = new();
-    private readonly int[] _ports = SiloSet.FreePorts(12);
+    private readonly int[] _ports = SiloSet.FreePorts(15);
+    private readonly List<Tap> _taps = [];
     private readonly Dictionary<string, Dictionary<string, string?>> _files = [];
     private readonly Dictionary<string, (IHost Host, Task Start, CancellationTokenSource Limit)> _hosts = [];
 
@@ -23,7 +25,7 @@ internal sealed class TlsSilos : IAsyncDisposable
 
     public WarningLines Warnings { get; } = new();
 
-    public (string Own, string Alternate) Secrets { get; set; } = ("first", "");
+    public (string Own, string Alternate) Secrets { get; set; } = (Ends.First, "");
 
     /// <summary>Further settings of all silos and clients.</summary>
     public Dictionary<string, string?> Settings { get; } = [];
@@ -38,16 +40,23 @@ internal sealed class TlsSilos : IAsyncDisposable
 
     public string PathOf(string name) => Path.Join(_folder.Path, name);
 
-    /// <summary>A silo's ports: 0 is for silos, 1 the gateway, 2 for clustering and 3 the console.</summary>
-    public int PortOf(string silo, int kind) => _ports[(4 * Array.IndexOf(All, silo)) + kind];
+    /// <summary>A silo's ports: 0 is for silos, 1 the gateway, 2 for clustering, 3 the console and 4 is spare.</summary>
+    public int PortOf(string silo, int kind) => _ports[(5 * Array.IndexOf(All, silo)) + kind];
 
     public void Mount(string name, Issuer own, params Issuer[] trusted) =>
         _files[name] = own.Mount(PathOf($"{name}-tls"), trusted);
 
+    /// <summary>From the next start on, records what the silos send each other.</summary>
+    public void TapSiloPorts() => _taps.AddRange(All.Select(silo => new Tap(PortOf(silo, 0), PortOf(silo, 4))));
+
+    /// <inheritdoc cref="Tap.Take"/>
+    public string TakeRecording() => string.Concat(_taps.Select(tap => tap.Take()));
+
     /// <summary>Runs the tool against a silo, whose authorities it trusts.</summary>
     public Task<(int Code, string Text)> RunToolAsync(string silo, string line) =>
         RunToolAsync(
-            $"{line} --url https://127.0.0.1:{PortOf(silo, 3)} --token {Token} --server-name {Name} --ca-file {PathOf($"{silo}-tls/ca.crt")}"
+            $"{line} --url {UrlOf(silo)} --token {Token}"
+                + (_files.ContainsKey(silo) ? $" --server-name {Name} --ca-file {PathOf($"{silo}-tls/ca.crt")}" : "")
         );
 
     /// <summary>Repeats a command until it ends with a code and prints a text.</summary>
@@ -67,9 +76,10 @@ internal sealed class TlsSilos : IAsyncDisposable
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Logging.AddProvider(Warnings);
         builder
-            .Configuration.AddInMemoryCollection(_files[name])
+            .Configuration.AddInMemoryCollection(_files.GetValueOrDefault(name))
             .AddInMemoryCollection(Settings)
             .AddInMemoryCollection(gatewayOf is null ? SettingsOf(name) : []);
+        var isSecured = Secrets.Own != "" || _files.ContainsKey(name);
         var host = (
             All.Contains(name) ? builder.UseOrleans(silo => silo.AddRaftAdmin()) : builder.UseOrleansClient(Connect)
         ).Build();
@@ -78,12 +88,14 @@ internal sealed class TlsSilos : IAsyncDisposable
 
         void Connect(IClientBuilder client)
         {
+            client.UseConnectionRetryFilter(
+                (failure, _) => Task.FromResult(gatewayOf is null && failure is SiloUnavailableException)
+            );
             if (gatewayOf is not null)
             {
-                client
-                    .UseRaftTls()
-                    .UseStaticClustering(new IPEndPoint(IPAddress.Loopback, PortOf(gatewayOf, 1)))
-                    .UseConnectionRetryFilter((_, _) => Task.FromResult(false));
+                (isSecured ? client.UseRaftTls(tls => tls.Secret = Secrets.Own) : client).UseStaticClustering(
+                    new IPEndPoint(IPAddress.Loopback, PortOf(gatewayOf, 1))
+                );
             }
         }
     }
@@ -96,7 +108,7 @@ internal sealed class TlsSilos : IAsyncDisposable
         await one.Start.ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
         );
-        await one.Host.StopAsync();
+        await (one.Start.IsFaulted ? Task.CompletedTask : one.Host.StopAsync());
         await ((IAsyncDisposable)one.Host).DisposeAsync();
         one.Limit.Dispose();
     }
@@ -105,8 +117,11 @@ internal sealed class TlsSilos : IAsyncDisposable
     {
         await Task.WhenAll(_hosts.Keys.Except(All).ToArray().Select(StopAsync));
         await Task.WhenAll(_hosts.Keys.ToArray().Select(StopAsync));
+        _taps.ForEach(tap => tap.Dispose());
         _folder.Dispose();
     }
+
+    private string UrlOf(string silo) => $"http{(_files.ContainsKey(silo) ? "s" : "")}://127.0.0.1:{PortOf(silo, 3)}";
 
     private IEnumerable<KeyValuePair<string, string?>> SettingsOf(string name)
     {
@@ -128,8 +143,11 @@ internal sealed class TlsSilos : IAsyncDisposable
                 ("GrainStorage:Default:ProviderType", "Raft"),
                 ("GrainStorage:Default:Groups", 2),
                 ("Raft:DataDirectory", PathOf(name)),
-                ("Raft:Admin:Url", $"https://127.0.0.1:{PortOf(name, 3)}"),
+                ("Raft:Admin:Url", UrlOf(name)),
                 ("Raft:Admin:Token", Token),
+                .. _taps
+                    .Take(1)
+                    .Select(_ => ("Endpoints:SiloListeningEndpoint", (object)$"127.0.0.1:{PortOf(name, 4)}")),
             ];
         return shared
             .Concat(own)

@@ -76,6 +76,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
             }
 
             Array.ForEach(silos, static silo => silo.Variables["RELEASE_SILO_HOLD"] = "true");
+            Array.ForEach(silos, static silo => silo.Variables["RELEASE_SILO_SECRET"] = "a weak one");
 
             await cluster.RunAsync(stateClients: 1, reminderClients: 1, async () =>
             {

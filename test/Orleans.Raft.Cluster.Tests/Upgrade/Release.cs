@@ -80,6 +80,9 @@ internal sealed record Release(string Commit, int FeatureLevel)
                 File.Copy(file, copy, overwrite: true);
             }
 
+            // The silos of a test must agree, and this build's have no secret.
+            var host = Path.Combine(building, "test/ClusteringSilo/SiloHost.cs");
+            await File.WriteAllTextAsync(host, (await File.ReadAllTextAsync(host)).Replace("\"secret\"", "\"\""));
             await SiloBuild.BuildAsync(building, program);
             if (!File.Exists(SiloBuild.AssemblyIn(folder, program)))
             {

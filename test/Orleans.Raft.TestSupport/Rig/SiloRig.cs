@@ -48,7 +48,7 @@ internal sealed class SiloRig(Action<string>? say = null, string? parent = null)
             ["Orleans:ClusterId"] = "shop",
             ["Orleans:ServiceId"] = "shop",
             ["Orleans:Clustering:ProviderType"] = "Raft",
-            ["Orleans:Clustering:Secret"] = "the-clustering-secret",
+            ["Orleans:Clustering:Secret"] = "9f4b27e0c8d1653a7be2049fd6c38a15e7b90c42d5f1836a",
             ["Orleans:GrainStorage:raft:ProviderType"] = "Raft",
             ["Orleans:Raft:Admin:Token"] = AdminToken,
         };

@@ -48,6 +48,16 @@ const upgrade = view => view.status.upgrade && card('Upgrade', h('p.padded', wit
     run: () => post('upgrade/finish'),
   }), 'risky'));
 
+const ports = view => view.status.ports?.isOpen && card('Open ports', h('p.padded', withCommands(view.status.ports.message)),
+  view.status.ports.canClose && action(view, 'Close…', () => confirm(view, {
+    title: 'Close the ports?',
+    text: `Clients without protection are disconnected for good. Seen since the silos started: ${
+      view.status.ports.weakClients.map(client => client.address).join(', ') || 'none'}.`,
+    verb: 'Close',
+    isDangerous: true,
+    run: () => post('ports/close'),
+  }), 'risky'));
+
 function summary({ silos, groups, disk }) {
   const inState = (...states) => silos.filter(silo => states.includes(silo.state)).length;
   return h('div.summary',
@@ -75,6 +85,7 @@ export default {
   load,
   render: (data, view) => [
     verdict(view),
+    h('div', ports(view)),
     h('div', upgrade(view)),
     summary(view.status),
     recentJobs(view, data.jobs),

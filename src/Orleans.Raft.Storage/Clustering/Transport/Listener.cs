@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
-using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Replication;
 
@@ -25,13 +24,16 @@ internal sealed partial class Listener(
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<Task, byte> _connections = new();
-    private readonly PendingHandshakes _pending = new();
+    private readonly PendingHandshakes _pending = new(TransportLimits.MaxPendingHandshakes);
     private readonly SummarizingLogger _logger = new(logger, time, ["Peer", "Reason"]);
     private IListeningPort? _port;
     private Task _accepting = Task.CompletedTask;
 
     /// <summary>Carries the connections.</summary>
     public VoterNetwork Network { get; init; } = VoterNetwork.Tcp;
+
+    /// <inheritdoc cref="ClusteringNodeSettings.Security"/>
+    public ClusteringPortSecurity? Security { get; init; }
 
     /// <summary>Where it listens.</summary>
     public IPEndPoint EndPoint => _port!.EndPoint;
@@ -87,35 +89,50 @@ internal sealed partial class Listener(
                 continue;
             }
 
-            var pending = _pending.Add(accepted);
+            var pending = _pending.Add(accepted.Dispose);
             var serving = Task.Run(() => ServeAsync(accepted, remote, pending));
             _connections.TryAdd(serving, 0);
             _ = serving.ContinueWith(done => _connections.TryRemove(done, out _), TaskScheduler.Default);
         }
     }
 
-    private async Task ServeAsync(Stream stream, EndPoint? remote, LinkedListNode<Stream> pending)
+    private async Task ServeAsync(Stream stream, EndPoint? remote, LinkedListNode<Action> pending)
     {
         PeerIdentity? peer = null;
         var hadRoom = true;
         try
         {
-            await using Stream secured = tls is null ? stream : new SslStream(stream, leaveInnerStreamOpen: true);
             var begun = time.GetTimestamp();
-            if (secured is SslStream ssl)
+            var accepted = Security is { IsUsed: true }
+                ? await RestOfHandshake(begun)
+                    .RunAsync(token => Security.AcceptAsync(stream, token))
+                    .ConfigureAwait(false)
+                : null;
+            await using var secured = accepted?.Stream
+                ?? (tls is null ? stream : new SslStream(stream, leaveInnerStreamOpen: true));
+            if (tls is not null)
             {
-                await SecureAsync(ssl, RestOfHandshake(begun)).ConfigureAwait(false);
+                await SecureAsync((SslStream)secured, RestOfHandshake(begun)).ConfigureAwait(false);
             }
 
             var frames = new FrameStream(secured);
-            var readOnly = WhyReadOnly(secured);
+            var proven = "";
+            string? readOnly = null;
             peer = await RestOfHandshake(begun)
-                .RunAsync(token => handshake.AcceptAsync(frames, one => Admit(one, readOnly), token))
+                .RunAsync(token => handshake.AcceptAsync(frames, Judge, token, accepted))
                 .ConfigureAwait(false);
             hadRoom = _pending.Remove(pending);
+            using var watch = accepted?.Watch(isSilo: readOnly is null, proven, remote, stream.Dispose);
             await new ServerConnection(frames, peer, handler, time) { WhyReadOnly = readOnly }
                 .ServeAsync(_stopping.Token)
                 .ConfigureAwait(false);
+
+            string? Judge(PeerIdentity other, string secret)
+            {
+                proven = secret;
+                readOnly = accepted?.WhyReadOnly(other, secret);
+                return Admit(other, readOnly);
+            }
         }
         catch (Exception) when (_stopping.IsCancellationRequested)
         {
@@ -161,13 +178,6 @@ internal sealed partial class Listener(
             );
         }
     }
-
-    private string? WhyReadOnly(Stream secured) =>
-        tls is ClusteringPortTls files
-        && secured is SslStream { RemoteCertificate: X509Certificate2 certificate }
-        && files.Rights.WhyReadOnly(certificate) is { } reason
-            ? $"it acts as a silo, but its certificate '{certificate.Subject}' {reason}."
-            : null;
 
     // Clients are refused before the listener is full, so that voters and silos still get a connection.
     private string? Admit(PeerIdentity peer, string? readOnly) =>

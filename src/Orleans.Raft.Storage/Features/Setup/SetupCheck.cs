@@ -85,7 +85,7 @@ internal sealed class SetupCheck(
             yield return RaftSetup.AskForVoters();
         }
 
-        if (!RaftSetup.IsProtected(services, setup.Clustering))
+        if (!RaftSetup.IsProtected(services))
         {
             yield return RaftSetup.Ask(
                 "Orleans:Clustering:Secret",

@@ -203,6 +203,15 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     [Alias("FinishUpgrade")]
     Task<bool> FinishUpgradeAsync();
 
+    /// <summary>
+    /// In a cluster that has got a secret or certificates while it ran, closes the gateway and the reading of the
+    /// membership table to clients that lack them, and disconnects those. This can't be undone, and may be repeated.
+    /// </summary>
+    /// <exception cref="RaftException">The ports are not yet closed to other silos. The message says why.</exception>
+    /// <exception cref="OutcomeUnknownException">A running silo has not confirmed it.</exception>
+    [Alias("ClosePorts")]
+    Task ClosePortsAsync();
+
     /// <summary>Silos and groups as a table for a terminal.</summary>
     [Alias("Describe")]
     Task<string> DescribeAsync();

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Hosting;
 [GrainType("orleans.raft.management")]
 [StatelessWorker]
 [Reentrant]
-internal sealed class RaftManagementGrain(LocalRaft raft, ClientGuard guard)
+internal sealed class RaftManagementGrain(LocalRaft raft, ClientGuard guard, PortCloser ports)
     : Grain,
         IRaftManagementGrain,
         IIncomingGrainCallFilter
@@ -103,6 +103,9 @@ internal sealed class RaftManagementGrain(LocalRaft raft, ClientGuard guard)
 
     /// <inheritdoc/>
     public Task<bool> FinishUpgradeAsync() => raft.Opened.Upgrade.FinishAsync(CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task ClosePortsAsync() => ports.ClosePortsAsync(CancellationToken.None);
 
     public async Task<string> DescribeAsync() =>
         StatusTable.Of(await raft.Management.GetSilosAsync(), await raft.Management.GetStatusAsync());

@@ -48,6 +48,12 @@ internal sealed partial record CertificateFile(string Path, byte[] Bytes)
         }
     }
 
+    /// <summary>The same certificate and key. TLS on Windows can't use a key that is only in memory.</summary>
+    public static X509Certificate2 ForTls(X509Certificate2 withKey) =>
+        OperatingSystem.IsWindows()
+            ? X509CertificateLoader.LoadPkcs12(withKey.Export(X509ContentType.Pkcs12), password: null)
+            : withKey;
+
     /// <summary>The certificates; at least one.</summary>
     public X509Certificate2Collection ReadCertificates(string? password)
     {
@@ -93,23 +99,7 @@ internal sealed partial record CertificateFile(string Path, byte[] Bytes)
             ?? throw new InvalidDataException(
                 $"The key in {keyFile.Path} does not match the certificate '{all[0].Subject}' in {Path}."
             );
-        if (
-            own
-                .Extensions.OfType<X509KeyUsageExtension>()
-                .Any(static one => !one.KeyUsages.HasFlag(X509KeyUsageFlags.DigitalSignature))
-        )
-        {
-            throw new InvalidDataException(
-                $"The certificate '{own.Subject}' in {Path} lacks the usage digitalSignature."
-            );
-        }
-
-        var joined = key is RSA rsa ? own.CopyWithPrivateKey(rsa) : own.CopyWithPrivateKey((ECDsa)key);
-
-        // TLS on Windows can't use a key that is only in memory.
-        return OperatingSystem.IsWindows()
-            ? X509CertificateLoader.LoadPkcs12(joined.Export(X509ContentType.Pkcs12), password: null)
-            : joined;
+        return ForTls(key is RSA rsa ? own.CopyWithPrivateKey(rsa) : own.CopyWithPrivateKey((ECDsa)key));
     }
 
     private X509Certificate2Collection ReadPkcs12(string? password)

@@ -1,4 +1,5 @@
 using System.Formats.Asn1;
+using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Orleans.Configuration;
@@ -19,6 +20,9 @@ internal sealed class PeerCertificateRoles(RaftTlsOptions options)
 
     /// <summary>Whether the silos' names are listed.</summary>
     public bool HasNames => options.SiloNames.Count > 0;
+
+    /// <summary>Whether a silo's certificate needs a certain name, so that not each one of the authorities will do.</summary>
+    public bool IsNarrowed => HasNames || !string.IsNullOrEmpty(options.SiloDnsName);
 
     /// <summary>Whether a certificate lists its usages, and not this one.</summary>
     public static bool Lacks(X509Certificate2 certificate, string usage) =>
@@ -53,8 +57,10 @@ internal sealed class PeerCertificateRoles(RaftTlsOptions options)
             ? null
             : WhyNotListed(certificate, options.ClientNames, nameof(options.ClientNames));
 
-    /// <summary>Why it may only read the membership table.</summary>
-    public string? WhyReadOnly(X509Certificate2 certificate) => HasNames ? WhyNoSilo(certificate) : null;
+    /// <summary>The check of a TLS handshake that takes only silos' certificates, or also those of clients.</summary>
+    public RemoteCertificateValidationCallback Accepting(bool onlySilos) =>
+        (_, peer, chain, errors) =>
+            CertificateAuthorities.Accept(peer, chain, errors, onlySilos ? WhyNoSilo : WhyNoClient);
 
     private static string? WhyNotListed(X509Certificate2 certificate, IList<string> listed, string option) =>
         listed.Count == 0 || NamesOf(certificate).Exists(name => listed.Any(one => IsSame(one, name)))

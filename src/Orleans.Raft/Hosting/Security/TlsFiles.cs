@@ -44,7 +44,7 @@ internal sealed partial class TlsFiles : IDisposable
         _isSilo = isSilo;
         _time = time;
         _logger = logger;
-        Server = new(new PeerCertificateRoles(options));
+        Rights = new(options);
         string?[] given =
         [
             options.CertificateFile,
@@ -55,15 +55,23 @@ internal sealed partial class TlsFiles : IDisposable
             .. options.SiloNames,
             .. options.ClientNames,
         ];
-        if (given.All(string.IsNullOrEmpty))
+        var isFromCode = options.Certificates.Count + options.Authorities.Count > 0;
+        if (given.All(string.IsNullOrEmpty) && !isFromCode)
         {
             return;
         }
 
-        if (given.Take(2).Any(string.IsNullOrEmpty))
+        if (isFromCode && (options.Authorities.Count == 0 || !given.Take(4).All(string.IsNullOrEmpty)))
         {
             throw new OrleansConfigurationException(
-                $"{Section} needs both CertificateFile and AuthorityFile. To run without TLS, remove all its settings."
+                "RaftTlsOptions.Certificates and Authorities must be set together, and without the settings of files."
+            );
+        }
+
+        if (!isFromCode && given.Take(2).Any(string.IsNullOrEmpty))
+        {
+            throw new OrleansConfigurationException(
+                $"{Section} needs both CertificateFile and AuthorityFile. To run without certificates, remove their settings."
             );
         }
 
@@ -74,6 +82,12 @@ internal sealed partial class TlsFiles : IDisposable
 
         try
         {
+            if (isFromCode)
+            {
+                Use(TlsIdentity.Of(options, isSilo, time.GetUtcNow()));
+                return;
+            }
+
             Use(ReadAll());
         }
         catch (Exception failure) when (failure is InvalidDataException or CryptographicException)
@@ -84,20 +98,14 @@ internal sealed partial class TlsFiles : IDisposable
         _timer = time.CreateTimer(_ => Reload(), state: null, Interval, Interval);
     }
 
-    /// <summary>The version in use; null if the process has no such files.</summary>
+    /// <summary>The version in use; null if the process has no certificates.</summary>
     public TlsIdentity? Current => _current;
 
     /// <summary>Why the files as they are now are not used; null if they are.</summary>
     public string? Finding => _finding;
 
-    /// <summary>For the clustering port. Its properties follow the files, and each handshake copies them.</summary>
-    public ClusteringPortTls Server { get; }
-
-    /// <summary>For connections to the clustering port, likewise.</summary>
-    public SslClientAuthenticationOptions Client { get; } = new();
-
     /// <summary>Which certificates are accepted as what.</summary>
-    public PeerCertificateRoles Rights => Server.Rights;
+    public PeerCertificateRoles Rights { get; }
 
     /// <summary>Gives the server's side of a handshake the present certificate, and accepts peers with these usages.</summary>
     public void Apply(SslServerAuthenticationOptions server, params string[] usages)
@@ -135,21 +143,18 @@ internal sealed partial class TlsFiles : IDisposable
 
     private void Use(CertificateFile[] files)
     {
-        var identity = _current = TlsIdentity.Of(files, _options, _isSilo, _time.GetUtcNow());
-        Apply(Server, CertificateAuthorities.ClientUsage);
-        Apply(Client);
-        Client.RemoteCertificateValidationCallback ??= (_, peer, chain, errors) =>
-            CertificateAuthorities.Accept(peer, chain, errors, Rights.WhyNoSilo);
+        Use(TlsIdentity.Of(files, _options, _isSilo, _time.GetUtcNow()));
         _used = HashOf(files);
+    }
+
+    private void Use(TlsIdentity identity)
+    {
+        _current = identity;
         LogUsed(
             identity.Chain[0].Subject,
             CertificateAuthorities.Show(identity.Chain.Min(static one => one.NotAfter)),
             string.Join(", ", identity.Trusted.Certificates.Select(CertificateAuthorities.Show))
         );
-        if (identity.FindWiderTrust() is var (upper, lower))
-        {
-            LogWiderTrust(identity.Trusted.Path, lower.Subject, CertificateAuthorities.Show(upper));
-        }
     }
 
     private void Reload()
@@ -201,12 +206,4 @@ internal sealed partial class TlsFiles : IDisposable
         Message = "The TLS files have changed and are not used, so the former certificate and authorities stay: {Reason}"
     )]
     private partial void LogNotUsed(string reason);
-
-    [LoggerMessage(
-        EventId = (int)RaftEvent.WiderTrust,
-        Level = LogLevel.Warning,
-        Message = "{File} has the authority '{Lower}' and also {Upper} above it, so the certificates of all other "
-            + "authorities below the latter are trusted too. Keep only the one that you mean to trust."
-    )]
-    private partial void LogWiderTrust(string file, string lower, string upper);
 }

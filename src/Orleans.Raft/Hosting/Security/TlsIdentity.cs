@@ -24,12 +24,46 @@ internal sealed record TlsIdentity(
     {
         var (own, others) = files[0].ReadWithKey(files.ElementAtOrDefault(2), options.Password);
         var trusted = new CertificateAuthorities(files[1].Path, files[1].ReadCertificates(options.Password));
-        var subject = $"The certificate '{own.Subject}' in {files[0].Path}";
+        return Of(own, others, files[0].Path, trusted, options, isSilo, now);
+    }
+
+    /// <summary>The same for the certificates that code has put into the options.</summary>
+    public static TlsIdentity Of(RaftTlsOptions options, bool isSilo, DateTimeOffset now)
+    {
+        const string Place = $"{nameof(RaftTlsOptions)}.{nameof(options.Certificates)}";
+        return options.Certificates.Where(static one => one.HasPrivateKey).ToArray() is [var own]
+            ? Of(
+                own,
+                [.. options.Certificates.Where(static one => !one.HasPrivateKey)],
+                Place,
+                new($"{nameof(RaftTlsOptions)}.{nameof(options.Authorities)}", [.. options.Authorities]),
+                options,
+                isSilo,
+                now
+            )
+            : throw new InvalidDataException($"{Place} needs exactly one certificate with a private key.");
+    }
+
+    private static TlsIdentity Of(
+        X509Certificate2 own,
+        X509Certificate2Collection others,
+        string place,
+        CertificateAuthorities trusted,
+        RaftTlsOptions options,
+        bool isSilo,
+        DateTimeOffset now
+    )
+    {
+        var subject = $"The certificate '{own.Subject}' in {place}";
         var fault =
             now > own.NotAfter ? $"expired at {CertificateAuthorities.Show(own.NotAfter)}"
             : now < own.NotBefore ? $"is not valid before {CertificateAuthorities.Show(own.NotBefore)}"
             : PeerCertificateRoles.Lacks(own, CertificateAuthorities.ClientUsage)
                 ? "lacks the usage clientAuth, which it needs to open connections"
+            : own
+                .Extensions.OfType<X509KeyUsageExtension>()
+                .Any(static one => !one.KeyUsages.HasFlag(X509KeyUsageFlags.DigitalSignature))
+                ? "lacks the usage digitalSignature"
             : isSilo ? new PeerCertificateRoles(options).WhyNoSilo(own)
             : null;
         if (fault is not null)
@@ -59,19 +93,26 @@ internal sealed record TlsIdentity(
         {
             throw new InvalidDataException(
                 $"{subject} {untrusted}. {trusted.Path} needs the authority that issues this cluster's certificates, "
-                    + $"which need not be a root. Any authorities between the two belong in {files[0].Path}."
+                    + $"which need not be a root. Any authorities between the two belong in {place}."
             );
         }
 
-        return new(
+        var identity = new TlsIdentity(
             SslStreamCertificateContext.Create(own, others, offline: true),
             isSilo ? UpToAnchor(chain, trusted) : [own],
             trusted
         );
+        return !new PeerCertificateRoles(options).IsNarrowed && identity.FindWiderTrust() is var (upper, lower)
+            ? throw new InvalidDataException(
+                $"{trusted.Path} has the authority '{lower.Subject}' and also {CertificateAuthorities.Show(upper)} above "
+                    + "it, so any certificate below the latter could act as a silo. Keep only the authority that issues "
+                    + $"this cluster's certificates, or list the silos' names in {TlsFiles.Section}:SiloNames."
+            )
+            : identity;
     }
 
-    /// <summary>Two trusted authorities of which one stands above the other, and so makes that one pointless.</summary>
-    public (X509Certificate2 Upper, X509Certificate2 Lower)? FindWiderTrust()
+    // Two trusted authorities of which one stands above the other, and so makes that one pointless.
+    private (X509Certificate2 Upper, X509Certificate2 Lower)? FindWiderTrust()
     {
         foreach (var lower in Trusted.Certificates.Where(CertificateAuthorities.IsIntermediate))
         {

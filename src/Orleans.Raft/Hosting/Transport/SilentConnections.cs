@@ -35,7 +35,7 @@ internal sealed class SilentConnections(IOptions<RaftOptions> raft, TimeProvider
         {
             var transport = connection.Transport;
             var input = new ActivityTrackingReader(transport.Input);
-            connection.Transport = new Duplex(input, transport.Output);
+            connection.Transport = new DuplexPipe(input, transport.Output);
             using var closed = new CancellationTokenSource();
             var watching = WatchAsync(connection, input, timeout, closed.Token);
             try
@@ -76,8 +76,6 @@ internal sealed class SilentConnections(IOptions<RaftOptions> raft, TimeProvider
             )
         );
     }
-
-    private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 
     /// <summary>Passes all data on, and remembers that some has arrived.</summary>
     private sealed class ActivityTrackingReader(PipeReader inner) : PipeReader

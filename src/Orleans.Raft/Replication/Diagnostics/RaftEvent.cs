@@ -270,8 +270,14 @@ internal enum RaftEvent
     /// <summary>Every user of the machine may read the data directory.</summary>
     DirectoryOpenToAll = 181852,
 
-    /// <summary>The authorities' file has an intermediate authority and one above it.</summary>
-    WiderTrust = 181853,
+    /// <summary>The least protection that the ports accept has changed.</summary>
+    PortPolicy = 181854,
+
+    /// <summary>The file that keeps the ports closed can't be written.</summary>
+    PortPolicyNotSaved = 181855,
+
+    /// <summary>The silo port or the gateway has refused a connection.</summary>
+    ConnectionRefused = 181856,
 
     /// <summary>A configuration key names no option.</summary>
     UnknownSetting = 181080,

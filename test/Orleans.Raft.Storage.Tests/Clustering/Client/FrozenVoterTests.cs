@@ -32,7 +32,7 @@ public sealed class FrozenVoterTests
         using var connection = await frozen.AcceptTcpClientAsync();
         await StubHandler
             .HandshakeOf("s2")
-            .AcceptAsync(new FrameStream(connection.GetStream()), static _ => null, default);
+            .AcceptAsync(new FrameStream(connection.GetStream()), static (_, _) => null, default);
         await Until.TrueAsync(() => client.Links.All.All(static link => link.IsHeard), "both are connected");
 
         // A connection that has sent a request has started the timer of its heartbeats, too.

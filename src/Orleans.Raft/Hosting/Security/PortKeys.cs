@@ -1,0 +1,101 @@
+using System.Net.Security;
+using Orleans.Configuration;
+
+namespace Orleans.Raft;
+
+/// <summary>What the options of Raft clustering say about security.</summary>
+/// <param name="Secret">The secret; empty for none.</param>
+/// <param name="AlternateSecret">The second one; empty for none.</param>
+/// <param name="HasCodedTls">Whether code sets the clustering port's <see cref="SslClientAuthenticationOptions"/>.</param>
+internal sealed record ClusteringSecurity(string Secret, string AlternateSecret, bool HasCodedTls);
+
+/// <summary>What a process has to secure its connections with. It stays the same while the process runs.</summary>
+internal sealed class PortKeys
+{
+    /// <summary>How to get a good secret, and where to put it.</summary>
+    public const string SecretAdvice =
+        "Make a secret with 'orleans-raft secret new', and give it to all silos as Orleans:Clustering:Secret "
+        + "(the variable Orleans__Clustering__Secret), or without Raft clustering as Orleans:Raft:Tls:Secret.";
+
+    /// <exception cref="OrleansConfigurationException">The options contradict each other, or a secret does not fit.</exception>
+    public PortKeys(RaftTlsOptions options, TlsFiles files, ClusteringSecurity? clustering, bool isSilo)
+    {
+        Files = files;
+        IsSilo = isSilo;
+        TrustsNetwork = options.TrustNetwork;
+        IsClusteringTlsCoded = clustering is { HasCodedTls: true };
+        var own = Choose(nameof(options.Secret), options.Secret, clustering?.Secret);
+        var alternate = Choose(nameof(options.AlternateSecret), options.AlternateSecret, clustering?.AlternateSecret);
+        Secrets = own is null ? [] : [.. new[] { own, alternate }.OfType<ClusterSecret>()];
+        if (own is null && alternate is not null)
+        {
+            throw new OrleansConfigurationException(
+                "AlternateSecret is set, and Secret is not. To give a cluster its first secret, set only Secret."
+            );
+        }
+
+        if (files.Rights.HasNames && IsClusteringTlsCoded)
+        {
+            throw new OrleansConfigurationException(
+                $"{TlsFiles.Section}:SiloNames would not apply to the clustering port, because code sets "
+                    + "RaftClusteringOptions.ServerTls or ClientTls. Remove those."
+            );
+        }
+    }
+
+    /// <summary>The certificates, if there are any.</summary>
+    public TlsFiles Files { get; }
+
+    /// <summary>The secret that this process proves, and then the alternate one that it also accepts.</summary>
+    public ClusterSecret[] Secrets { get; }
+
+    public bool HasSecret => Secrets.Length > 0;
+
+    /// <summary>False in a client.</summary>
+    public bool IsSilo { get; }
+
+    /// <inheritdoc cref="RaftTlsOptions.TrustNetwork"/>
+    public bool TrustsNetwork { get; }
+
+    /// <summary>Whether the application calls Orleans' <c>UseTls</c>, which then secures the silo port and the gateway.</summary>
+    public bool IsOrleansTlsCoded { get; init; }
+
+    /// <summary>Whether the application sets the TLS options of the clustering port itself.</summary>
+    public bool IsClusteringTlsCoded { get; }
+
+    /// <summary>The strongest protection that the process can give a connection.</summary>
+    public Protection Best =>
+        Files.Current is not null ? Protection.Certificates
+        : HasSecret ? Protection.Secret
+        : Protection.Plain;
+
+    /// <summary>Why no cluster is created with these secrets; null if they will do.</summary>
+    public string? Weakness =>
+        Array.Exists(Secrets, static one => one.IsWeak)
+            ? $"The cluster's secret could be guessed: it needs at least 32 random characters. {SecretAdvice}"
+            : null;
+
+    private ClusterSecret? Choose(string name, string? ofTls, string? ofClustering)
+    {
+        try
+        {
+            return new[] { ofTls, ofClustering }
+                .Where(static one => !string.IsNullOrEmpty(one))
+                .Distinct()
+                .ToArray() switch
+            {
+                [] => null,
+                [var text] => new ClusterSecret(text!) is var secret && !(IsSilo && secret.IsOfClient)
+                    ? secret
+                    : throw new FormatException("It is a client's secret, and a silo needs the cluster's."),
+                _ => throw new FormatException(
+                    $"{TlsFiles.Section} and the clustering have different ones. Remove one."
+                ),
+            };
+        }
+        catch (FormatException failure)
+        {
+            throw new OrleansConfigurationException($"{name} is wrong. {failure.Message}", failure);
+        }
+    }
+}
