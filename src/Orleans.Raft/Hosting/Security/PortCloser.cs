@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Hosting;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Wire;
 
@@ -49,7 +50,7 @@ internal sealed class PortCloser(
     public void Participate(ISiloLifecycle lifecycle)
     {
         var work = new BackgroundWork(time);
-        if (Keys.Best > Protection.Plain)
+        if (Keys.Best > Protection.Plain && PortGuard.UsesSockets(services))
         {
             work.RunFrom(lifecycle, nameof(PortCloser), ServiceLifecycleStage.Active, () =>
                 RoundLoop.RunAsync(Interval, time, RunOnceAsync, OnFailure, work.Stopping)

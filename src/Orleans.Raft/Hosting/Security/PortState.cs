@@ -111,8 +111,7 @@ internal sealed partial class PortState(PortKeys keys, TimeProvider time, ILogge
         _hasOlderData |= isOlder;
         lock (_saving)
         {
-            // A policy that is still unknown is not written over the evidence of older data.
-            _saved[path] = isOlder ? default(PortPolicy) : stored;
+            _saved[path] = stored;
         }
 
         // Without certificates, such a cluster was plain. With them, it may have had them all along.
@@ -148,7 +147,13 @@ internal sealed partial class PortState(PortKeys keys, TimeProvider time, ILogge
     {
         lock (_saving)
         {
+            // A missing file is the evidence of older data, and stays missing until more is known.
             var policy = Policy;
+            if (_hasOlderData && policy.Silos is Protection.Unknown)
+            {
+                return true;
+            }
+
             foreach (var path in _saved.Keys.Where(path => _saved[path] != policy).ToArray())
             {
                 try
