@@ -128,6 +128,8 @@ public sealed class PortHandshakeTests : IDisposable
 
         // A cluster with certificates may have had them all along.
         Assert.False(Restart(Ends.First, options: WithCertificates()).Allows(isSilo: false, Protection.Plain));
+        Restart(null, options: WithCertificates());
+        Assert.True(Restart(null, options: WithCertificates()).HasOlderData);
         var upgraded = Restart(Ends.First);
         Assert.True(upgraded.Allows(isSilo: true, Protection.Plain));
         upgraded.Adopt(Closed);

@@ -110,6 +110,37 @@ public sealed class SecretClusterTests : IAsyncLifetime
         Assert.Equal("", await FindOpenAsync(Ends.First));
     }
 
+    [Fact]
+    public async Task Silos_with_another_clustering_get_a_secret_one_by_one()
+    {
+        // The first silo has the membership table in its memory, so it keeps running, and has the secret from the start.
+        _silos.HasOtherClustering = true;
+        _silos.Secrets = ("", "");
+        await StartAllAsync();
+        await Task.WhenAll(TlsSilos.All.Skip(1).Select(_silos.StopAsync));
+        await _silos.StopAsync("s1");
+        _silos.Secrets = (Ends.First, "");
+        await _silos.StartAsync("s1");
+        _silos.Secrets = ("", "");
+        await Task.WhenAll(
+            _silos.StartAsync("s2"),
+            _silos.StartAsync("s3"),
+            _silos.StartAsync("plain", gatewayOf: "s1")
+        );
+
+        _silos.Secrets = (Ends.First, "");
+        await RestartAsync("s2", "plain");
+        await RestartAsync("s3", "plain");
+        await _silos.StopAsync("plain");
+        await _silos.AwaitToolAsync("s2", "ports close --yes", ExitCode.Done);
+        Assert.Empty(await SendPlainTextAsync(port: 0));
+        _silos.Secrets = (await Ends.ForClientsAsync(Ends.First), "");
+        await _silos.StartAsync("direct", gatewayOf: "s3");
+        await WriteAsync("direct");
+        await _silos.StopAsync("direct");
+        await Task.WhenAll(TlsSilos.All.Skip(1).Select(_silos.StopAsync));
+    }
+
     [Theory]
     [InlineData("", "Endpoints:SiloListeningEndpoint", "would listen on 0.0.0.0")]
     [InlineData("", "Endpoints:GatewayListeningEndpoint", "would listen on 0.0.0.0")]

@@ -27,6 +27,9 @@ internal sealed class TlsSilos : IAsyncDisposable
 
     public (string Own, string Alternate) Secrets { get; set; } = (Ends.First, "");
 
+    /// <summary>Whether the silos use Orleans' clustering for development, whose table is in the first silo.</summary>
+    public bool HasOtherClustering { get; set; }
+
     /// <summary>Further settings of all silos and clients.</summary>
     public Dictionary<string, string?> Settings { get; } = [];
 
@@ -79,12 +82,22 @@ internal sealed class TlsSilos : IAsyncDisposable
             .Configuration.AddInMemoryCollection(_files.GetValueOrDefault(name))
             .AddInMemoryCollection(Settings)
             .AddInMemoryCollection(gatewayOf is null ? SettingsOf(name) : []);
-        var isSecured = Secrets.Own != "" || _files.ContainsKey(name);
-        var host = (
-            All.Contains(name) ? builder.UseOrleans(silo => silo.AddRaftAdmin()) : builder.UseOrleansClient(Connect)
-        ).Build();
+        var secret = Secrets.Own;
+        var isSecured = secret != "" || _files.ContainsKey(name);
+        var host = (All.Contains(name) ? builder.UseOrleans(Serve) : builder.UseOrleansClient(Connect)).Build();
         var limit = new CancellationTokenSource(TimeSpan.FromSeconds(90));
         return (_hosts[name] = (host, Task.Run(() => host.StartAsync(limit.Token)), limit)).Item2;
+
+        void Serve(ISiloBuilder silo)
+        {
+            silo.AddRaftAdmin();
+            if (HasOtherClustering)
+            {
+                silo.UseDevelopmentClustering(new IPEndPoint(IPAddress.Loopback, PortOf("s1", 0)))
+                    .AddRaft(raft => raft.InitialSilos = All);
+                _ = isSecured ? silo.UseRaftTls(tls => tls.Secret = secret) : silo;
+            }
+        }
 
         void Connect(IClientBuilder client)
         {
@@ -93,7 +106,7 @@ internal sealed class TlsSilos : IAsyncDisposable
             );
             if (gatewayOf is not null)
             {
-                (isSecured ? client.UseRaftTls(tls => tls.Secret = Secrets.Own) : client).UseStaticClustering(
+                (isSecured ? client.UseRaftTls(tls => tls.Secret = secret) : client).UseStaticClustering(
                     new IPEndPoint(IPAddress.Loopback, PortOf(gatewayOf, 1))
                 );
             }
@@ -149,7 +162,7 @@ internal sealed class TlsSilos : IAsyncDisposable
                     .Take(1)
                     .Select(_ => ("Endpoints:SiloListeningEndpoint", (object)$"127.0.0.1:{PortOf(name, 4)}")),
             ];
-        return shared
+        return (HasOtherClustering ? [] : shared)
             .Concat(own)
             .Select(one =>
                 KeyValuePair.Create($"Orleans:{one.Key}", Convert.ToString(one.Value, CultureInfo.InvariantCulture))
