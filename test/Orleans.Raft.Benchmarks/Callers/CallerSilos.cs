@@ -11,6 +11,9 @@ namespace Orleans.Raft.Benchmarks.Callers;
 /// </summary>
 internal static class CallerSilos
 {
+    /// <summary>A store like <c>raft</c>, in a cluster of its own whose connections are plain.</summary>
+    public const string WithoutSecret = "raft-no-secret";
+
     /// <summary>The Raft providers that differ from <c>raft</c> in one option.</summary>
     public static readonly Dictionary<string, (string Option, string Value)> Variants = new()
     {
@@ -57,6 +60,22 @@ internal static class CallerSilos
     {
         await rig.StartAsync(rig.Voters);
         await rig.ConnectAsync();
+    }
+
+    /// <summary>The cluster of <see cref="WithoutSecret"/>; null if that is not among the stores.</summary>
+    public static async Task<SiloRig?> StartWithoutSecretAsync(BenchmarkArguments arguments, string[] stores)
+    {
+        if (!stores.Contains(WithoutSecret))
+        {
+            return null;
+        }
+
+        var rig = Prepare(arguments, [], []);
+        rig.Settings.Remove("Orleans:Clustering:Secret");
+        rig.Settings.Remove("Orleans:GrainStorage:raft:ProviderType");
+        rig.Settings[$"Orleans:GrainStorage:{WithoutSecret}:ProviderType"] = "Raft";
+        await StartAsync(rig);
+        return rig;
     }
 
     /// <summary>Runs one silo until its input ends.</summary>

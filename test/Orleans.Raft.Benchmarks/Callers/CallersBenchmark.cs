@@ -19,7 +19,7 @@ internal sealed class CallersBenchmark : IBenchmark
 
     public string Description =>
         "documents through a client and silo processes; ratios are to the first store "
-        + $"[--only {DefaultStores},{Documents.Placed},{string.Join(',', CallerSilos.Variants.Keys)}] "
+        + $"[--only {DefaultStores},{Documents.Placed},{CallerSilos.WithoutSecret},{string.Join(',', CallerSilos.Variants.Keys)}] "
         + "[--loads edit-200,read-4k,rewrite-64k,random-512k] [--callers N] [--warm-up SECONDS] "
         + "[--runtime NAME=VALUE,...] [--log FILE]";
 
@@ -41,6 +41,7 @@ internal sealed class CallersBenchmark : IBenchmark
 
         await using var rig = CallerSilos.Prepare(arguments, stores, databases.Storages);
         await CallerSilos.StartAsync(rig);
+        await using var plain = await CallerSilos.StartWithoutSecretAsync(arguments, stores);
         var table = new StringBuilder(
             "| Call | Store | Per second | Ratio | p99 (ms) | Processor (ms) | Bytes to disks per byte |\n"
                 + "| --- | --- | ---: | ---: | ---: | ---: | ---: |\n"
@@ -50,14 +51,19 @@ internal sealed class CallersBenchmark : IBenchmark
             List<(Load Load, List<Round> Rounds)> cells = [];
             foreach (var store in stores)
             {
-                var documents = new Documents(rig.Client, store, row.Call, row.Bytes);
+                var documents = new Documents(
+                    (store is CallerSilos.WithoutSecret ? plain! : rig).Client,
+                    store,
+                    row.Call,
+                    row.Bytes
+                );
                 var load = new Load(documents, row.Call is DocumentCall.Read, callers);
                 await documents.FillAsync();
 
                 // Each load shares most of its code with those before it.
                 var share =
                     row != rows[0] ? 0.05
-                    : store == "raft" ? 1
+                    : store is "raft" or CallerSilos.WithoutSecret ? 1
                     : 0.3;
                 await WarmUpAsync(load, warmUp * share);
                 cells.Add((load, []));
