@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
-using System.Text.Unicode;
+using System.IO.Pipelines;
 using System.Threading.Channels;
 
 namespace KeyValueStore;
@@ -26,8 +26,6 @@ internal sealed class Importer(KeyValueClient client)
 
     // Two lines of one key must not overtake each other: the later one waits for the earlier.
     private readonly ConcurrentDictionary<string, Task> _pending = new(StringComparer.Ordinal);
-    private bool _hadWindowsEnds;
-    private (int Count, int First) _notUtf8;
 
     /// <summary>Called when every line so far has been reported, and no further line has come for a second.</summary>
     public Func<ValueTask>? OnSenderWaits { get; init; }
@@ -37,14 +35,14 @@ internal sealed class Importer(KeyValueClient client)
     /// given up.
     /// </summary>
     public async Task<ImportSummary> RunAsync(
-        SavedText text,
+        PipeReader lines,
         Func<ImportedLine, ValueTask> report,
         CancellationToken cancellationToken
     )
     {
         var clock = Stopwatch.StartNew();
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var reading = ReadAsync(text, ending.Token);
+        var reading = ReadAsync(lines, ending.Token);
         var imported = 0;
         var failed = 0;
         try
@@ -64,12 +62,7 @@ internal sealed class Importer(KeyValueClient client)
             await reading;
         }
 
-        string[] ends = _hadWindowsEnds ? ["its lines end as on Windows"] : [];
-        string[] bytes =
-            _notUtf8.Count > 0 && !text.IsRaw
-                ? [$"{_notUtf8.Count} lines, from line {_notUtf8.First} on, are not UTF-8 and were taken byte for byte"]
-                : [];
-        return new ImportSummary(imported, failed, clock.Elapsed, [.. text.Notes, .. ends, .. bytes]);
+        return new ImportSummary(imported, failed, clock.Elapsed);
     }
 
     private async ValueTask<bool> WaitForLineAsync(CancellationToken cancellationToken)
@@ -89,22 +82,20 @@ internal sealed class Importer(KeyValueClient client)
         bool IsIdle() => !next.IsCompleted && _window.CurrentCount == MaxInFlight;
     }
 
-    private async Task ReadAsync(SavedText text, CancellationToken cancellationToken)
+    private async Task ReadAsync(PipeReader lines, CancellationToken cancellationToken)
     {
-        var lines = text.Lines;
         Exception? failure = null;
         SequencePosition? unread = null;
         try
         {
             var number = 0;
             var isTooLong = false;
-            var next = SavedText.ReadFirstAsync(lines, cancellationToken);
             while (true)
             {
-                var result = await next;
+                var result = await lines.ReadAsync(cancellationToken);
                 var buffer = result.Buffer;
                 unread = buffer.Start;
-                while (TryTakeLine(ref buffer, text.LineEnd, result.IsCompleted, out var line))
+                while (TryTakeLine(ref buffer, result.IsCompleted, out var line))
                 {
                     if (isTooLong)
                     {
@@ -114,7 +105,8 @@ internal sealed class Importer(KeyValueClient client)
                     }
 
                     number++;
-                    if (text.TryTrim(ref line, ref _hadWindowsEnds))
+                    line = LineFormat.Trim(line, isFirst: number == 1);
+                    if (line.Length > 0)
                     {
                         await _window.WaitAsync(cancellationToken);
                         Start(number, line, cancellationToken);
@@ -137,8 +129,6 @@ internal sealed class Importer(KeyValueClient client)
                 {
                     break;
                 }
-
-                next = lines.ReadAsync(cancellationToken);
             }
 
             // All slots free again: everything that was started has been reported.
@@ -162,11 +152,6 @@ internal sealed class Importer(KeyValueClient client)
         {
             Reject(number, key, error, cancellationToken);
             return;
-        }
-
-        if (!Utf8.IsValid(line))
-        {
-            _notUtf8 = (_notUtf8.Count + 1, _notUtf8.Count == 0 ? number : _notUtf8.First);
         }
 
         var name = KeyCodec.ToGrainKey(key);
@@ -220,9 +205,9 @@ internal sealed class Importer(KeyValueClient client)
         }
     }
 
-    private static bool TryTakeLine(ref ReadOnlySequence<byte> buffer, byte lineEnd, bool isLast, out byte[] line)
+    private static bool TryTakeLine(ref ReadOnlySequence<byte> buffer, bool isLast, out byte[] line)
     {
-        if (buffer.PositionOf(lineEnd) is { } end)
+        if (buffer.PositionOf((byte)'\n') is { } end)
         {
             line = buffer.Slice(0, end).ToArray();
             buffer = buffer.Slice(buffer.GetPosition(1, end));
@@ -243,13 +228,12 @@ internal sealed class Importer(KeyValueClient client)
 internal readonly record struct ImportedLine(int Number, byte[] Key, string? Error, bool IsMalformed = false);
 
 /// <summary>How an import went.</summary>
-/// <param name="Notes">How the text differed from the plain form.</param>
-internal sealed record ImportSummary(int Imported, int Failed, TimeSpan Elapsed, IReadOnlyList<string> Notes)
+internal sealed record ImportSummary(int Imported, int Failed, TimeSpan Elapsed)
 {
     public override string ToString() =>
         string.Create(
             CultureInfo.InvariantCulture,
             $"imported {Imported}, failed {Failed}, {Elapsed.TotalSeconds:f2} s, "
-                + $"{Imported / Math.Max(Elapsed.TotalSeconds, 0.001):f0}/s{string.Concat(Notes.Select(note => $"; {note}"))}"
+                + $"{Imported / Math.Max(Elapsed.TotalSeconds, 0.001):f0}/s"
         );
 }

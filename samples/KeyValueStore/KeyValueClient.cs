@@ -43,7 +43,7 @@ internal sealed class KeyValueClient(SiloCluster cluster)
         }
     }
 
-    /// <summary>Shows and moves groups.</summary>
+    /// <summary>Shows the groups and silos.</summary>
     public IRaftManagementGrain Management() =>
         Silo().GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0);
 

@@ -5,7 +5,6 @@ using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
-using Orleans.Raft;
 using Orleans.Runtime;
 
 namespace KeyValueStore;
@@ -44,9 +43,8 @@ internal static class Program
             }
         }
 
-        using var metrics = new RaftPrometheusExporter();
         var log = new PlainLog(Console.Error, TimeProvider.System);
-        var cluster = new SiloCluster(options, metrics, log);
+        var cluster = new SiloCluster(options, log);
         var client = new KeyValueClient(cluster);
         await using var web = BuildWeb(options, log);
         try
@@ -54,9 +52,7 @@ internal static class Program
             web.MapWhen(HttpApi.IsForConsole, console =>
                 console.UseRouting().UseEndpoints(routes => routes.MapRaftAdmin(HttpApi.ConsolePath, cluster.AnySilo))
             );
-            web.Run(
-                new HttpApi(cluster, client, metrics, web.Services.GetRequiredService<ILogger<HttpApi>>()).HandleAsync
-            );
+            web.Run(new HttpApi(cluster, client, web.Services.GetRequiredService<ILogger<HttpApi>>()).HandleAsync);
             await web.StartAsync();
         }
         catch (IOException exception) when (exception.InnerException is AddressInUseException)
@@ -249,7 +245,7 @@ internal static class Program
         var count = 0;
         var clock = Stopwatch.StartNew();
         var summary = await new Importer(client).RunAsync(
-            await SavedText.OpenAsync(PipeReader.Create(stream), codePage: null, cancellationToken),
+            PipeReader.Create(stream),
             line =>
             {
                 count++;
@@ -297,7 +293,7 @@ internal static class Program
 
     private static string Greeting(CommandLine options) =>
         $"""
-            {Silos(options)} Data in {Path.GetFullPath(options.Data)}; the picture is at {options.Urls}/. Ctrl-C stops.
+            {Silos(options)} Data in {Path.GetFullPath(options.Data)}. Ctrl-C stops.
               the console: {options.Urls}{HttpApi.ConsolePath}
               curl -X PUT --data 'hello' {options.Urls}/kv/greeting
               curl -i {options.Urls}/kv/greeting

@@ -1,13 +1,11 @@
-using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using Orleans.Raft;
 
 namespace KeyValueStore;
 
 /// <summary>
-/// The silos of this process, each with its own folder of data. One can be stopped and started while the others go on.
+/// The silos of this process, each with its own folder of data. One that the others have declared dead starts again.
 /// </summary>
-internal sealed class SiloCluster(CommandLine options, RaftPrometheusExporter metrics, PlainLog log)
+internal sealed class SiloCluster(CommandLine options, PlainLog log)
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(7);
     private static readonly TimeSpan AbandonTimeout = TimeSpan.FromSeconds(2);
@@ -18,9 +16,6 @@ internal sealed class SiloCluster(CommandLine options, RaftPrometheusExporter me
     private volatile IServiceProvider[] _running = [];
     private int _turn;
 
-    /// <summary>The silos' names and addresses.</summary>
-    public IReadOnlyList<Node> Local => options.Local;
-
     /// <summary>True once all silos have run.</summary>
     public bool HasStarted { get; private set; }
 
@@ -30,13 +25,6 @@ internal sealed class SiloCluster(CommandLine options, RaftPrometheusExporter me
     /// <summary>Services of a running silo, of each in turn; null when none runs.</summary>
     public IServiceProvider? AnySilo() =>
         _running is { Length: > 0 } running ? running[(uint)Interlocked.Increment(ref _turn) % running.Length] : null;
-
-    /// <summary>Whether a silo is one of this process's.</summary>
-    public bool IsLocal(string name) => Find(name) is not null;
-
-    /// <summary>Whether a silo of this process runs.</summary>
-    public bool IsRunning(string name) =>
-        Find(name) is { Host: { } host } && Array.IndexOf(_running, host.Services) >= 0;
 
     /// <summary>Starts all silos at once: a group needs a majority of them before the first is of use.</summary>
     public async Task StartAllAsync(CancellationToken cancellationToken)
@@ -51,16 +39,6 @@ internal sealed class SiloCluster(CommandLine options, RaftPrometheusExporter me
         HasStarted = true;
         log.OnStarted();
     }
-
-    /// <summary>
-    /// Starts a silo that doesn't run. The start goes on when its caller has given up: Orleans stops no silo that is
-    /// half started, and its port would stay in use.
-    /// </summary>
-    public Task StartAsync(string name, CancellationToken cancellationToken) =>
-        StartAsync(Find(name)!, CancellationToken.None).WaitAsync(cancellationToken);
-
-    /// <summary>Stops a silo; its requests go to the others first.</summary>
-    public Task StopAsync(string name) => StopAsync(Find(name)!, StopTimeout);
 
     /// <summary>Asks the health checks with a tag of all silos that should run.</summary>
     public async Task<(bool IsWell, string Text)> CheckAsync(string tag, CancellationToken cancellationToken)
@@ -80,8 +58,8 @@ internal sealed class SiloCluster(CommandLine options, RaftPrometheusExporter me
             lines.AddRange(report.Entries.Values.Select(entry => entry.Description));
         }
 
-        // Nobody who asks whether to send requests here should be told yes while a silo is stopped, or starts again
-        // after the others had given it up.
+        // Nobody who asks whether to send requests here should be told yes while a silo starts again after
+        // the others had given it up.
         return lines.Count == 0 ? (tag == "live", "No silo runs here.") : (isWell, string.Join('\n', lines));
     }
 
@@ -111,7 +89,6 @@ internal sealed class SiloCluster(CommandLine options, RaftPrometheusExporter me
             {
                 var host = SiloHost.Build(slot.Node, options, log, reason => OnGivenUp(slot, reason));
                 slot.Host = host;
-                metrics.Watch(slot.Node.Name, host.Services.GetRequiredService<IMeterFactory>());
                 try
                 {
                     await host.StartAsync(either.Token);
@@ -196,8 +173,6 @@ internal sealed class SiloCluster(CommandLine options, RaftPrometheusExporter me
             _running = [.. _running.Where(other => other != silo), .. isRunning ? new[] { silo } : []];
         }
     }
-
-    private Slot? Find(string name) => Array.Find(_slots, slot => slot.Node.Name == name);
 
     private sealed class Slot(Node node)
     {

@@ -26,7 +26,7 @@ internal static class SiloHost
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
         builder.Services.AddSingleton<IFatalErrorHandler>(new FatalErrors(onFatal));
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = StopTimeout);
-        builder.Services.AddHealthChecks().AddRaft().AddRaftClustering().AddRaftMaintenance();
+        builder.Services.AddHealthChecks().AddRaft().AddRaftClustering();
         var data = Path.Combine(options.Data, node.Name);
         builder.UseOrleans(orleans =>
         {
@@ -49,6 +49,7 @@ internal static class SiloHost
                     voter => $"{voter.Host}:{voter.ClusteringPort}"
                 );
                 clustering.DataDirectory = data;
+                clustering.Secret = Environment.GetEnvironmentVariable("Orleans__Clustering__Secret") ?? "";
 
                 // Shorter than the default, since an evicted silo is started again at once.
                 clustering.EvictAfter = TimeSpan.FromSeconds(6);

@@ -1,7 +1,6 @@
 using System.Text;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
-using Orleans.Raft;
 
 namespace KeyValueStore;
 
@@ -9,12 +8,7 @@ namespace KeyValueStore;
 /// The HTTP surface. Requests are told apart by their raw target, since the decoded path no longer tells <c>a%2Fb</c>
 /// from <c>a/b</c>.
 /// </summary>
-internal sealed partial class HttpApi(
-    SiloCluster cluster,
-    KeyValueClient client,
-    RaftPrometheusExporter metrics,
-    ILogger<HttpApi> logger
-)
+internal sealed partial class HttpApi(SiloCluster cluster, KeyValueClient client, ILogger<HttpApi> logger)
 {
     public const int MaxValueBytes = 1024 * 1024;
 
@@ -82,23 +76,9 @@ internal sealed partial class HttpApi(
         }
 
         var (path, query) = Target(context);
-        switch (path)
+        if (path is "/health/live" or "/health/ready")
         {
-            case "/health/live":
-                return Only(context, HttpMethods.Get, () => HealthAsync(context, "live"));
-            case "/health/ready":
-                return Only(context, HttpMethods.Get, () => HealthAsync(context, "ready"));
-            case "/health/can-stop" or "/health/removable":
-                return Only(context, HttpMethods.Get, () => HealthAsync(context, path["/health/".Length..]));
-            case "/metrics":
-                return Only(context, HttpMethods.Get, () =>
-                    TextAsync(context, 200, metrics.Write(), RaftPrometheusExporter.ContentType)
-                );
-        }
-
-        if (PageFiles.Find(path) is { } file)
-        {
-            return Only(context, HttpMethods.Get, () => FileAsync(context, file));
+            return Only(context, HttpMethods.Get, () => HealthAsync(context, path["/health/".Length..]));
         }
 
         if (cluster.IsStopping || !cluster.HasStarted)
@@ -117,16 +97,14 @@ internal sealed partial class HttpApi(
                 path[KeyPrefix.Length..],
                 query
             ),
-            "/import" => Only(context, HttpMethods.Post, () => ImportAsync(context, isRaw: query is "?raw=1")),
+            "/import" => Only(context, HttpMethods.Post, () => ImportAsync(context)),
             "/export" => Only(context, HttpMethods.Get, () => ExportAsync(context)),
-            GroupsPath or SilosPath => HandleRaftAsync(context, path),
-            VotersPath => Only(context, HttpMethods.Get, () => VotersAsync(context)),
-            _ when path.StartsWith(VotersPath + "/", StringComparison.Ordinal) => Only(context, HttpMethods.Post, () =>
-                RestoreVoteAsync(context, Uri.UnescapeDataString(path[(VotersPath.Length + 1)..]))
+            "/raft/groups" => Only(context, HttpMethods.Get, () => GroupsAsync(context)),
+            _ => Problem.WriteAsync(
+                context,
+                404,
+                $"Here are /kv/KEY, /import, /export, /raft/groups and {ConsolePath}."
             ),
-            _ when path.StartsWith(GroupsPath + "/", StringComparison.Ordinal)
-                    || path.StartsWith(SilosPath + "/", StringComparison.Ordinal) => HandleRaftAsync(context, path),
-            _ => NothingHereAsync(context),
         };
     }
 
@@ -146,7 +124,34 @@ internal sealed partial class HttpApi(
     private async Task HealthAsync(HttpContext context, string tag)
     {
         var (isWell, text) = await cluster.CheckAsync(tag, context.RequestAborted);
-        await TextAsync(context, isWell ? 200 : 503, text + "\n");
+        context.Response.StatusCode = isWell ? 200 : 503;
+        context.Response.ContentType = "text/plain; charset=utf-8";
+        await context.Response.WriteAsync(text + "\n");
+    }
+
+    private async Task GroupsAsync(HttpContext context)
+    {
+        var groups = await client.Management().GetGroupsAsync();
+        await context.Response.WriteAsJsonAsync(
+            groups.Select(group => new
+            {
+                group = $"{group.Name}/{group.Index}",
+                leader = group.Leader,
+                term = group.Term,
+                commit = group.Committed,
+                applied = group.Applied,
+                replicas = group.Replicas.Select(replica => new
+                {
+                    silo = replica.Silo,
+                    replica = replica.Replica,
+                    role = $"{replica.Role}".ToLowerInvariant(),
+                    match = replica.Match,
+                    applied = replica.Applied,
+                    state = replica.State,
+                    lag = replica.Lag,
+                }),
+            })
+        );
     }
 
     private async Task HandleKeyAsync(HttpContext context, string segment, string query)
@@ -263,17 +268,15 @@ internal sealed partial class HttpApi(
         return value.ToArray();
     }
 
-    private async Task ImportAsync(HttpContext context, bool isRaw)
+    private async Task ImportAsync(HttpContext context)
     {
         context.Features.Get<IHttpMaxRequestBodySizeFeature>()!.MaxRequestBodySize = null;
-        var body = context.Request.BodyReader;
-        var text = isRaw
-            ? SavedText.Raw(body)
-            : await SavedText.OpenAsync(body, context.Request.Query["encoding"], context.RequestAborted);
         context.Response.ContentType = "text/plain";
         var answer = new ImportAnswer(context.Response, context.RequestAborted);
         var importer = new Importer(client) { OnSenderWaits = answer.SendAsync };
-        await answer.EndAsync(await importer.RunAsync(text, answer.AddAsync, context.RequestAborted));
+        await answer.EndAsync(
+            await importer.RunAsync(context.Request.BodyReader, answer.AddAsync, context.RequestAborted)
+        );
     }
 
     private async Task ExportAsync(HttpContext context)
@@ -327,29 +330,5 @@ internal sealed partial class HttpApi(
     {
         context.Response.Headers.Allow = allowed;
         return Problem.WriteAsync(context, 405, $"Allowed here: {allowed}.");
-    }
-
-    private static async Task FileAsync(HttpContext context, (byte[] Bytes, string Type) file)
-    {
-        context.Response.Headers.ContentSecurityPolicy = "default-src 'self'; img-src data:";
-        context.Response.Headers.XContentTypeOptions = "nosniff";
-        context.Response.ContentType = file.Type;
-        context.Response.ContentLength = file.Bytes.Length;
-        await context.Response.Body.WriteAsync(file.Bytes, context.RequestAborted);
-    }
-
-    private static Task NothingHereAsync(HttpContext context) =>
-        Problem.WriteAsync(context, 404, "There is nothing at this address. See samples/KeyValueStore/README.md.");
-
-    private static Task TextAsync(
-        HttpContext context,
-        int status,
-        string text,
-        string contentType = "text/plain; charset=utf-8"
-    )
-    {
-        context.Response.StatusCode = status;
-        context.Response.ContentType = contentType;
-        return context.Response.WriteAsync(text);
     }
 }

@@ -31,6 +31,19 @@ internal static class LineFormat
         output.Write(bytes);
     }
 
+    /// <summary>Removes what editors add: a byte order mark, and the carriage return of a Windows line end.</summary>
+    /// <exception cref="UsageException">The text is UTF-16.</exception>
+    public static byte[] Trim(ReadOnlySpan<byte> line, bool isFirst) =>
+        line switch
+        {
+            [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..] when isFirst => throw new UsageException(
+                "The text is UTF-16. Save it as UTF-8. Nothing was stored."
+            ),
+            [0xEF, 0xBB, 0xBF, .. var rest] when isFirst => Trim(rest, isFirst: false),
+            [.. var rest, (byte)'\r'] => [.. rest],
+            _ => [.. line],
+        };
+
     /// <summary>Takes a line apart; the error says what is wrong with it.</summary>
     public static string? TryParse(ReadOnlySpan<byte> line, out byte[] key, out byte[] value)
     {

@@ -5,9 +5,9 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.KeyValueSample;
 
-/// <summary>Files of the sample's import as editors, spreadsheets and other systems save them.</summary>
+/// <summary>Files of the sample's import as editors save them.</summary>
 [Collection(nameof(SharedSample))]
-public sealed class ImportTests(SharedSample shared) : IDisposable
+public sealed class ImportTests(SharedSample shared)
 {
     private static readonly (string Key, string Value)[] Records =
     [
@@ -17,37 +17,24 @@ public sealed class ImportTests(SharedSample shared) : IDisposable
         ("empty", ""),
     ];
 
-    private readonly TemporaryDirectory _data = new();
-
-    public void Dispose() => _data.Dispose();
-
     [Fact]
-    public async Task However_a_text_was_saved_its_records_are_stored_or_nothing_is_and_one_message_says_why()
+    public async Task A_byte_order_mark_Windows_line_ends_and_empty_lines_are_skipped_and_UTF_16_is_refused()
     {
-        await using var sample = await SampleProcess.StartAsync(_data.Path);
-        var utf8 = new UTF8Encoding(false);
-        (string Told, Func<string, byte[]> Save)[] forms =
+        var sample = await shared.GetAsync();
+        Func<string, string>[] forms =
         [
-            ("/s\n", utf8.GetBytes),
-            ("/s\n", text => utf8.GetBytes(text.TrimEnd('\n'))),
-            ("/s\n", text => utf8.GetBytes(text.Replace("\n", "\n\n   \n\t\n", StringComparison.Ordinal))),
-            ("end as on Windows", text => utf8.GetBytes(Windows(text))),
-            ("end as on Windows", text => utf8.GetBytes(text + Windows(text))),
-            ("carriage return", text => utf8.GetBytes(text.Replace('\n', '\r'))),
-            ("byte order mark", text => [.. Encoding.UTF8.Preamble, .. utf8.GetBytes(text)]),
-            ("UTF-16", text => [.. Encoding.Unicode.Preamble, .. Encoding.Unicode.GetBytes(Windows(text))]),
-            ("UTF-16", text => [.. Encoding.BigEndianUnicode.Preamble, .. Encoding.BigEndianUnicode.GetBytes(text)]),
-            ("UTF-16", Encoding.Unicode.GetBytes),
-            ("UTF-16", Encoding.BigEndianUnicode.GetBytes),
+            text => text,
+            text => text.TrimEnd('\n'),
+            text => text.Replace("\n", "\n\n", StringComparison.Ordinal),
+            text => '\uFEFF' + text.Replace("\n", "\r\n", StringComparison.Ordinal),
         ];
         for (var form = 0; form < forms.Length; form++)
         {
             // Keys of its own, so that none of an earlier form is taken for one of this.
             var text = string.Concat(Records.Select(record => $"{form}-{record.Key}\t{record.Value}\n"));
-            var (status, answer) = await ImportAsync(sample, forms[form].Save(text));
+            var (status, answer) = await ImportAsync(sample, Encoding.UTF8.GetBytes(forms[form](text)));
             Assert.Equal((form, HttpStatusCode.OK), (form, status));
-            Assert.Contains(forms[form].Told, answer, StringComparison.Ordinal);
-            Assert.Contains("failed 0,", answer, StringComparison.Ordinal);
+            Assert.Contains("imported 4, failed 0,", answer, StringComparison.Ordinal);
             foreach (var (key, value) in Records)
             {
                 Assert.Equal(
@@ -57,11 +44,12 @@ public sealed class ImportTests(SharedSample shared) : IDisposable
             }
         }
 
-        await AssertRefusedAsync(sample);
-        await AssertRawAsync(sample);
-        await AssertCodePagesAsync(sample);
+        var refused = await ImportAsync(sample, Encoding.Unicode.GetBytes("\uFEFFwide\tvalue\n"));
+        Assert.Equal(HttpStatusCode.BadRequest, refused.Status);
+        Assert.Contains("Save it as UTF-8", refused.Answer, StringComparison.Ordinal);
+        await ImportAsync(sample, [.. "binary\t"u8, 1, 0xff, .. "\\r\n"u8]);
+        Assert.Equal([1, 0xff, 13], await sample.Client.GetByteArrayAsync("/kv/binary"));
         await AssertFailuresAsync(sample);
-        Assert.DoesNotContain("error", sample.Process.Output, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -85,64 +73,6 @@ public sealed class ImportTests(SharedSample shared) : IDisposable
         }
     }
 
-    private static async Task AssertRefusedAsync(SampleProcess sample)
-    {
-        foreach (
-            var (text, cause) in new[]
-            {
-                ("no-a,one\nno-b,two\n", "commas"),
-                ("no-a;one\nno-b;two, three\n", "semicolons"),
-                ("Name\tDescription\nno-a\tone\n", "title"),
-                ("Report of May\nno-a\tone\n", "title"),
-                ("Report of May\t\n\t\nno-a\tone\n", "title"),
-                ("\"no-a\"\t\"one\"\n\"no-b\"\t\"two\"\n", "quotes"),
-                ("no-a\t\"the \"\"one\"\"\"\nno-b\ttwo\n", "quotes"),
-                ("no-a\t\"one\nmore\"\nno-b\ttwo\n", "quotes"),
-                ("no-a\t\"one\tmore\"\nno-b\ttwo\n", "quotes"),
-                ("no-a\tone\tchecked\nno-b\ttwo\tchecked\n", "3 columns"),
-            }
-        )
-        {
-            var (status, answer) = await ImportAsync(sample, Encoding.UTF8.GetBytes(text));
-            Assert.Equal((text, HttpStatusCode.BadRequest), (text, status));
-            Assert.Contains(cause, answer, StringComparison.Ordinal);
-            Assert.DoesNotContain("no-", await sample.Client.GetStringAsync("/export"), StringComparison.Ordinal);
-        }
-    }
-
-    private static async Task AssertRawAsync(SampleProcess sample)
-    {
-        var (_, answer) = await ImportAsync(sample, "key\tvalue\r\nraw\tone\r\n"u8.ToArray(), "?raw=1");
-        Assert.Contains("imported 2, failed 0,", answer, StringComparison.Ordinal);
-        Assert.Equal("one\r", await sample.Client.GetStringAsync("/kv/raw"));
-
-        // An export says it so that every import understands it.
-        var export = await sample.Client.GetByteArrayAsync("/export");
-        Assert.Contains("raw\tone\\r\n", Encoding.UTF8.GetString(export), StringComparison.Ordinal);
-        Assert.Equal(HttpStatusCode.OK, (await ImportAsync(sample, export)).Status);
-        Assert.Equal(export, await sample.Client.GetByteArrayAsync("/export"));
-    }
-
-    private static async Task AssertCodePagesAsync(SampleProcess sample)
-    {
-        byte[] file = [.. "plain\ttea\ncoded\tcaf"u8, 0xe9, (byte)' ', 0x80, .. "2\n"u8];
-        var (status, answer) = await ImportAsync(sample, file);
-        Assert.Equal(HttpStatusCode.BadRequest, status);
-        Assert.Contains("Line 2 has the byte 0xE9", answer, StringComparison.Ordinal);
-        Assert.DoesNotContain("plain", await sample.Client.GetStringAsync("/export"), StringComparison.Ordinal);
-        Assert.Equal(HttpStatusCode.BadRequest, (await ImportAsync(sample, file, "?encoding=none")).Status);
-
-        (_, answer) = await ImportAsync(sample, file, "?encoding=windows-1252");
-        Assert.Contains("read as windows-1252", answer, StringComparison.Ordinal);
-        Assert.Equal("café €2", await sample.Client.GetStringAsync("/kv/coded"));
-
-        // An export with binary values is no text.
-        (status, answer) = await ImportAsync(sample, [.. "binary\t"u8, 1, 0xff, 0xe9, (byte)'\n']);
-        Assert.Equal(HttpStatusCode.OK, status);
-        Assert.Contains("from line 1 on, are not UTF-8", answer, StringComparison.Ordinal);
-        Assert.Equal([1, 0xff, 0xe9], await sample.Client.GetByteArrayAsync("/kv/binary"));
-    }
-
     private static async Task AssertFailuresAsync(SampleProcess sample)
     {
         var (status, answer) = await ImportAsync(sample, "no tab\nnor here\n"u8.ToArray());
@@ -157,15 +87,9 @@ public sealed class ImportTests(SharedSample shared) : IDisposable
         Assert.Equal(HttpStatusCode.OK, (await ImportAsync(sample, [])).Status);
     }
 
-    private static string Windows(string text) => text.Replace("\n", "\r\n", StringComparison.Ordinal);
-
-    private static async Task<(HttpStatusCode Status, string Answer)> ImportAsync(
-        SampleProcess sample,
-        byte[] file,
-        string query = ""
-    )
+    private static async Task<(HttpStatusCode Status, string Answer)> ImportAsync(SampleProcess sample, byte[] file)
     {
-        using var response = await sample.Client.PostAsync($"/import{query}", new ByteArrayContent(file));
+        using var response = await sample.Client.PostAsync("/import", new ByteArrayContent(file));
         return (response.StatusCode, await response.Content.ReadAsStringAsync());
     }
 }

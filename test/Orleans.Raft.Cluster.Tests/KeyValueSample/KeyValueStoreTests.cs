@@ -60,52 +60,12 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
     }
 
     [Fact]
-    public async Task With_one_of_three_silos_stopped_writes_and_reads_go_on()
+    public async Task A_running_silos_directory_is_in_use_and_a_stopped_ones_is_whole()
     {
         await using var sample = await SampleProcess.StartAsync(_data);
         for (var i = 0; i < 50; i++)
         {
             await PutAsync(sample, $"key{i}", $"before {i}");
-        }
-
-        using (await sample.Client.PostAsync("/raft/silos/n3/stop", null))
-        {
-            Assert.Contains(
-                "\"silo\":\"n3\",\"address\"",
-                await sample.Client.GetStringAsync("/raft/silos"),
-                StringComparison.Ordinal
-            );
-            Assert.Contains("stopped", await sample.Client.GetStringAsync("/raft/silos"), StringComparison.Ordinal);
-        }
-
-        for (var i = 0; i < 50; i++)
-        {
-            Assert.Equal($"before {i}", await sample.Client.GetStringAsync($"/kv/key{i}"));
-            await PutAsync(sample, $"key{i}", $"while stopped {i}");
-        }
-
-        // Who gives up waiting, as the page does, leaves nothing half started.
-        using (var shortly = new CancellationTokenSource(TimeSpan.FromMilliseconds(100)))
-        {
-            await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
-                sample.Client.PostAsync("/raft/silos/n3/start", null, shortly.Token)
-            );
-        }
-
-        using (var started = await sample.Client.PostAsync("/raft/silos/n3/start", null))
-        {
-            Assert.Equal(HttpStatusCode.NoContent, started.StatusCode);
-            Assert.DoesNotContain(
-                "stopped",
-                await sample.Client.GetStringAsync("/raft/silos"),
-                StringComparison.Ordinal
-            );
-        }
-
-        for (var i = 0; i < 50; i++)
-        {
-            Assert.Equal($"while stopped {i}", await sample.Client.GetStringAsync($"/kv/key{i}"));
-            await PutAsync(sample, $"key{i}", $"after {i}");
         }
 
         foreach (var directory in Directories("n1"))
@@ -407,19 +367,7 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
         );
         var etag = await PutAsync(sample, "head", "four");
         foreach (
-            var target in new[]
-            {
-                "/kv/head",
-                "/kv/none",
-                "/export",
-                "/raft/groups",
-                "/raft/silos",
-                "/raft/voters",
-                "/health/live",
-                "/health/ready",
-                "/metrics",
-                "/",
-            }
+            var target in new[] { "/kv/head", "/kv/none", "/export", "/raft/groups", "/health/live", "/health/ready" }
         )
         {
             using var get = await sample.Client.GetAsync(target);

@@ -84,44 +84,16 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Suite", "Nightly")]
-    public async Task A_founder_that_lost_its_folder_serves_at_once_and_gets_its_vote_in_the_membership_table_back_by_one_call()
+    public async Task A_founder_that_lost_its_folder_serves_at_once()
     {
         await using var nodes = new SampleNodes();
         await nodes.StartAsync();
         await PutAsync(nodes[0], 1, "kept");
-        var before = await VotersAsync(nodes[0]);
         await nodes[1].Process.KillAsync();
         nodes.Wipe(1);
 
         await nodes.Start(1).WaitUntilRunningAsync();
         Assert.Equal("kept", await nodes[1].Client.GetStringAsync("/kv/key1"));
-        Assert.Equal(before, await VotersAsync(nodes[1]));
-        Assert.Equal(
-            HttpStatusCode.NoContent,
-            await Until.AsyncTrue(
-                () => RestoreVoteAsync(nodes[1], "n2"),
-                status => status != HttpStatusCode.ServiceUnavailable
-            )
-        );
-
-        var after = await VotersAsync(nodes[2]);
-        Assert.Equal(["n1", "n2", "n3"], after.Select(voter => voter.Silo));
-        Assert.Equal([before[0], before[2]], new[] { after[0], after[2] });
-        Assert.NotEqual(before[1].Store, after[1].Store);
-        Assert.Equal(HttpStatusCode.Conflict, await RestoreVoteAsync(nodes[0], "n9"));
-    }
-
-    private static async Task<(string Silo, string Store)[]> VotersAsync(SampleProcess node) =>
-        [
-            .. (await node.Client.GetFromJsonAsync<JsonArray>("/raft/voters"))!.Select(voter =>
-                ($"{voter!["silo"]}", $"{voter["store"]}")
-            ),
-        ];
-
-    private static async Task<HttpStatusCode> RestoreVoteAsync(SampleProcess node, string name)
-    {
-        using var response = await node.Client.PostAsync($"/raft/voters/{name}", null);
-        return response.StatusCode;
     }
 
     /// <summary>
@@ -186,17 +158,13 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output)
         Assert.Equal("from the fourth", await nodes[0].Client.GetStringAsync("/kv/key2"));
 
         // It takes the place of the third.
-        await WishAsync(nodes[0], HttpMethod.Post, "n4");
-        await Until.AsyncTrue(() => ReplicasAsync(nodes[0], "n4"), replicas => replicas > 0);
-        await WishAsync(nodes[0], HttpMethod.Delete, "n3");
-        await Until.AsyncTrue(() => ReplicasAsync(nodes[0], "n3"), replicas => replicas == 0);
+        var console = $"{nodes.AddressOf(0)}admin";
+        await Child.RunAsync(Programs.Tool, "silo", "add", "n4", "--url", console);
+        await Child.RunAsync(Programs.Tool, "silo", "drain", "n3", "--yes", "--url", console);
         await PutAsync(nodes[2], 3, "after the move");
         Assert.Equal("after the move", await nodes[3].Client.GetStringAsync("/kv/key3"));
         await Until.AsyncTrue(() => nodes[1].Client.GetFromJsonAsync<JsonArray>("/raft/groups")!, AreOnThree);
-        await Until.AsyncTrue(
-            () => nodes[1].Client.GetFromJsonAsync<JsonArray>("/raft/groups/raft/0/checksum")!,
-            AreEqual
-        );
+        await Child.RunAsync(Programs.Tool, "group", "verify", "--url", console);
     }
 
     [Fact]
@@ -298,40 +266,11 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output)
         return clock.Elapsed;
     }
 
-    private static bool AreEqual(JsonArray? checksums)
-    {
-        var hashes = checksums!.Select(checksum => checksum!["sha256"]?.GetValue<string>()).ToList();
-        return hashes.Count == 3
-            && hashes[0] is not null
-            && hashes.Distinct().Count() == 1
-            && checksums!.Select(checksum => $"{checksum!["applied"]}").Distinct().Count() == 1;
-    }
-
     private static bool AreOnThree(JsonArray? groups) =>
         groups!.All(group =>
             string.Join(' ', group!["replicas"]!.AsArray().Select(replica => $"{replica!["silo"]}").Order())
             == "n1 n2 n4"
         );
-
-    // 503 while a move before it is still under way: nothing was changed, ask again.
-    private static Task<HttpStatusCode> WishAsync(SampleProcess node, HttpMethod method, string silo) =>
-        Until.AsyncTrue(
-            async () =>
-            {
-                using var response = await node.Client.SendAsync(new HttpRequestMessage(method, $"/raft/silos/{silo}"));
-                Assert.True(
-                    response.StatusCode is HttpStatusCode.Accepted or HttpStatusCode.ServiceUnavailable,
-                    await response.Content.ReadAsStringAsync()
-                );
-                return response.StatusCode;
-            },
-            status => status == HttpStatusCode.Accepted
-        );
-
-    private static async Task<int> ReplicasAsync(SampleProcess node, string silo) =>
-        (await node.Client.GetFromJsonAsync<JsonArray>("/raft/silos"))!
-            .Where(each => each!["silo"]!.GetValue<string>() == silo)
-            .Sum(each => each!["replicas"]!.GetValue<int>());
 
     private static async Task PutAsync(SampleProcess node, int key, string value)
     {
