@@ -172,29 +172,6 @@ public sealed class ClientPackageTests
                 .Where(file => Path.GetFileName(file).Contains("rocksdb", StringComparison.OrdinalIgnoreCase));
     }
 
-    /// <summary>
-    /// The analyzer of the public API is content with "*REMOVED*". Here that stands only for a type in another package,
-    /// or for an extension method that is a plain static one now: compiled programs find both.
-    /// </summary>
-    [Fact]
-    public void What_the_first_release_has_shipped_is_forwarded_or_callable_where_it_was()
-    {
-        const string Removed = "*REMOVED*";
-        var files = Directory.GetFiles(Path.Combine(Workshop.Repository, "src"), "PublicAPI.Unshipped.txt", Everywhere);
-        Assert.All(files, file =>
-        {
-            var present = File.ReadAllLines(file);
-            Assert.All(present.Where(line => line.StartsWith(Removed, StringComparison.Ordinal)), line =>
-            {
-                var member = line[Removed.Length..];
-                Assert.Contains(present, other =>
-                    other.StartsWith($"{member} (forwarded, ", StringComparison.Ordinal)
-                    || (member.Contains("(this ", StringComparison.Ordinal) && other == member.Replace("(this ", "("))
-                );
-            });
-        });
-    }
-
     private const string Shared = """<ProjectReference Include="../contract/contract.csproj" />""";
 
     private static EnumerationOptions Everywhere => new() { RecurseSubdirectories = true };

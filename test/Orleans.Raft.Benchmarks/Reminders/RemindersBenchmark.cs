@@ -91,9 +91,7 @@ internal sealed class RemindersBenchmark : IBenchmark
     }
 
     private static int[] GroupsOf(BenchmarkArguments arguments) =>
-        arguments.Option("--groups") is { } groups
-            ? [.. groups.Split(',').Select(int.Parse)]
-            : [RaftReminderOptions.DefaultGroups];
+        arguments.Option("--groups") is { } groups ? [.. groups.Split(',').Select(int.Parse)] : [4];
 
     private static async Task<IReminderTable> StartAsync(Action<IServiceCollection> add)
     {

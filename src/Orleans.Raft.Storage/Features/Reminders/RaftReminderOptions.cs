@@ -5,10 +5,6 @@ namespace Orleans.Configuration;
 /// <summary>Options of the reminders that are kept in Raft groups.</summary>
 public sealed class RaftReminderOptions
 {
-    /// <summary>A value for <see cref="Groups"/> that suits a few silos. It is not used unless it is set.</summary>
-    [System.ComponentModel.EditorBrowsable(System.ComponentModel.EditorBrowsableState.Never)]
-    public const int DefaultGroups = 4;
-
     /// <summary>Default of <see cref="ReplicationFactor"/>.</summary>
     public const int DefaultReplicationFactor = 3;
 
