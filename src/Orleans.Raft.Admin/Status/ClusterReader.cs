@@ -272,13 +272,7 @@ internal sealed class ClusterReader(AdminSilo silo)
         var (groups, copies) = await askGroups;
         var figures = await askFigures;
         var voters = await askVoters;
-        var unreported = figures.SelectMany(one => one.Value.FindUnreported(one.Key, copies));
-        var health = silo.Local.Judge(
-            WithGroups(copies, groups) with
-            {
-                Reported = [.. copies.Reported, .. unreported],
-            }
-        );
+        var health = silo.Local.Judge(WithGroups(copies, groups));
         var survey = voters is null ? health.Voters : null;
         var voting = (
             survey?.Voters.Select(voter => voter.Name) ?? (voters ?? _lastVoters).Select(voter => voter.Name)

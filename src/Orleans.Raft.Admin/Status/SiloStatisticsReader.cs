@@ -4,7 +4,6 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Streams;
 
 namespace Orleans.Raft.Admin;
 
@@ -12,31 +11,13 @@ namespace Orleans.Raft.Admin;
 /// <param name="Version">Its release of Orleans.Raft.</param>
 /// <param name="Started">When it started.</param>
 /// <param name="DataBytes">Its data directory's size as last measured; null if there is none.</param>
-/// <param name="Troubles">What its health checks report about the silo itself.</param>
-internal sealed record SiloStatistics(string Version, DateTimeOffset Started, long? DataBytes, string[] Troubles)
+internal sealed record SiloStatistics(string Version, DateTimeOffset Started, long? DataBytes)
 {
-    /// <summary>False up to release 0.4.0, whose reports to the survey lack some of the findings below.</summary>
-    public bool ReportsAll { get; init; }
+    /// <summary>Tells a silo of 0.6.0 that all findings are in the survey.</summary>
+    public bool ReportsAll { get; } = true;
 
     /// <summary>What protects its ports; null from release 0.6.0.</summary>
     public PortsReport? Ports { get; init; }
-
-    /// <summary>The queues of streams that such a silo leads, and whose lag takes most of their room.</summary>
-    public string[] FullQueues { get; init; } = [];
-
-    /// <summary>The oldest stuck deliveries of those that it leads.</summary>
-    public StuckDelivery[] StuckDeliveries { get; init; } = [];
-
-    /// <summary>Its own faults with their remedies; null from the earliest releases.</summary>
-    public Finding[]? Findings { get; init; }
-
-    /// <summary>What a silo of an earlier release has left out of its report.</summary>
-    public IEnumerable<Finding> FindUnreported(string silo, ReplicaFindings copies) =>
-        ReportsAll
-            ? []
-            : (Findings ?? Troubles.Select(text => Finding.Degraded(text, Remedies.Faulted(silo))))
-                .ExceptBy(copies.Reported.Select(one => (one.Kind, one.Silo)), one => (one.Kind, one.Silo))
-                .Concat(QueueFindings.Of(StuckDeliveries, FullQueues));
 }
 
 /// <summary>Reads the figures of this silo.</summary>
@@ -62,13 +43,9 @@ internal sealed class SiloStatisticsReader(IServiceProvider services, LocalRaft 
     /// <summary>Does not walk the data directory, so that a silo whose volume hangs still reports its faults.</summary>
     public SiloStatistics Read()
     {
-        // The status on a silo of release 0.3.0 reads them only here.
-        Finding[] findings = raft.GetHealth().OwnFinding is { } own ? [own] : [];
-        return new SiloStatistics(Version, _started, DataBytes, [.. findings.Select(one => one.Message)])
+        return new SiloStatistics(Version, _started, DataBytes)
         {
-            ReportsAll = true,
             Ports = services.GetRequiredService<PortCloser>().Report(),
-            Findings = findings,
         };
     }
 

@@ -19,7 +19,7 @@ internal sealed class QueueFindings(IEnumerable<StreamQueues> providers) : IHeal
         FailureList.Decode(queue.Local.ReadFailures()).Oldest.Where(provider.IsStuck);
 
     /// <summary>The findings for the oldest stuck deliveries, and for queues whose lag takes most of their room.</summary>
-    public static IEnumerable<Finding> Of(StuckDelivery[] stuck, string[] full)
+    private static IEnumerable<Finding> Of(StuckDelivery[] stuck, string[] full)
     {
         foreach (var one in stuck.OrderBy(static one => one.Since).Take(MaxNamed))
         {
