@@ -11,7 +11,7 @@ namespace Orleans.Raft.Journaling;
 
 /// <summary>
 /// Adds a storage of journals from configuration: <c>Orleans:Journaling:Default:ProviderType = Raft</c>. Further keys have
-/// the names of the options, and <see cref="RaftOptions"/> are read from <c>Orleans:Raft</c>.
+/// the names of the options.
 /// </summary>
 internal sealed class RaftJournalProviderBuilder : IProviderBuilder<ISiloBuilder>
 {
@@ -21,11 +21,10 @@ internal sealed class RaftJournalProviderBuilder : IProviderBuilder<ISiloBuilder
         // Keys of a configuration are not case-sensitive, and environment variables are often in capitals.
         const string Default = RaftJournalingHostingExtensions.DefaultName;
         name = name is null || name.Equals(Default, StringComparison.OrdinalIgnoreCase) ? Default : name;
-        builder.Services.BindRaftOptions();
         RaftSectionValidator.AddFor<RaftJournalOptions>(builder.Services, configurationSection);
         builder
             .Services.AddOptions<RaftJournalOptions>(RaftJournalingHostingExtensions.OptionsNameOf(name))
-            .Bind(configurationSection);
+            .BindSection(configurationSection);
         builder.AddRaftJournalStorage(name);
     }
 }

@@ -56,7 +56,12 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"{Storage}.Engine",
             "Core Abstractions Wire Google.Protobuf RocksDbSharp Microsoft.Win32.SafeHandles"
         ),
-        new("EngineHosting", $"{Storage}/Engine/Hosting", "Orleans.Hosting", $"Abstractions Hosting Engine {Hosts}"),
+        new(
+            "EngineHosting",
+            $"{Storage}/Engine/Hosting",
+            "Orleans.Hosting",
+            $"Abstractions Cluster Hosting Engine {Hosts}"
+        ),
         new("Metadata", $"{Storage}/Rows/Metadata", $"{Storage}.Metadata", OnHosting),
         new("Records", $"{Storage}/Provider/Records", $"{Storage}.Records", $"Abstractions {Hosts}"),
         new("Internals", $"{Storage}/Internals", "Orleans.Raft", $"Abstractions Hosting Records {Hosts}"),

@@ -69,6 +69,7 @@ public static class RaftClusteringHostingExtensions
             );
             services.TryAddSingleton(TimeProvider.System);
             services.AddRaftEngine();
+            services.BindRaftOptions();
             services.AddPortGuard();
             InterruptedStart.AddTo(services);
             MistypedSettings.AddTo(services);
@@ -82,6 +83,7 @@ public static class RaftClusteringHostingExtensions
             )
             {
                 Count = Options(services).VoterCount ?? VoterList.LargestCount(Options(services).Voters.Count),
+                DataDirectory = Options(services).DataDirectory,
             });
             services.AddSingleton(static services => new VoterPort(
                 ClusteringNodeSettings.OwnKey(Options(services), NameOfSilo(services)) is { } own

@@ -18,7 +18,6 @@ internal sealed class RaftClusteringProviderBuilder : IProviderBuilder<ISiloBuil
     /// <inheritdoc/>
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
     {
-        builder.Services.BindRaftOptions();
         RaftSectionValidator.AddFor<RaftClusteringOptions>(builder.Services, configurationSection);
         builder.UseRaftClustering(options => RaftClusteringSection.Bind(configurationSection, options));
     }

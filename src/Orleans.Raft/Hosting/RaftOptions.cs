@@ -82,7 +82,8 @@ public sealed class RaftOptions
     }
 
     /// <summary>Directory of this silo's data. Danger: it belongs to one silo; never copy it, never share it.</summary>
-    /// <value>Null, which means <c>raft-data/{silo}</c>.</value>
+    /// <value>Null, which means <c>raft-data/{silo}</c>. Outside the environment <c>Development</c>, a silo that holds
+    /// replicas or votes does not create that directory if it runs in a container or listens beyond loopback.</value>
     public string? DataDirectory { get; set; }
 
     /// <summary>
@@ -91,10 +92,8 @@ public sealed class RaftOptions
     /// While <see cref="Autopilot"/> is <c>On</c>, false also drains the silo: its replicas move to the holders.
     /// Reloaded with the configuration.
     /// </summary>
-    /// <value>Null: the silo is a holder if it founded the cluster, if <c>AddSiloAsync</c> was called for it, if the
-    /// <c>Voters</c> of <c>UseRaftClustering</c> name it and <see cref="InitialSilos"/> is empty, or if its name is a
-    /// founder's with another trailing number (<c>db-7</c> beside <c>db-0</c>) and <see cref="DataDirectory"/> is
-    /// set.</value>
+    /// <value>Null: the silo is a holder if it founded the cluster, if <c>AddSiloAsync</c> was called for it, or if
+    /// the <c>Voters</c> of <c>UseRaftClustering</c> name it and <see cref="InitialSilos"/> is empty.</value>
     public bool? HoldsReplicas { get; set; }
 
     /// <summary>

@@ -2,17 +2,15 @@ using System.Globalization;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Options;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 
 namespace Orleans.Configuration;
 
 /// <summary>
-/// Warns of configuration keys that have no effect: a misspelled one leaves the default in force, which may be weaker
-/// than what was configured. Unknown keys are not refused, since configuration is shared, also with newer versions. A
-/// time that is a plain number is refused: .NET reads it as days. Other misleading values go to
-/// <see cref="MistypedSettings"/>.
+/// Finds configuration keys that have no effect: a misspelled one leaves the default in force, which may be weaker than
+/// what was configured. They go to <see cref="MistypedSettings"/>, like misleading values, and a client only logs them.
+/// A time that is a plain number is refused: .NET reads it as days.
 /// </summary>
 internal sealed partial class RaftSectionValidator(
     IServiceProvider services,
@@ -69,55 +67,68 @@ internal sealed partial class RaftSectionValidator(
             .Select(option => option.Name)
             .Except([nameof(RaftOptions.InitialSilosText)])
             .ToArray();
-        foreach (var key in section.GetChildren().Select(child => child.Key))
+        // Keys such as "//" and "$schema" stand for comments.
+        foreach (
+            var key in section.GetChildren().Where(static child => child.Key is [var first, ..] && char.IsLetter(first))
+        )
         {
-            if (!names.Concat(others).Contains(key, StringComparer.OrdinalIgnoreCase))
+            if (FindInKey(key, names) is not { } mistake)
             {
-                LogUnknown($"{section.Path}:{key}", options.Name, string.Join(", ", names));
+                continue;
+            }
+
+            if (services.GetService<MistypedSettings>() is { } mistyped)
+            {
+                mistyped.RecordKey(key.Path, mistake);
+            }
+            else
+            {
+                LogUnknown(key.Path, mistake);
             }
         }
 
         if (options == typeof(RaftOptions))
         {
-            // These keys are read even if the section is not bound.
             Record(section.GetSection(nameof(RaftOptions.AllowClientManagement)), AmbiguousSettingValues.FindInSwitch);
             Record(section.GetSection("Admin:JobTimeout"), AmbiguousSettingValues.FindInDuration);
         }
 
-        if (options != typeof(RaftOptions) || IsBound)
-        {
-            Array.ForEach(names, name => RefuseDays(section, name));
-            WarnOfNulls(section, names);
-        }
-        else
-        {
-            WarnOfUnbound(section, names);
-        }
+        RefuseDays(names);
     }
 
-    /// <summary>Throws if one of some times is a plain number in a section that the silo reads.</summary>
+    /// <summary>Throws if one of some times is a plain number.</summary>
     public void RefuseDays(params string[] names)
     {
-        if (section is not null && IsBound)
+        if (section is not null)
         {
             Array.ForEach(names, name => RefuseDays(section, name));
         }
     }
 
-    // .NET binds null to 0 or false, which turns off what is on by default.
-    private void WarnOfNulls(IConfigurationSection configured, string[] names)
+    // The end of a sentence that begins with the key. It never has the value, which may be a secret.
+    private string? FindInKey(IConfigurationSection key, string[] names)
     {
-        foreach (var key in configured.GetChildren().Where(child => !child.Exists()))
+        if (others.Contains(key.Key, StringComparer.OrdinalIgnoreCase))
         {
-            if (
-                names.FirstOrDefault(name => name.Equals(key.Key, StringComparison.OrdinalIgnoreCase)) is { } name
-                && options.GetProperty(name)!.PropertyType is { IsValueType: true } type
-                && Activator.CreateInstance(type) is { } zero
-            )
-            {
-                LogNull(key.Path, options.Name, name, zero);
-            }
+            return null;
         }
+
+        var option = Array.Find(options.GetProperties(), one =>
+            one.Name.Equals(key.Key, StringComparison.OrdinalIgnoreCase)
+        );
+        if (option is null)
+        {
+            return LikelyKey.Find(key.Key, names.Concat(others).Select(name => $"{section!.Path}:{name}")) is { } likely
+                ? $"names no option, and has no effect. Did you mean {likely}?"
+                : $"names no option, and has no effect. The options of that section are {string.Join(", ", names)}.";
+        }
+
+        return !names.Contains(option.Name) ? $"has no effect, because only code can set {options.Name}.{option.Name}."
+            : !key.Exists()
+            && option.PropertyType.IsValueType
+            && Nullable.GetUnderlyingType(option.PropertyType) is null
+                ? "is null. Give it a value, or leave the key out to get the default."
+            : null;
     }
 
     private void RefuseDays(IConfigurationSection configured, string name)
@@ -134,11 +145,6 @@ internal sealed partial class RaftSectionValidator(
             );
         }
 
-        RecordDays(configured, name);
-    }
-
-    private void RecordDays(IConfigurationSection configured, string name)
-    {
         if (IsDuration(name))
         {
             Record(configured.GetSection(name), AmbiguousSettingValues.FindInDuration);
@@ -153,80 +159,6 @@ internal sealed partial class RaftSectionValidator(
     private void Record(IConfigurationSection key, Func<string?, string?> find) =>
         services.GetService<MistypedSettings>()?.Record(key.Path, find(key.Value));
 
-    // Code that binds the section in a delegate can't be seen; then the options have the keys' values.
-    private bool IsBound =>
-        services.GetServices<IConfigureOptions<RaftOptions>>().OfType<RaftOptionsSection>().Any()
-        || services.GetServices<IOptionsChangeTokenSource<RaftOptions>>().Any();
-
-    private void WarnOfUnbound(IConfigurationSection configured, string[] names)
-    {
-        var present = services.GetRequiredService<IOptions<RaftOptions>>().Value;
-        foreach (var name in names.Where(name => configured.GetSection(name).Exists()))
-        {
-            var option = typeof(RaftOptions).GetProperty(name)!;
-            var key = configured.GetSection(name);
-            if (
-                name == nameof(RaftOptions.AllowClientManagement)
-                && AmbiguousSettingValues.FindInSwitch(key.Value) is not null
-            )
-            {
-                // It is reported as mistyped, and binding the section would not help.
-                continue;
-            }
-
-            var found = Text(option.GetValue(present));
-            if (found != Read(key, option.PropertyType))
-            {
-                LogUnbound(key.Path, key.Value ?? "a list", name, found, configured.Path);
-            }
-            else
-            {
-                RecordDays(configured, name);
-            }
-        }
-    }
-
-    // The text of the value that a key would give its option; null if it is invalid.
-    private static string? Read(IConfigurationSection key, Type type)
-    {
-        try
-        {
-            return Text(
-                type == typeof(IList<string>) && key.Value is { } list
-                    ? list.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
-                    : key.Get(type)
-            );
-        }
-        catch (InvalidOperationException)
-        {
-            return null;
-        }
-    }
-
-    private static string Text(object? value) =>
-        value is IEnumerable<string> names ? $"[{string.Join(", ", names)}]" : value?.ToString() ?? "null";
-
-    [LoggerMessage(
-        EventId = (int)RaftEvent.UnknownSetting,
-        Level = LogLevel.Warning,
-        Message = "The configuration key {Key} names no option of {Options} and has no effect. Options are: {Names}."
-    )]
-    private partial void LogUnknown(string key, string options, string names);
-
-    [LoggerMessage(
-        EventId = (int)RaftEvent.UnreadSetting,
-        Level = LogLevel.Warning,
-        Message = "The configuration key {Key} is {Asked}, and RaftOptions.{Name} is {Found}: this silo "
-            + "does not read the section, because its Raft provider is added in code. Call "
-            + "silo.Services.Configure<RaftOptions>(configuration.GetSection(\"{Section}\")), or remove the key."
-    )]
-    private partial void LogUnbound(string key, string asked, string name, string found, string section);
-
-    [LoggerMessage(
-        EventId = (int)RaftEvent.NullSetting,
-        Level = LogLevel.Warning,
-        Message = "The configuration key {Key} is null, which sets {Options}.{Name} to {Value}. To get the default, leave "
-            + "the key out."
-    )]
-    private partial void LogNull(string key, string options, string name, object value);
+    [LoggerMessage(EventId = (int)RaftEvent.UnknownSetting, Level = LogLevel.Warning, Message = "{Key} {Mistake}")]
+    private partial void LogUnknown(string key, string mistake);
 }

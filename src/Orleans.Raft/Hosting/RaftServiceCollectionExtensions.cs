@@ -37,14 +37,11 @@ public static class RaftServiceCollectionExtensions
         }
 
         services.AddOptions<RaftOptions>();
-
-        // Before all that is set in code, which takes precedence.
-        services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<RaftOptions>, ClientManagementSetting>());
+        services.BindRaftOptions();
         services.AddErrorsOf(typeof(RaftException).Assembly);
         services.AddMetrics();
         services.AddSummarizedLog<RaftHost>(RepeatingEvents.Subjects, RepeatingEvents.Contains);
         services.AddTransient<IConfigurationValidator, RaftOptionsValidator>();
-        services.AddTransient<IConfigurationValidator>(RaftSectionValidator.OfRaft);
         services.AddSingleton<IPostConfigureOptions<SiloOptions>, SingleSiloNameConfigurator>();
         services.AddSingleton(static provider =>
             RaftSettings.Of(provider.GetRequiredService<IOptions<RaftOptions>>().Value, provider)

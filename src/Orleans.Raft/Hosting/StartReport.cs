@@ -7,14 +7,12 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// Tells the person who starts a silo whether its data directory may be the wrong one, and when the silo is ready. A silo
-/// that looks in the wrong place finds nothing, which is just what a new silo finds, so it can only warn.
+/// Tells the person who starts a silo if its data is in the default directory, and when the silo is ready.
 /// </summary>
 internal sealed partial class StartReport(IServiceProvider services) : ILifecycleParticipant<ISiloLifecycle>
 {
-    // Before a clustering voter creates its folder and waits for the others.
-    private const int BeforeAnythingIsStored = 600;
-    private const int MaxSiblings = 100;
+    /// <summary>The stage before a clustering voter creates its folder and waits for the others.</summary>
+    public const int BeforeAnythingIsStored = 600;
 
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(200);
 
@@ -35,8 +33,6 @@ internal sealed partial class StartReport(IServiceProvider services) : ILifecycl
         );
     }
 
-    private static bool HasStore(DirectoryInfo directory) => File.Exists(Path.Combine(directory.FullName, "identity"));
-
     private void CheckDirectory()
     {
         if (Settings.IsInMemory)
@@ -52,11 +48,6 @@ internal sealed partial class StartReport(IServiceProvider services) : ILifecycl
 
         try
         {
-            if (FindSibling(own) is { } sibling)
-            {
-                LogSibling(Settings.Logger, Settings.Silo, own.FullName, sibling.FullName, sibling.Name);
-            }
-
             if (
                 own.Parent is { Name: RaftSettings.DataRoot } root
                 && Path.Combine(root.FullName, ".gitignore") is var file
@@ -73,19 +64,6 @@ internal sealed partial class StartReport(IServiceProvider services) : ILifecycl
             LogParentClosed(Settings.Logger, own.FullName, exception.Message);
         }
     }
-
-    // Only a folder that is named after its silo changes with that name. The founders may share a machine.
-    private DirectoryInfo? FindSibling(DirectoryInfo own) =>
-        own.Name == Settings.Silo && !HasStore(own) && own.Parent is { Exists: true } parent
-            ? parent
-                .EnumerateDirectories()
-                .Take(MaxSiblings)
-                .FirstOrDefault(one =>
-                    one.Name != own.Name
-                    && !Settings.InitialSilos.Concat(Settings.Voters).Contains(one.Name)
-                    && HasStore(one)
-                )
-            : null;
 
     private async Task ReportReadyAsync(CancellationToken stopping)
     {
@@ -117,19 +95,10 @@ internal sealed partial class StartReport(IServiceProvider services) : ILifecycl
         EventId = (int)RaftEvent.DefaultDirectory,
         Level = LogLevel.Warning,
         Message = "RaftOptions.DataDirectory is not set, so this silo's data is in {Directory}. In another working "
-            + "directory or a new container, it would start empty. Set that option (Orleans:Raft:DataDirectory) to an "
+            + "directory, it would start empty. Set that option (Orleans:Raft:DataDirectory) to an "
             + "absolute path on a persistent volume."
     )]
     private static partial void LogDefaultDirectory(ILogger logger, string directory);
-
-    [LoggerMessage(
-        EventId = (int)RaftEvent.SiblingHasData,
-        Level = LogLevel.Warning,
-        Message = "The silo {Silo} starts empty in {Directory}, and {Sibling} has data. If that was this silo under "
-            + "another name, stop it and name it {Name} again (SiloOptions.SiloName, Orleans:Name). Data belongs to the "
-            + "name under which it was written."
-    )]
-    private static partial void LogSibling(ILogger logger, string silo, string directory, string sibling, string name);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.ParentClosed,

@@ -66,6 +66,42 @@ public sealed class MistypedSettingsTests : IDisposable
             );
     }
 
+    [Fact]
+    public async Task A_key_without_effect_stops_a_new_holder_and_a_silo_with_data_or_a_worker_reports_it()
+    {
+        await using var silos = new LocalSilos(3);
+        await silos.StartAsync([0], (orleans, silo) => Configure(orleans, silo, isMistyped: false));
+        await Until.TrueAsync(() => silos[0].GetRequiredService<LocalRaft>().GetHealth().IsReady);
+        await silos.StopAsync(0);
+
+        await silos.StartAsync([0], WithKeys);
+        var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() => silos.StartAsync([1], WithKeys));
+        Assert.Contains("Did you mean Orleans:Raft:HoldsReplicas?", refusal.Message, StringComparison.Ordinal);
+        Assert.False(Directory.Exists(DataOf(1, isMistyped: false)));
+
+        await silos.StartAsync([2], (orleans, silo) =>
+            WithKeys(orleans.AddRaft(static raft => raft.HoldsReplicas = false), silo)
+        );
+        await Until.AsyncTrue(
+            async () =>
+                string.Join(
+                    '\n',
+                    (await silos[0].GetRequiredService<LocalRaft>().GetHealthWithClusterAsync(default)).Findings.Select(
+                        static one => one.Message
+                    )
+                ),
+            static status => status.Split("is mistyped: Orleans:Raft:").Length - 1 == 2 * 3
+        );
+
+        void WithKeys(ISiloBuilder orleans, int silo)
+        {
+            Configure(orleans, silo, isMistyped: false);
+            orleans.Configuration["Orleans:Raft:HoldReplicas"] = "true";
+            orleans.Configuration["Orleans:Raft:RequestTimeout"] = null;
+            orleans.Configuration["Orleans:Raft:Engine:OfANewerRelease"] = "1";
+        }
+    }
+
     private static void AssertAllNamed(string message) =>
         Assert.All(
             [

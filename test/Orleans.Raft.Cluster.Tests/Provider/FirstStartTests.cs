@@ -18,7 +18,7 @@ public sealed class FirstStartTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
-    public async Task A_silo_says_where_its_data_is_and_warns_if_another_name_has_some()
+    public async Task A_silo_says_where_its_data_is_and_does_not_start_empty_under_another_name()
     {
         await RunAsync("silo");
         Assert.Contains(_log.Lines, line => Has(line, $"created {FolderOf("silo")}, and starts empty"));
@@ -28,10 +28,9 @@ public sealed class FirstStartTests : IDisposable
         Assert.Contains(_log.Lines, line => Has(line, $"opened {FolderOf("silo")}."));
         Assert.DoesNotContain(_log.Lines, static line => Has(line, "starts empty") || Has(line, "leader is"));
 
-        await RunAsync("s1");
-        Assert.Contains(_log.Lines, line =>
-            Has(line, $"starts empty in {FolderOf("s1")}, and {FolderOf("silo")} has data")
-        );
+        var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() => RunAsync("s1"));
+        Assert.Contains($"no silo uses the data in {FolderOf("silo")}", refusal.Message, StringComparison.Ordinal);
+        Assert.False(Directory.Exists(FolderOf("s1")));
     }
 
     [Fact]

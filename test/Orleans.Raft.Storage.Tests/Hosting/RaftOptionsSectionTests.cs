@@ -1,9 +1,7 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
-using Orleans.Raft.Storage.Tests.Clustering;
 using Orleans.Runtime;
 using Xunit;
 
@@ -44,40 +42,47 @@ public sealed class RaftOptionsSectionTests
         Assert.Equal(["s1", "s2"], provider.GetRequiredService<IOptions<RaftOptions>>().Value.InitialSilos);
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void Keys_without_effect_are_named_and_those_that_have_arrived_are_not(bool isBound)
+    [Fact]
+    public void The_whole_section_is_read_where_providers_are_added_in_code_and_code_overrides_it()
     {
         var configuration = Section(
             new()
             {
-                ["Orleans:Raft:InitalSilos"] = "a,b",
-                ["Orleans:Raft:HeartbeatTicks"] = "3",
-                ["Orleans:Raft:ElectionTicks"] = "20",
+                ["Orleans:Raft:DataDirectory"] = "/volume",
+                ["Orleans:Raft:HoldUpgrade"] = "true",
+                ["Orleans:Raft:Zone"] = "a",
+                ["Orleans:Raft:InitialSilos:0"] = "s1",
             }
         );
-        var lines = new LogLines();
-        var services = new ServiceCollection()
+        using var provider = new ServiceCollection()
             .AddSingleton(configuration)
-            .AddLogging()
-            .AddSingleton<ILoggerFactory>(lines);
-        services.AddOptions<RaftOptions>();
-        if (isBound)
-        {
-            services.Configure<RaftOptions>(configuration.GetSection("Orleans:Raft"));
-        }
+            .Configure<RaftOptions>(configuration.GetSection("Another"))
+            .Configure<RaftOptions>(static raft => raft.Zone = "b")
+            .AddRaft(static raft => raft.InitialSilos.Add("s2"))
+            .BuildServiceProvider();
+        var options = provider.GetRequiredService<IOptions<RaftOptions>>().Value;
+        Assert.Equal(
+            ("/volume", true, "b", "s2"),
+            (options.DataDirectory, options.HoldUpgrade, options.Zone, options.InitialSilosText)
+        );
+    }
 
-        using var provider = services.BuildServiceProvider();
-        RaftSectionValidator.OfRaft(provider).ValidateConfiguration();
-        var warnings = lines.Warnings.ToArray();
-        Assert.Equal(isBound ? 1 : 2, warnings.Length);
-        Assert.StartsWith("The configuration key Orleans:Raft:InitalSilos names no option", warnings[0]);
-        Assert.Contains("InitialSilos", warnings[0].Split("Options are")[1], StringComparison.Ordinal);
-        if (!isBound)
-        {
-            Assert.StartsWith("The configuration key Orleans:Raft:HeartbeatTicks is 3", warnings[1]);
-        }
+    [Theory]
+    [InlineData("InitalSilos", "Did you mean Orleans:Raft:InitialSilos?")]
+    [InlineData("datadir", "Did you mean Orleans:Raft:DataDirectory?")]
+    [InlineData("Backups:Directory", "Did you mean Orleans:Raft:Backup?")]
+    [InlineData("Secret", "Did you mean Orleans:Clustering:Secret?")]
+    [InlineData("SiloName", "Did you mean Orleans:Name?")]
+    [InlineData("Colour", "The options of that section are InitialSilos, ")]
+    [InlineData("zone", null)]
+    [InlineData("//", null)]
+    public void An_unknown_key_is_recorded_with_its_likely_meaning_and_without_its_value(string key, string? advice)
+    {
+        using var provider = Validated(new() { [$"Orleans:Raft:{key}"] = "hidden" });
+        var refusal = provider.GetRequiredService<MistypedSettings>().KeyRefusal;
+        Assert.Equal(advice is null, refusal is null);
+        Assert.Contains(advice ?? "", refusal ?? "", StringComparison.Ordinal);
+        Assert.DoesNotContain("hidden", refusal ?? "", StringComparison.Ordinal);
     }
 
     [Theory]
@@ -102,19 +107,15 @@ public sealed class RaftOptionsSectionTests
     }
 
     [Fact]
-    public void A_null_that_turns_an_option_off_is_warned_of_and_one_that_is_the_default_is_not()
+    public void A_null_leaves_the_default_in_force_and_is_recorded_unless_it_is_the_default()
     {
-        var configuration = Section(new() { ["Orleans:Raft:PreVote"] = null, ["Orleans:Raft:CompactionBytes"] = null });
-        var lines = new LogLines();
-        using var provider = new ServiceCollection()
-            .AddSingleton(configuration)
-            .AddLogging()
-            .AddSingleton<ILoggerFactory>(lines)
-            .Configure<RaftOptions>(configuration.GetSection("Orleans:Raft"))
-            .BuildServiceProvider();
-        RaftSectionValidator.OfRaft(provider).ValidateConfiguration();
-        Assert.False(provider.GetRequiredService<IOptions<RaftOptions>>().Value.PreVote);
-        Assert.Contains("sets RaftOptions.PreVote to False", Assert.Single(lines.Warnings), StringComparison.Ordinal);
+        using var provider = Validated(
+            new() { ["Orleans:Raft:PreVote"] = null, ["Orleans:Raft:CompactionBytes"] = null }
+        );
+        Assert.True(provider.GetRequiredService<IOptions<RaftOptions>>().Value.PreVote);
+        var mistyped = provider.GetRequiredService<MistypedSettings>();
+        Assert.Single(mistyped.Find());
+        Assert.StartsWith("Orleans:Raft:PreVote is null.", mistyped.KeyRefusal, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -122,7 +123,8 @@ public sealed class RaftOptionsSectionTests
     [InlineData("true", false, false)]
     [InlineData("false", true, true)]
     [InlineData(null, null, false)]
-    public void The_setting_that_shuts_clients_out_applies_although_the_section_is_not_bound(
+    [InlineData("1", null, false)]
+    public void The_setting_that_shuts_clients_out_applies_unless_code_overrides_it(
         string? setting,
         bool? inCode,
         bool isAllowed
@@ -133,6 +135,17 @@ public sealed class RaftOptionsSectionTests
             .AddRaft(raft => raft.AllowClientManagement = inCode ?? raft.AllowClientManagement)
             .BuildServiceProvider();
         Assert.Equal(isAllowed, provider.GetRequiredService<IOptions<RaftOptions>>().Value.AllowClientManagement);
+    }
+
+    private static ServiceProvider Validated(Dictionary<string, string?> values)
+    {
+        var provider = new ServiceCollection()
+            .AddSingleton(Section(values))
+            .AddLogging()
+            .AddRaft()
+            .BuildServiceProvider();
+        RaftSectionValidator.OfRaft(provider).ValidateConfiguration();
+        return provider;
     }
 
     private static IConfiguration Section(Dictionary<string, string?> values) =>

@@ -41,7 +41,7 @@ internal sealed class RaftSingleActivationProviderBuilder : IProviderBuilder<ISi
             "ProviderType",
             "ServiceKey"
         ));
-        builder.Services.AddOptions<RaftSingleActivationOptions>().Bind(configurationSection);
+        builder.Services.AddOptions<RaftSingleActivationOptions>().BindSection(configurationSection);
         builder.UseRaftSingleActivation();
     }
 }

@@ -44,13 +44,14 @@ public static class RaftEngineHostingExtensions
         if (!services.Any(service => service.ServiceType == typeof(StorageEngine)))
         {
             services.AddErrorsOf(typeof(LogStoreException).Assembly).AddErrorsOf(typeof(StorageEngine).Assembly);
+            services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, DataDirectoryCheck>();
 
             // First, so that what is set in code takes precedence.
             services.Insert(
                 0,
                 ServiceDescriptor.Singleton<IConfigureOptions<RaftEngineOptions>>(
                     static provider => new ConfigureOptions<RaftEngineOptions>(options =>
-                        SectionOf(provider)?.Bind(options)
+                        SectionOf(provider)?.WithoutNulls().Bind(options)
                     )
                 )
             );
@@ -73,7 +74,7 @@ public static class RaftEngineHostingExtensions
     internal static StorageEngine CreateUnregistered(IServiceProvider services)
     {
         var options = new RaftEngineOptions();
-        SectionOf(services)?.Bind(options);
+        SectionOf(services)?.WithoutNulls().Bind(options);
         foreach (var inCode in services.GetServices<IConfigureOptions<RaftEngineOptions>>())
         {
             inCode.Configure(options);

@@ -73,7 +73,7 @@ public static class RaftBackupHostingExtensions
             0,
             ServiceDescriptor.Singleton<IConfigureOptions<RaftBackupOptions>>(
                 static provider => new ConfigureOptions<RaftBackupOptions>(options =>
-                    SectionOf(provider)?.Bind(options)
+                    SectionOf(provider)?.WithoutNulls().Bind(options)
                 )
             )
         );

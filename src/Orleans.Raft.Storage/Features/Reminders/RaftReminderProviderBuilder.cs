@@ -11,16 +11,15 @@ namespace Orleans.Raft.Storage.Reminders;
 
 /// <summary>
 /// Turns reminders on from configuration: <c>Orleans:Reminders:ProviderType = Raft</c>. Further keys have the names of
-/// the options, and <see cref="RaftOptions"/> are read from <c>Orleans:Raft</c>.
+/// the options.
 /// </summary>
 internal sealed class RaftReminderProviderBuilder : IProviderBuilder<ISiloBuilder>
 {
     /// <inheritdoc/>
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
     {
-        builder.Services.BindRaftOptions();
         RaftSectionValidator.AddFor<RaftReminderOptions>(builder.Services, configurationSection);
-        builder.Services.AddOptions<RaftReminderOptions>().Bind(configurationSection);
+        builder.Services.AddOptions<RaftReminderOptions>().BindSection(configurationSection);
         builder.UseRaftReminderService();
     }
 }

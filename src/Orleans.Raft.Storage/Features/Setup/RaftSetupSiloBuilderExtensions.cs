@@ -54,7 +54,6 @@ public static class RaftSetupSiloBuilderExtensions
     private static void AddParts(ISiloBuilder builder)
     {
         var services = builder.Services;
-        services.BindRaftOptions();
         ClusteringChoice.KeepEarlier<IMembershipTable>(services, () => builder.UseRaftClustering());
         AddUnlessPresent(services, "a default grain storage", IsDefaultStorage, () =>
             builder.AddRaftGrainStorageAsDefault()

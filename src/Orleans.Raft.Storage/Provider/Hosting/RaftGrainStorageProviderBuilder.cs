@@ -10,20 +10,18 @@ using Orleans.Storage;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Adds the provider by configuration without code: <c>Orleans:GrainStorage:{name}:ProviderType = Raft</c>. Then
-/// <see cref="RaftOptions"/> are read from <c>Orleans:Raft</c>.
+/// Adds the provider by configuration without code: <c>Orleans:GrainStorage:{name}:ProviderType = Raft</c>.
 /// </summary>
 internal sealed class RaftGrainStorageProviderBuilder : IProviderBuilder<ISiloBuilder>
 {
     /// <inheritdoc/>
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
     {
-        builder.Services.BindRaftOptions();
         RaftSectionValidator.AddFor<RaftGrainStorageOptions>(builder.Services, configurationSection, "SerializerKey");
         var serializerKey = configurationSection["SerializerKey"];
         builder.AddRaftGrainStorage(name ?? ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, options =>
         {
-            options.Bind(configurationSection);
+            options.BindSection(configurationSection);
             if (!string.IsNullOrEmpty(serializerKey))
             {
                 options.Configure<IServiceProvider>(

@@ -11,6 +11,9 @@ internal sealed record ClusteringVoters(IReadOnlyCollection<string> Names, strin
     /// <summary>How many of them vote.</summary>
     public int Count { get; init; } = Names.Count;
 
+    /// <summary>Where this silo's voter keeps its data; null if that is with the silo's other data.</summary>
+    public string? DataDirectory { get; init; }
+
     /// <summary>
     /// How many of them found the cluster. The control group keeps a replica for each founder, so a dead spare among the
     /// founders would weaken it for good. But three silos give it three replicas, even if only one of them votes.

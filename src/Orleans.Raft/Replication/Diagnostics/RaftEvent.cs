@@ -192,9 +192,6 @@ internal enum RaftEvent
     /// <summary>A silo stops, and groups that other silos still use have no majority without it.</summary>
     MajorityLeaves = 181142,
 
-    /// <summary>A configuration key is null, which is not the option's default.</summary>
-    NullSetting = 181143,
-
     /// <summary>Silos that have left were deleted from the catalog.</summary>
     SilosForgotten = 181071,
 
@@ -279,13 +276,10 @@ internal enum RaftEvent
     /// <summary>The silo port or the gateway has refused a connection.</summary>
     ConnectionRefused = 181856,
 
-    /// <summary>A configuration key names no option.</summary>
+    /// <summary>A configuration key of a client has no effect.</summary>
     UnknownSetting = 181080,
 
-    /// <summary>A configuration key names an option, and the silo does not read its section.</summary>
-    UnreadSetting = 181081,
-
-    /// <summary>A path, a duration or a switch does not mean what it seems to.</summary>
+    /// <summary>A key, a path, a duration or a switch does not mean what it seems to.</summary>
     MistypedSetting = 181087,
 
     /// <summary>Another process listens on the gateway port.</summary>
@@ -299,9 +293,6 @@ internal enum RaftEvent
 
     /// <summary>No data directory is configured outside of development.</summary>
     DefaultDirectory = 181015,
-
-    /// <summary>A silo starts empty beside the data of another name.</summary>
-    SiblingHasData = 181016,
 
     /// <summary>The folder above the data directory can't be used.</summary>
     ParentClosed = 181017,

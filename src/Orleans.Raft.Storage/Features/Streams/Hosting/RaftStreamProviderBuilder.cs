@@ -9,15 +9,16 @@ namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>
 /// Adds a stream provider from configuration: <c>Orleans:Streaming:{name}:ProviderType = Raft</c>. Further keys have the
-/// names of the options, and <see cref="RaftOptions"/> are read from <c>Orleans:Raft</c>.
+/// names of the options.
 /// </summary>
 internal sealed class RaftStreamProviderBuilder : IProviderBuilder<ISiloBuilder>
 {
     /// <inheritdoc/>
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
     {
-        builder.Services.BindRaftOptions();
         RaftSectionValidator.AddFor<RaftStreamOptions>(builder.Services, configurationSection);
-        builder.AddRaftStreams(name ?? configurationSection.Key, configurationSection.Bind);
+        builder.AddRaftStreams(name ?? configurationSection.Key, options =>
+            configurationSection.WithoutNulls().Bind(options)
+        );
     }
 }
