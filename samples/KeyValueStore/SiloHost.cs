@@ -58,6 +58,7 @@ internal static class SiloHost
             {
                 raft.InitialSilos = [.. options.Founders.Select(founder => founder.Name)];
                 raft.DataDirectory = data;
+                raft.HoldsReplicas ??= true;
             });
             orleans.AddRaftAdmin();
 

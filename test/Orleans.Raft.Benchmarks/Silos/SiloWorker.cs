@@ -178,6 +178,7 @@ internal sealed class SiloWorker
         silo.AddRaft(options =>
         {
             options.DataDirectory = settings.Directory;
+            options.HoldsReplicas = true;
             options.Autopilot = settings.IsOnlyAdvised ? RaftAutopilotMode.Advise : null;
         });
         if (settings.CacheBytes is { } bytes)

@@ -31,7 +31,7 @@ internal sealed class AdminScene : IAsyncDisposable
                     (raft.InitialSilos, raft.DataDirectory, raft.HoldsReplicas) = (
                         SiloSet.Names(founders),
                         DirectoryOf(silo),
-                        silo < founders ? true : null
+                        true
                     )
                 )
                 .AddRaftGrainStorage("shop", (RaftGrainStorageOptions storage) =>

@@ -199,6 +199,7 @@ public sealed class GroupRecoveryTests : IDisposable
             .AddRaft(options =>
             {
                 options.InitialSilos = SiloSet.Names(3);
+                options.HoldsReplicas = true;
                 options.DataDirectory = Path.Combine(_data.Path, $"s{silo + 1}");
                 options.ReplacementDelay = TimeSpan.FromSeconds(_value is not null ? 2 : 60);
             });

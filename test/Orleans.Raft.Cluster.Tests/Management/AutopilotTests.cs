@@ -128,6 +128,7 @@ public sealed class AutopilotTests : IDisposable
                 {
                     ["Orleans:Raft:InitialSilos"] = string.Join(',', SiloSet.Names(3)),
                     ["Orleans:Raft:DataDirectory"] = Path.Combine(_data.Path, $"s{silo + 1}"),
+                    ["Orleans:Raft:HoldsReplicas"] = "true",
                     ["Orleans:Raft:Zone"] = zones[silo],
                     ["Orleans:Raft:SettleTime"] = "00:00:01",
                     ["Orleans:Raft:DeadAfter"] = "00:00:05",

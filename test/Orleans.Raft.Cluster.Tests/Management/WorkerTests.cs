@@ -20,7 +20,7 @@ public sealed class WorkerTests : IDisposable
     [Fact]
     public async Task Workers_get_no_replicas_at_the_first_start_or_of_a_later_family_and_are_forgotten_when_they_leave()
     {
-        await using var silos = NewSilos("s1 s2 s3 web-a web-b");
+        await using var silos = NewSilos("s1 s2 s3 web-a s4");
         await silos.StartAsync(0, 1, 2, 3, 4);
         await silos.BecomeWholeAsync();
         _hasOrders = true;
@@ -37,10 +37,10 @@ public sealed class WorkerTests : IDisposable
         }
 
         Assert.Equal(
-            ["s1 True 9", "s2 True 9", "s3 True 9", "web-a False 0", "web-b False 0"],
-            (await silos.Management(0).GetSilosAsync()).Select(static silo =>
-                $"{silo.Silo} {silo.IsHolder} {silo.Replicas}"
-            )
+            ["s1 True 9", "s2 True 9", "s3 True 9", "s4 False 0", "web-a False 0"],
+            (await silos.Management(0).GetSilosAsync())
+                .Select(static silo => $"{silo.Silo} {silo.IsHolder} {silo.Replicas}")
+                .Order()
         );
 
         await silos.StopAsync(4, 3);

@@ -95,7 +95,7 @@ internal sealed partial class CatalogMaintenance(
             yield break;
         }
 
-        if (roster.OwnSetting is var holderSetting && holderSetting != own.HolderSetting)
+        if (roster.OwnSettingIn(known) is var holderSetting && holderSetting != own.HolderSetting)
         {
             yield return new CatalogStep.Declare(settings.Silo, settings.Process, holderSetting);
         }

@@ -35,11 +35,19 @@ internal static class Holders
             )
             .Select(static silo => silo.Silo);
 
-    /// <summary>What a silo's configuration says about holding replicas.</summary>
-    public static HolderSetting SettingOf(RaftSiloSettings settings, Genesis genesis) =>
+    /// <summary>
+    /// What a silo's configuration says about holding replicas. Its name says nothing, since workers are often named like
+    /// the founders. But releases before 0.7.0 did take such a silo for a holder, and it stays one while it has replicas.
+    /// </summary>
+    /// <param name="settings">The silo.</param>
+    /// <param name="known">Its catalog; null if it has none yet.</param>
+    /// <param name="hasReplicas">Whether that catalog gives it a replica.</param>
+    public static HolderSetting SettingOf(RaftSiloSettings settings, Catalog? known, bool hasReplicas) =>
         settings.Placement().HoldsReplicas is { } holds ? (holds ? HolderSetting.Holds : HolderSetting.Declines)
         : IsNamedVoter(settings, settings.Silo) ? HolderSetting.Holds
-        : settings.HasConfiguredDirectory && IsNamedLikeFounder(genesis.Silos, settings.Silo) ? HolderSetting.Holds
+        : !settings.HasConfiguredDirectory ? HolderSetting.None
+        : known is null ? HolderSetting.Unknown
+        : hasReplicas && WasHolderByName(known, settings.Silo) ? HolderSetting.Holds
         : HolderSetting.None;
 
     /// <summary>Whether the voters of the membership table are the initial silos, and a silo is one of them.</summary>
@@ -50,6 +58,10 @@ internal static class Holders
     public static bool IsNamedLikeFounder(IEnumerable<SiloBinding> silos, string silo) =>
         StemOf(silo) is { } stem
         && silos.Any(other => other.IsFounder && other.Silo != silo && StemOf(other.Silo) == stem);
+
+    private static bool WasHolderByName(Catalog known, string silo) =>
+        known.BindingOf(silo) is { HolderSetting: HolderSetting.Holds or HolderSetting.Unknown }
+        && IsNamedLikeFounder(known.Silos, silo);
 
     // The name without its trailing number; null if it has none.
     private static string? StemOf(string silo) =>

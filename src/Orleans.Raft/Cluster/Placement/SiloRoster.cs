@@ -24,7 +24,11 @@ internal sealed class SiloRoster(
     private volatile Occupancy? _occupancy;
 
     /// <summary>What this silo's configuration says about holding replicas; unknown until the silo belongs to a cluster.</summary>
-    public HolderSetting OwnSetting => record.Genesis is { } genesis ? Holders.SettingOf(settings, genesis) : default;
+    public HolderSetting OwnSetting => record.Genesis is null ? default : OwnSettingIn(catalog.Current);
+
+    /// <summary>The same by a given catalog.</summary>
+    public HolderSetting OwnSettingIn(Catalog? known) =>
+        Holders.SettingOf(settings, known, known is not null && Occupied(known).Contains(settings.Silo));
 
     /// <summary>The silos that have a replica.</summary>
     public IReadOnlySet<string> Occupied(Catalog known)

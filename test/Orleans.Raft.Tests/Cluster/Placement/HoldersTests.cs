@@ -13,22 +13,15 @@ public sealed class HoldersTests
     private CatalogScene _scene = new();
 
     [Theory]
-    [InlineData("db-0", null, false, "", true)]
-    [InlineData("db-0", false, true, "", false)]
-    [InlineData("db-7", null, true, "", true)]
-    [InlineData("db-17", null, true, "", true)]
-    [InlineData("db-7", null, false, "", false)]
-    [InlineData("db-7", false, true, "db-7", false)]
-    [InlineData("db-", null, true, "", false)]
-    [InlineData("db7", null, true, "", false)]
-    [InlineData("db-6f7c9-x2k47", null, true, "", false)]
-    [InlineData("web-1", null, true, "", false)]
-    [InlineData("web-1", true, false, "", true)]
-    [InlineData("web-1", null, false, "WEB-1", true)]
-    public void A_silo_is_a_holder_by_its_option_or_else_by_its_name(
+    [InlineData("db-0", null, "", true)]
+    [InlineData("db-0", false, "", false)]
+    [InlineData("db-7", null, "", false)]
+    [InlineData("db-7", false, "db-7", false)]
+    [InlineData("web-1", true, "", true)]
+    [InlineData("web-1", null, "WEB-1", true)]
+    public void A_silo_is_a_holder_by_its_settings_and_not_by_its_name(
         string silo,
         bool? option,
-        bool hasDirectory,
         string voter,
         bool isHolder
     )
@@ -36,10 +29,29 @@ public sealed class HoldersTests
         var settings = Fakes.Silo(silo) with
         {
             Placement = () => new() { HoldsReplicas = option },
-            HasConfiguredDirectory = hasDirectory,
+            HasConfiguredDirectory = true,
             Voters = [voter],
         };
-        _scene.Start(silo, Holders.SettingOf(settings, _scene.Genesis));
+        _scene.Start(silo, HolderSetting.Unknown);
+        _scene.Start(silo, Holders.SettingOf(settings, _scene.Catalog, hasReplicas: false));
+        Assert.Equal(isHolder, Holders.Includes(_scene[silo]));
+    }
+
+    [Theory]
+    [InlineData("db-7", true, true, true)]
+    [InlineData("db-7", true, false, false)]
+    [InlineData("db-7", false, true, false)]
+    [InlineData("db7", true, true, false)]
+    public void A_silo_that_its_name_has_made_a_holder_stays_one_while_it_has_replicas(
+        string silo,
+        bool wasHolder,
+        bool hasReplicas,
+        bool isHolder
+    )
+    {
+        var settings = Fakes.Silo(silo) with { HasConfiguredDirectory = true };
+        _scene.Start(silo, wasHolder ? HolderSetting.Holds : HolderSetting.None);
+        _scene.Start(silo, Holders.SettingOf(settings, _scene.Catalog, hasReplicas));
         Assert.Equal(isHolder, Holders.Includes(_scene[silo]));
     }
 
@@ -47,7 +59,7 @@ public sealed class HoldersTests
     public void A_voter_is_no_holder_where_other_silos_are_the_initial_ones()
     {
         var settings = Fakes.Silo("arbiter") with { Voters = ["arbiter"], InitialSilos = Founders.Split(' ') };
-        Assert.Equal(HolderSetting.None, Holders.SettingOf(settings, _scene.Genesis));
+        Assert.Equal(HolderSetting.None, Holders.SettingOf(settings, _scene.Catalog, hasReplicas: false));
     }
 
     [Fact]
