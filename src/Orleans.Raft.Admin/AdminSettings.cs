@@ -23,7 +23,7 @@ internal static class AdminSettings
     {
         var options = new OptionsFactory<RaftAdminOptions>(
             [
-                new ConfigureOptions<RaftAdminOptions>(empty => Bind(services.GetService<IConfiguration>(), empty)),
+                new ConfigureOptions<RaftAdminOptions>(empty => Bind(services, empty)),
                 .. services.GetServices<IConfigureOptions<RaftAdminOptions>>(),
             ],
             services.GetServices<IPostConfigureOptions<RaftAdminOptions>>()
@@ -106,12 +106,19 @@ internal static class AdminSettings
             : null;
     }
 
-    // A misspelled key is an error: ignoring 'Tokn' would lock out the operators who have that token.
-    private static void Bind(IConfiguration? configuration, RaftAdminOptions options)
+    // Ignoring 'Tokn' would lock out the operators who have that token. But a silo with data must start.
+    private static void Bind(IServiceProvider services, RaftAdminOptions options)
     {
+        var section = services.GetService<IConfiguration>()?.GetSection(Section);
+        var isRecorded = MistypedSettings.AreKeptBy(services);
+        if (isRecorded)
+        {
+            new RaftSectionValidator(services, section, typeof(RaftAdminOptions)).CheckKeys();
+        }
+
         try
         {
-            configuration?.GetSection(Section).Bind(options, binder => binder.ErrorOnUnknownConfiguration = true);
+            section?.WithoutNulls().Bind(options, binder => binder.ErrorOnUnknownConfiguration = !isRecorded);
         }
         catch (InvalidOperationException exception)
         {

@@ -44,6 +44,10 @@ internal sealed partial class MistypedSettings(IOptions<SiloOptions> silo, ILogg
 
     private IEnumerable<string> Mistakes => _keys.Values.Concat(_values.Values);
 
+    /// <summary>Whether a process keeps these records, as silos do. It creates no service.</summary>
+    public static bool AreKeptBy(IServiceProvider services) =>
+        services.GetService<IServiceProviderIsService>()?.IsService(typeof(MistypedSettings)) is true;
+
     /// <summary>Registers it, once.</summary>
     public static void AddTo(IServiceCollection services)
     {

@@ -57,19 +57,36 @@ internal sealed partial class RaftSectionValidator(
             return;
         }
 
+        var names = CheckKeys();
+        if (options == typeof(RaftOptions))
+        {
+            Record(section.GetSection(nameof(RaftOptions.AllowClientManagement)), AmbiguousSettingValues.FindInSwitch);
+            Record(section.GetSection("Admin:JobTimeout"), AmbiguousSettingValues.FindInDuration);
+            new RaftSectionValidator(services, section.GetSection("Tls"), typeof(RaftTlsOptions)).CheckKeys();
+        }
+
+        RefuseDays(names);
+    }
+
+    /// <summary>Reports the keys without effect. Returns the names of the options that keys can set.</summary>
+    public string[] CheckKeys()
+    {
         // The others are objects, which only code can set.
         var names = options
             .GetProperties()
             .Where(option =>
                 option.PropertyType is { IsValueType: true } or { IsGenericType: true }
                 || option.PropertyType == typeof(string)
+                || option.PropertyType == typeof(Uri)
             )
             .Select(option => option.Name)
             .Except([nameof(RaftOptions.InitialSilosText)])
             .ToArray();
         // Keys such as "//" and "$schema" stand for comments.
         foreach (
-            var key in section.GetChildren().Where(static child => child.Key is [var first, ..] && char.IsLetter(first))
+            var key in (section?.GetChildren() ?? []).Where(static child =>
+                child.Key is [var first, ..] && char.IsLetter(first)
+            )
         )
         {
             if (FindInKey(key, names) is not { } mistake)
@@ -87,13 +104,7 @@ internal sealed partial class RaftSectionValidator(
             }
         }
 
-        if (options == typeof(RaftOptions))
-        {
-            Record(section.GetSection(nameof(RaftOptions.AllowClientManagement)), AmbiguousSettingValues.FindInSwitch);
-            Record(section.GetSection("Admin:JobTimeout"), AmbiguousSettingValues.FindInDuration);
-        }
-
-        RefuseDays(names);
+        return names;
     }
 
     /// <summary>Throws if one of some times is a plain number.</summary>

@@ -90,13 +90,14 @@ public sealed class MistypedSettingsTests : IDisposable
                         static one => one.Message
                     )
                 ),
-            static status => status.Split("is mistyped: Orleans:Raft:").Length - 1 == 2 * 3
+            static status => status.Split("is mistyped: Orleans:Raft:").Length - 1 == 2 * 4
         );
 
         void WithKeys(ISiloBuilder orleans, int silo)
         {
             Configure(orleans, silo, isMistyped: false);
             orleans.Configuration["Orleans:Raft:HoldReplicas"] = "true";
+            orleans.Configuration["Orleans:Raft:Tls:OfANewerRelease"] = "1";
             orleans.Configuration["Orleans:Raft:RequestTimeout"] = null;
             orleans.Configuration["Orleans:Raft:Engine:OfANewerRelease"] = "1";
         }

@@ -91,6 +91,7 @@ internal sealed class DataDirectoryCheck(IServiceProvider services) : ILifecycle
         ];
         return Array.Find(ContainerVariables, IsOn) is { } variable ? $"runs in a container ({variable} is set)"
             : Array.Find(listening, static one => one is not null && !IPAddress.IsLoopback(one.Address)) is { } open
+            && PortGuard.UsesSockets(services)
                 ? $"listens beyond loopback (on {open})"
             : null;
 

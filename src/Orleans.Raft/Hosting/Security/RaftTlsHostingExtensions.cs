@@ -121,7 +121,7 @@ public static class RaftTlsHostingExtensions
             .Configure<RaftTlsOptions>(options => configure?.Invoke(options))
             .AddTransient<IConfigurationValidator, RequiredKeys>();
 
-    // A misspelled key is an error: ignoring it could leave the ports without TLS.
+    // A misspelled key could leave the ports without TLS. It stops a client, and a silo as MistypedSettings says.
     private static void Bind(IServiceProvider services, RaftTlsOptions options)
     {
         var section = services.GetService<IConfiguration>()?.GetSection(TlsFiles.Section);
@@ -132,7 +132,9 @@ public static class RaftTlsHostingExtensions
             .ToArray();
         var unknown = section
             ?.GetChildren()
-            .FirstOrDefault(key => !names.Contains(key.Key, StringComparer.OrdinalIgnoreCase));
+            .FirstOrDefault(key =>
+                !MistypedSettings.AreKeptBy(services) && !names.Contains(key.Key, StringComparer.OrdinalIgnoreCase)
+            );
         if ((string.IsNullOrEmpty(section?.Value) ? unknown : section) is { } wrong)
         {
             throw new OrleansConfigurationException(
@@ -140,7 +142,7 @@ public static class RaftTlsHostingExtensions
             );
         }
 
-        section?.Bind(options);
+        section?.WithoutNulls().Bind(options);
         BindNames(section?.GetSection(nameof(options.SiloNames)), options.SiloNames);
         BindNames(section?.GetSection(nameof(options.ClientNames)), options.ClientNames);
     }
