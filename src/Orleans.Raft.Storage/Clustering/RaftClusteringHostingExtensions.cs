@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -108,28 +107,6 @@ public static class RaftClusteringHostingExtensions
             });
         });
     }
-
-    /// <summary>
-    /// For programs compiled before clients had a package of their own; calls
-    /// <see cref="RaftClusteringClientBuilderExtensions.UseRaftClustering(IClientBuilder, Action{RaftClusteringOptions})"/>.
-    /// </summary>
-    /// <param name="builder">The client.</param>
-    /// <param name="configure">Sets the options.</param>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static IClientBuilder UseRaftClustering(IClientBuilder builder, Action<RaftClusteringOptions> configure) =>
-        RaftClusteringClientBuilderExtensions.UseRaftClustering(builder, configure);
-
-    /// <summary>
-    /// For programs compiled before clients had a package of their own; calls
-    /// <see cref="RaftClusteringClientBuilderExtensions.UseRaftClustering(IClientBuilder, Action{OptionsBuilder{RaftClusteringOptions}})"/>.
-    /// </summary>
-    /// <param name="builder">The client.</param>
-    /// <param name="configure">Sets the options, for instance from services.</param>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static IClientBuilder UseRaftClustering(
-        IClientBuilder builder,
-        Action<OptionsBuilder<RaftClusteringOptions>>? configure = null
-    ) => RaftClusteringClientBuilderExtensions.UseRaftClustering(builder, configure);
 
     private static void AddEvictions(IServiceCollection services)
     {
