@@ -1,3 +1,4 @@
+using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft;
 using Orleans.Streams;
@@ -22,12 +23,17 @@ internal static class DemoSilo
         builder.WebHost.UseUrls("http://127.0.0.1:0");
         builder.UseOrleans(silo =>
         {
-            ThreeSilos.Configure(silo, data, firstPort, number);
-            silo.AddRaftGrainStorage("raft", storage =>
+            // Each silo's other two ports are 100 and 200 below its voter's.
+            var names = ThreeSilos.Names;
+            silo.UseRaft(raft =>
             {
-                storage.DeactivateOnFailedWrite = true;
-                storage.Indexes.Add(ByNumber);
+                raft.Name = names[number];
+                raft.Voters = string.Join(',', names.Select((name, i) => $"{name}=127.0.0.1:{firstPort + 200 + i}"));
+                raft.DataDirectory = Path.Combine(data, names[number]);
+                raft.ServiceId = "sample";
             });
+            silo.Configure<ClusterOptions>(cluster => cluster.ClusterId = "sample");
+            silo.AddRaftGrainStorage("raft", storage => storage.Indexes.Add(ByNumber));
             silo.AddRaftStreams(
                 "events",
                 streams => streams.Groups = 2,

@@ -1,19 +1,12 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Orleans.Configuration;
 using Orleans.Hosting;
 
-var port = args.Length > 0 ? int.Parse(args[0]) : 11111;
-var builder = Host.CreateApplicationBuilder();
+var builder = Host.CreateApplicationBuilder(args);
 builder.Logging.SetMinimumLevel(LogLevel.Warning).AddFilter("Orleans.Runtime", LogLevel.Error); // Less output.
-builder.UseOrleans(silo =>
-    silo.Configure<SiloOptions>(options => options.SiloName = "s1") // The data belongs to this name.
-        .ConfigureEndpoints(System.Net.IPAddress.Loopback, port, port + 100)
-        .UseRaftClustering(clustering => clustering.Voters["s1"] = $"127.0.0.1:{port + 200}")
-        .AddRaft(raft => raft.DataDirectory = "raft-data/s1")
-        .AddRaftGrainStorage("raft", storage => storage.DeactivateOnFailedWrite = true)
-);
+builder.Configuration["Orleans:Raft:DataDirectory"] ??= "raft-data"; // For this trial. Leave it out of your own silos.
+builder.UseOrleans(silo => silo.UseRaft());
 using var host = builder.Build();
 await host.StartAsync();
 var counter = host.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounter>("runs");
@@ -25,7 +18,7 @@ public interface ICounter : IGrainWithStringKey
     Task<int> Add();
 }
 
-public sealed class Counter([PersistentState("count", "raft")] IPersistentState<Count> count) : Grain, ICounter
+public sealed class Counter([PersistentState("count")] IPersistentState<Count> count) : Grain, ICounter
 {
     public async Task<int> Add()
     {

@@ -24,7 +24,7 @@ public sealed partial class PackageTests
         {
             Assert.Contains(
                 $"Run number {run}.",
-                await workshop.RunAsync($"dotnet run -- {port}", project),
+                await workshop.RunAsync($"dotnet run -- --Orleans:Endpoints:SiloPort={port}", project),
                 StringComparison.Ordinal
             );
         }
@@ -50,12 +50,7 @@ public sealed partial class PackageTests
         Assert.EndsWith(")", storageNeeds["RocksDB"], StringComparison.Ordinal);
 
         Assert.Equal(
-            [
-                "Google.Protobuf",
-                "Microsoft.Extensions.Diagnostics.HealthChecks",
-                "Microsoft.Orleans.Connections.Security",
-                "Microsoft.Orleans.Server",
-            ],
+            ["Google.Protobuf", "Microsoft.Extensions.Diagnostics.HealthChecks", "Microsoft.Orleans.Server"],
             raftNeeds.Keys
         );
         Assert.Equal(["Microsoft.Orleans.Streaming", "Orleans.Raft"], clientNeeds.Keys);

@@ -31,11 +31,11 @@ public sealed class PublishTests
         string[] folders = ["folder", "beside it", "alone"];
         foreach (var (run, folder) in folders.Index())
         {
-            var printed = await workshop.RunAsync($"~/'{folder}'/counter {port}", work);
+            var printed = await workshop.RunAsync($"~/'{folder}'/counter --Orleans:Endpoints:SiloPort={port}", work);
             Assert.Contains($"Run number {run + 1}.", printed, StringComparison.Ordinal);
         }
 
-        var refusal = await workshop.RunAsync($"! ~/lacking/counter {port}", work);
+        var refusal = await workshop.RunAsync($"! ~/lacking/counter --Orleans:Endpoints:SiloPort={port}", work);
         Assert.Contains("IncludeNativeLibrariesForSelfExtract=true", refusal, StringComparison.Ordinal);
     }
 }

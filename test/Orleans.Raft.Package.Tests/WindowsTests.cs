@@ -55,7 +55,7 @@ public sealed class WindowsTests(ITestOutputHelper output)
         await RunAsync(commands, Workshop.Repository);
         workshop.Write("counter/Program.cs", program);
         var counted = await RunAsync(
-            $"dotnet run -- {PackageTests.FreePort()}",
+            $"dotnet run -- --Orleans:Endpoints:SiloPort={PackageTests.FreePort()}",
             Path.Combine(workshop.Home, "counter")
         );
         Assert.Contains("Run number 1.", counted, StringComparison.Ordinal);

@@ -20,7 +20,11 @@ public sealed class QuickStartTests
         var port = SampleRun.FreePorts();
         for (var run = 1; run <= 2; run++)
         {
-            var output = await SampleRun.ToEndAsync("QuickStart", $"{port}", directory.Path);
+            var output = await SampleRun.ToEndAsync(
+                "QuickStart",
+                $"--Orleans:Endpoints:SiloPort={port}",
+                directory.Path
+            );
             Assert.Contains($"Run number {run}.", output, StringComparison.Ordinal);
         }
     }
