@@ -74,7 +74,7 @@ public sealed class ClientPackageTests
         builder.UseOrleans(silo =>
             silo.Configure<SiloOptions>(options => options.SiloName = "s1")
                 .ConfigureEndpoints(System.Net.IPAddress.Loopback, port, port + 100)
-                .UseRaftClustering(clustering => clustering.Voters["s1"] = $"127.0.0.1:{port + 200}")
+                .UseRaft(raft => raft.DataDirectory = "data")
         );
         using var host = builder.Build();
         await host.StartAsync();
@@ -124,17 +124,13 @@ public sealed class ClientPackageTests
 
         // The contract's Orleans is newer than the runtime that our packages ask for.
         var references = Package("Orleans.Raft.Client") + Shared;
-        workshop.Write("front/front.csproj", Project("Exe", references));
+        workshop.Write("front/front.csproj", Project("WinExe", references));
         var refused = await workshop.RunAsync("! dotnet build front -v q", workshop.Home);
-        Assert.Matches(
-            $"error ORLEANSRAFT002.*Reference Microsoft.Orleans.Streaming .* {Workshop.OrleansVersion}",
-            refused
-        );
+        Assert.Contains($"error ORLEANSRAFT002: {OrleansPackage("Server")}", refused, StringComparison.Ordinal);
         await workshop.RunAsync("dotnet build front -v q -p:NoWarn=ORLEANSRAFT002", workshop.Home);
-        references += OrleansPackage("Streaming");
+        references += OrleansPackage("Server");
         workshop.Write("front/front.csproj", Project("Exe", references));
-        references += Package("Orleans.Raft.Storage") + OrleansPackage("Server") + OrleansPackage("Reminders");
-        references += OrleansPackage("Connections.Security");
+        references += Package("Orleans.Raft.Storage");
         workshop.Write("both/both.csproj", Project("Exe", references));
 
         var port = PackageTests.FreePort();
