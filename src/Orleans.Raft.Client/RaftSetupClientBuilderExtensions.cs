@@ -15,7 +15,7 @@ public static class RaftSetupClientBuilderExtensions
     /// </summary>
     /// <example>
     /// <code>
-    /// builder.UseOrleansClient(client =&gt; client.UseRaft());
+    /// clientBuilder.UseRaft();
     /// </code>
     /// </example>
     /// <param name="builder">The client.</param>

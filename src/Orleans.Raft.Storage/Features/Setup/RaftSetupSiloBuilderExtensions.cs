@@ -30,7 +30,7 @@ public static class RaftSetupSiloBuilderExtensions
     /// </remarks>
     /// <example>
     /// <code>
-    /// builder.UseOrleans(silo =&gt; silo.UseRaft());
+    /// siloBuilder.UseRaft();
     /// </code>
     /// </example>
     /// <param name="builder">The silo.</param>
