@@ -14,7 +14,9 @@ internal static class Shortages
             ? "Find what keeps files or connections open in that process"
             : "Free space on that volume or enlarge it";
 
-    /// <summary>The same for a leader's refusal, which has only the description of the shortage.</summary>
+    /// <summary>The sentence for a leader's refusal, which has only the description of the shortage.</summary>
     public static string RemedyForRefusal(string description) =>
-        RemedyFor(description.Contains(WireTexts.NoFiles, StringComparison.Ordinal));
+        description.Contains(WireTexts.FilesGone, StringComparison.Ordinal)
+            ? "Restart no silo, and follow 'orleans-raft status'."
+            : $"{RemedyFor(description.Contains(WireTexts.NoFiles, StringComparison.Ordinal))}; writes then resume without a restart.";
 }

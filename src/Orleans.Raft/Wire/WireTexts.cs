@@ -29,4 +29,7 @@ internal static class WireTexts
     /// In the refusal of a command, shows that a silo lacks file descriptors and not space. Sent by 0.4.0 and later.
     /// </summary>
     public const string NoFiles = "the process can open no more files";
+
+    /// <summary>In the refusal of a command, shows that a silo's files were deleted. Sent by 0.7.0 and later.</summary>
+    public const string FilesGone = "files are gone";
 }

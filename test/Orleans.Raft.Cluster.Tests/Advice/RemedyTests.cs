@@ -204,6 +204,7 @@ public sealed partial class RemedyTests
             "copy-irreplaceable",
             "upgrade-unfinished",
             "directory-damaged",
+            "files-gone",
             "not-scraped",
         ];
         Assert.All(

@@ -76,7 +76,8 @@ internal sealed partial class DataDirectoryMonitor(
 
     private async Task RunOnceAsync(IDataDirectory files, CancellationToken stopping)
     {
-        if ((silo.Progress.Damage ?? FindDamage(files)) is not { } damage)
+        LookForMissing(files);
+        if ((silo.Progress.Damage ?? FindDamage()) is not { } damage)
         {
             scrubs.BeginIfDue();
             await RecordRenewalAsync(stopping);
@@ -111,12 +112,31 @@ internal sealed partial class DataDirectoryMonitor(
         }
     }
 
-    private string? FindDamage(IDataDirectory files)
+    // The catalog holds nothing of the application, and must be able to move replicas away.
+    private void LookForMissing(IDataDirectory files)
+    {
+        var missing = silo.Progress.MissingFile ?? (_rounds++ % RoundsPerLook == 0 ? files.FindMissing() : null);
+        if (missing is null)
+        {
+            return;
+        }
+
+        var description =
+            $"{WireTexts.FilesGone} on silo {settings.Silo}: {DamageReportWriter.Cut(missing, MaxDamageChars)}";
+        foreach (var replica in silo.Groups.Replicas.Where(static replica => replica.Group != CatalogGroups.MetaId))
+        {
+            replica.PostFilesGone(description);
+        }
+
+        silo.Progress.MissingFile = missing;
+    }
+
+    private string? FindDamage()
     {
         var damage = (silo.Shared.StateStore as IDamageReporter)?.Damage
             ?? scrubs.Damage
             ?? FindLostOnlyReplica()
-            ?? (_rounds++ % RoundsPerLook == 0 ? files.FindMissing() : null);
+            ?? silo.Progress.MissingFile;
         return damage is null ? null : DamageReportWriter.Cut(damage, MaxDamageChars);
     }
 
@@ -160,7 +180,8 @@ internal sealed partial class DataDirectoryMonitor(
         EventId = (int)RaftEvent.DirectoryDamaged,
         Level = LogLevel.Critical,
         Message = "Raft on {Silo}: the data directory {Directory} is damaged: {Damage}. Check the disk. While Autopilot "
-            + "is On, the silo rebuilds the directory as soon as the other silos have a majority of each group."
+            + "is On, the silo rebuilds the directory as soon as the other silos have a majority of each group. Do not restart "
+            + "it before you have read 'orleans-raft status'."
     )]
     private static partial void LogDamaged(ILogger logger, string silo, string directory, string damage);
 

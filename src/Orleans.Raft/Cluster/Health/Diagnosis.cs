@@ -19,14 +19,18 @@ internal static class Diagnosis
     public static Finding[] Of(HealthInput situation)
     {
         var copies = situation.Copies;
+
+        // Other remedies restart silos, which would destroy the last copy.
+        var urgent = copies.Reported.Where(IsUrgent).ToArray();
         Finding[] findings =
         [
+            .. urgent,
             .. situation.IsShutOut ? [] : OfMajorities(situation),
             .. situation.Rejections.Count > 0
                 ? [OfRejections(situation.Rejections, situation.IsShutOut)]
                 : Array.Empty<Finding>(),
-            .. copies.Reported,
-            .. OfDamage(copies),
+            .. copies.Reported.Except(urgent),
+            .. OfDamage(copies).Where(one => urgent is [] || one.Kind != Remedies.DirectoryDamaged("").Kind),
             .. situation.Silos.Select(silo => OfSilo(silo, situation)).OfType<Finding>(),
             .. OfGroups(situation),
             .. situation.Others,
@@ -68,6 +72,9 @@ internal static class Diagnosis
                 .Where(static one => one.Severity is HealthLevel.Unavailable);
         }
     }
+
+    /// <summary>Whether a finding must be read before all others.</summary>
+    public static bool IsUrgent(Finding finding) => finding.Kind == Remedies.FilesGone("").Kind;
 
     /// <summary>The finding for a silo that is on its way into the cluster.</summary>
     public static Finding OfStart(string silo) =>

@@ -369,6 +369,15 @@ internal static class Remedies
             silo
         );
 
+    /// <summary>Silos run on files that were deleted, and groups have no majority without them.</summary>
+    public static Remedy FilesGone(string silos) =>
+        new(
+            "files-gone",
+            $"Do not stop or restart {silos}. Start any silo that is down, and run 'orleans-raft backup create --to DIRECTORY' "
+                + "with a directory on your own machine. Only when that has succeeded, stop all silos, start them with empty "
+                + "data directories and Orleans:Raft:Backup:WaitForRestore, and run 'orleans-raft restore BACKUP --from DIRECTORY'."
+        );
+
     /// <summary>The replicas of a group differ, and no majority agrees.</summary>
     public static Remedy Disputed(string group) =>
         new(

@@ -138,6 +138,7 @@ internal sealed record ReplicaFindings(
             Silos = FindCauses(groups, lacking.Union(stopped), answers),
             Reported =
             [
+                .. OfMissingFiles(groups, answers),
                 .. ReportedFindings.Of(reports, IdsOf([.. stopped, .. unregistered]), unwritable),
                 .. silent,
                 .. UnregisteredGroups.Diagnose(placements, ReportOf),
@@ -187,6 +188,36 @@ internal sealed record ReplicaFindings(
         var writing = group.Copies.Where(copy => WhyNotWriting(answers[copy.Silo].Report?.Facts) is null);
         return HasMajority([.. group.Reports])
             && !HasMajority([.. writing.Select(static copy => copy.Report).OfType<ReplicaReport>()]);
+    }
+
+    // Where the other replicas are a majority, the silo renews its directory by itself.
+    private static IEnumerable<Finding> OfMissingFiles(ReportedGroup[] groups, Dictionary<string, PeerAnswer> answers)
+    {
+        var endangered = Array.FindAll(groups, group =>
+            group.Id != CatalogGroups.MetaId
+            && group.Copies.Any(IsOnDeletedFiles)
+            && !HasMajority([
+                .. group
+                    .Copies.Where(copy => !IsOnDeletedFiles(copy))
+                    .Select(static copy => copy.Report)
+                    .OfType<ReplicaReport>(),
+            ])
+        );
+        if (endangered.Length > 0)
+        {
+            var copies = endangered.SelectMany(static group => group.Copies).Where(IsOnDeletedFiles);
+            var silos = MessageText.List(
+                copies.Select(static copy => copy.Silo).Distinct().Order(StringComparer.Ordinal)
+            );
+            yield return Finding.Unavailable(
+                $"Do not restart {silos}, and take a backup: files in the data directory were deleted, and the open ones may "
+                    + $"be the last copy. Writes fail in {MessageText.Count(endangered.Length, "group")}: {MessageText.List(IdsOf(endangered))}.",
+                Remedies.FilesGone(silos)
+            );
+        }
+
+        bool IsOnDeletedFiles((string Silo, ReplicaReport? Report) copy) =>
+            copy.Report is { Fault.Length: 0 } && answers[copy.Silo].Report.Facts is { AreFilesGone: true };
     }
 
     private static ImmutableSortedDictionary<string, string> FindCauses(

@@ -26,6 +26,9 @@ internal sealed class SiloJoinProgress
     /// <summary>What is wrong with the files of the data directory; null while nothing is known to be.</summary>
     public string? Damage { get; set; }
 
+    /// <summary>Describes a file of the open stores that is gone; null while none is known to be.</summary>
+    public string? MissingFile { get; set; }
+
     /// <summary>Describes the damaged directory that this process has emptied for these stores; else null.</summary>
     public string? Renewal { get; set; }
 

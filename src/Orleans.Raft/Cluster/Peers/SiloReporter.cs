@@ -93,6 +93,7 @@ internal sealed class SiloReporter(
             SteadyTicks = steadyFor.Ticks,
             Failure = failure,
             Damage = progress.Damage ?? "",
+            AreFilesGone = progress.MissingFile is not null && disk.Failure is null,
             IsRestoring = progress.Restoring is not null,
             DiskBytes = volume?.Size ?? 0,
             FreeBytes = volume?.Free ?? 0,

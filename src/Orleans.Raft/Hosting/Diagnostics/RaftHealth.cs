@@ -106,6 +106,11 @@ internal sealed record RaftHealth
     /// </summary>
     public string Advise()
     {
+        if (Findings is [var first, ..] && Diagnosis.IsUrgent(first))
+        {
+            return $"{first.Message} {first.Remedy}";
+        }
+
         Remedy?[] remedies = [OwnRemedy, Closure?.Remedy, .. (FewCopies?.Silos ?? []).Select(Remedies.FewCopies)];
         string[] texts =
         [

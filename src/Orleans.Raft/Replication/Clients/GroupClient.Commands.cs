@@ -310,8 +310,7 @@ internal sealed partial class GroupClient
             shortage is null
                 ? $"{_group}: no leader took the command within {_settings.Budget}; it was not done. Is a "
                     + $"majority of the group's silos running? See Troubleshooting in the manual. {DescribeTarget_Locked()}"
-                : $"{_group}: the command was not done, because {shortage}. {Shortages.RemedyForRefusal(shortage)}; "
-                    + "writes then resume without a restart."
+                : $"{_group}: the command was not done, because {shortage}. {Shortages.RemedyForRefusal(shortage)}"
         );
     }
 

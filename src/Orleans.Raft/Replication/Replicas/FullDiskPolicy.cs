@@ -18,7 +18,7 @@ internal static class FullDiskPolicy
     public static bool IsNeededToLead(Message append) =>
         append.Entries.All(entry => entry.Data.IsEmpty || (entry.Term < append.Term && entry.Index > append.Commit));
 
-    /// <summary>Follower: tells the leader that entries were dropped, if the reason is a full disk.</summary>
+    /// <summary>Follower: tells the leader that entries were dropped, if the reason is a full disk or missing files.</summary>
     public static void Report(ReplicaContext context, ReplicaPeer leader)
     {
         if (DescribeOwn(context) is { } shortage)
@@ -43,7 +43,7 @@ internal static class FullDiskPolicy
 
     /// <summary>Leader: the full disks because of which a command could not be committed; null if it could.</summary>
     public static string? WhyNoRoom(ReplicaContext context, Replica leader) =>
-        context.Silo.Store.IsFull ? DescribeOwn(context)
+        context.Silo.Store.IsFull || context.MissingFiles is not null ? DescribeOwn(context)
         : context.Ticks < context.Peers.ShortUntilTick ? DescribeFollowers(context, leader)
         : null;
 
@@ -59,7 +59,8 @@ internal static class FullDiskPolicy
     }
 
     private static string? DescribeOwn(ReplicaContext context) =>
-        context.Silo.Store.GetStatus() is { Shortage: { } shortage } status
+        context.MissingFiles is { } missing ? missing.Description
+        : context.Silo.Store.GetStatus() is { Shortage: { } shortage } status
             ? $"{(status.LacksFiles ? "writes wait" : "the disk is full")} on silo {context.Silo.Name}: {shortage}"
-            : null;
+        : null;
 }

@@ -22,6 +22,14 @@ internal sealed partial class Replica
     /// <summary>What it needs from its disk and can't read, if it has faulted for that reason; else null.</summary>
     public string? Loss { get; set; }
 
+    /// <summary>From now on the replica acknowledges no command (<see cref="MissingFiles"/>).</summary>
+    public void PostFilesGone(string description) =>
+        PostAction(() =>
+        {
+            _context.MissingFiles ??= new MissingFiles(description);
+            WakeUp(isLeaderLost: false);
+        });
+
     private bool IsMarkedDamaged { get; set; }
 
     // Why it answers no read and takes no command although it runs; null if it does.

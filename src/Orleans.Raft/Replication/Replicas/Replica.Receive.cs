@@ -145,6 +145,16 @@ internal sealed partial class Replica
             return;
         }
 
+        if (_context.MissingFiles is { } missing && message.Type is MessageType.MsgApp or MessageType.MsgHeartbeat)
+        {
+            // Heartbeats renew the report, so that the leader rejects commands instead of leaving them in doubt.
+            FullDiskPolicy.Report(_context, peer);
+            if (message.Type is MessageType.MsgApp && !missing.Admits(message, _context.Ticks, Silo.LostReadTicks))
+            {
+                return;
+            }
+        }
+
         Node.Step(message, _context.Now);
         Node.Recycle(message);
     }

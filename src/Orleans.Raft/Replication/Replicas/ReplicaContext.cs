@@ -40,6 +40,9 @@ internal sealed class ReplicaContext(
         settings.Log.Owner
     );
 
+    /// <summary>Set once the replica knows that its files are gone.</summary>
+    public MissingFiles? MissingFiles { get; set; }
+
     /// <summary>What made the replica.</summary>
     public ReplicaSettings Settings { get; } = settings;
 

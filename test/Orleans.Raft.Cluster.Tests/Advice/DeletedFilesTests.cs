@@ -1,0 +1,67 @@
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft.Cluster.Tests.Admin;
+using Orleans.Raft.Tool;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Advice;
+
+/// <summary>The data directories are deleted under the running silos (docs/safety/damage.md#missing-files).</summary>
+[Trait("Pace", "Light")]
+public sealed class DeletedFilesTests
+{
+    [Theory]
+    [InlineData(1, 1)]
+    [InlineData(3, 2)]
+    [InlineData(3, 3)]
+    [Trait("Remedy", "files-gone: backup create")]
+    [Trait("Remedy", "files-gone: restore")]
+    public async Task No_write_is_acknowledged_and_the_advised_backup_has_all_earlier_ones(int silos, int deleted)
+    {
+        using var rescue = new TemporaryDirectory();
+        var names = Enumerable.Range(0, 6).Select(static one => $"basket-{one}").ToArray();
+        string restore;
+        await using (var scene = Scene(silos))
+        {
+            await scene.StartAsync([.. Enumerable.Range(0, silos)]);
+            await Task.WhenAll(names.Select(name => scene.Grains.GetGrain<IBasketGrain>(name).AddAsync("tea")));
+            for (var silo = 0; silo < deleted; silo++)
+            {
+                // A move is atomic, and leaves the silo the same: open files that no start would find.
+                Directory.Move(scene.DirectoryOf(silo), scene.DirectoryOf(silo) + "-gone");
+            }
+
+            var person = new Operator(scene.Url(0));
+            var gone = string.Join(", ", SiloSet.Names(deleted));
+            await person.FindAsync("files-gone", $"Do not stop or restart {gone}.");
+            var errors = await Task.WhenAll(
+                names.Select(name =>
+                    Record.ExceptionAsync(() => scene.Grains.GetGrain<IBasketGrain>(name).AddAsync("milk"))
+                )
+            );
+            Safety.Check(() => Assert.All(errors, Assert.NotNull));
+            Assert.All(errors, static error => Assert.Contains("files are gone", error.Message));
+            Assert.Equal(1, await scene.Grains.GetGrain<IBasketGrain>(names[0]).CountAsync());
+            await person.ExpectAsync("silo can-stop s1", 1, "");
+
+            var first = (await person.AwaitAsync(static _ => true)).Items("problems")[0];
+            Assert.Equal("files-gone", first.Text("kind"));
+            await person.FollowAsync(first, "backup create", ("DIRECTORY", rescue.Path));
+            var backup = Path.GetFileName(Assert.Single(Directory.GetDirectories(rescue.Path)));
+            restore = Operator.CommandIn(first, "restore", ("BACKUP", backup), ("DIRECTORY", rescue.Path));
+        }
+
+        await using var fresh = Scene(silos: 1);
+        await fresh.StartAsync(0);
+        await fresh.ExpectAsync(restore, input: "yes\n");
+        var counts = await Task.WhenAll(names.Select(name => fresh.Grains.GetGrain<IBasketGrain>(name).CountAsync()));
+        Safety.Check(() => Assert.All(counts, static count => Assert.Equal(1, count)));
+    }
+
+    private static AdminScene Scene(int silos) =>
+        new(silos, founders: silos, groups: 2, static (orleans, _) =>
+            orleans.AddRaftGrainStorage("shop", static (RaftGrainStorageOptions shop) =>
+                shop.RequestTimeout = TimeSpan.FromSeconds(4)
+            )
+        );
+}
