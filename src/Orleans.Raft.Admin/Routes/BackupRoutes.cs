@@ -69,6 +69,9 @@ internal sealed class BackupRoutes : IAdminRoutes
             Checked = metadata.Check?.Lease is { Failure: null } check ? check.Period : (DateTimeOffset?)null,
             Damage = metadata.Faults.Select(fault => fault.Problem),
             metadata.Check?.Rivals,
+            Emptied = silo.Catalog is { } catalog && silo.MetadataStore.WhyClosed is null
+                ? EmptiedGroups.Of(catalog).Select(static id => $"{id}")
+                : [],
             Restore = metadata.Restore is { } restore
                 ? new
                 {

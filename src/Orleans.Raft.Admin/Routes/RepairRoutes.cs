@@ -76,7 +76,11 @@ internal sealed class RepairRoutes : IAdminRoutes
     {
         var id = GroupRoutes.GroupOf(call);
         await call.Silo.Management.RecoverGroupAsync(id.Name, id.Index, call.Required("confirmation"));
-        return new { Group = id.ToString(), Message = $"{id} is recovered, and serves requests within seconds." };
+        var message = (await call.Silo.Local.Opened.Control.ReadAsync(call.Aborted)).PlacementOf(id)
+            is { IsEmptied: true }
+            ? $"{id} is recovered without its data, and serves nothing yet. {Remedies.GroupEmptied($"{id}")}"
+            : $"{id} is recovered, and serves requests within seconds.";
+        return new { Group = id.ToString(), Message = message };
     }
 
     private static async Task<object?> SkipAsync(AdminCall call)

@@ -49,6 +49,13 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
             .AnyAsync(static page => page.Records.Count > 0, cancellationToken);
 
     /// <inheritdoc/>
+    public override async Task<GroupOfRecord?> FindGroupsAsync(CancellationToken cancellationToken)
+    {
+        var groupOf = await family.FindGroupsAsync(cancellationToken);
+        return record => groupOf(record.GrainId.Key.Value);
+    }
+
+    /// <inheritdoc/>
     protected override IAsyncEnumerable<BarrierViewPage> ReadAsync(
         BarrierView group,
         CancellationToken cancellationToken

@@ -35,6 +35,13 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
     public async ValueTask<SlotOwners> OwnersAsync(CancellationToken cancellationToken) =>
         (await RingAsync(cancellationToken)).Owners;
 
+    /// <summary>Tells the group of a row's key.</summary>
+    public async Task<Func<ReadOnlyMemory<byte>, RaftGroupId>> FindGroupsAsync(CancellationToken cancellationToken)
+    {
+        var ring = await RingAsync(cancellationToken);
+        return key => ring.GroupOf(RowKey.HashOf(key.Span)).Id;
+    }
+
     /// <summary>Call this before serving a grain (docs/safety/backups.md#restoring).</summary>
     /// <exception cref="RaftUnavailableException">A restore is incomplete.</exception>
     public async ValueTask RequireOpenAsync(CancellationToken cancellationToken)

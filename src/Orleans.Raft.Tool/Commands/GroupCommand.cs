@@ -36,6 +36,10 @@ internal sealed class GroupCommand : IRemoteCommand
     );
     private readonly Option<string> _source = Text("--from", "The silo whose replica is copied. Default: the leader.");
     private readonly Option<bool> _all = Flag("--all", "Recover every group that has lost its majority.");
+    private readonly Option<bool> _giveUp = Flag(
+        "--give-up",
+        "Let a group that has lost all its data serve without a restore."
+    );
     private readonly Option<string> _entry = Text(
         "--entry",
         "The entry's index: the number after the slash in the fault.",
@@ -105,7 +109,7 @@ internal sealed class GroupCommand : IRemoteCommand
             commands.Make(
                 "recover",
                 "Restarts a group whose majority is lost for good. This can lose writes.",
-                [_lost, _all, commands.Yes],
+                [_lost, _all, _giveUp, commands.Yes],
                 RecoverAsync
             ),
             commands.Make(
@@ -259,8 +263,29 @@ internal sealed class GroupCommand : IRemoteCommand
                 )
         );
 
+    private static async Task<int> GiveUpAsync(Session session, string group)
+    {
+        await session.ConfirmAsync(
+            $"{group} will serve without the data that it has lost. Its grains will start empty.",
+            "Afterwards, the group can no longer be restored on its own."
+        );
+        return session.Show(
+            await session.Client.PostAsync($"{Route(group)}/recover", ("confirmation", $"give up the data of {group}")),
+            done => session.Line(done.Text("message"))
+        );
+    }
+
     private async Task<int> RecoverAsync(Session session)
     {
+        if (session.Get(_giveUp))
+        {
+            return await GiveUpAsync(
+                session,
+                session.Get(_lost)
+                    ?? throw new CommandException(ExitCode.Failed, "--give-up needs the name of one group.")
+            );
+        }
+
         var all = await session.Client.GetAsync("recovery-plans");
         var plans = all.Items("plans");
         if (session.Get(_all) && session.Get(_lost) is null && plans.Length > 0)

@@ -18,7 +18,7 @@ internal sealed class RestoreCommand : IRemoteCommand
     public Command Create(RemoteCommands commands) =>
         commands.Make(
             "restore",
-            "Restores a backup, or a point in time, into an empty cluster.",
+            "Restores a backup, or a point in time, into an empty cluster, or into the groups that have lost their data.",
             [_backup.Name, .. _backup.Time.All, _backup.From, _backup.Id, _skip, commands.Yes, commands.NoWait],
             session => RestoreAsync(session, commands)
         );
@@ -45,7 +45,7 @@ internal sealed class RestoreCommand : IRemoteCommand
             : sink is null ? await RestorePointResolver.AskAsync(session, ("name", name))
             : await LocalBackupWork.RunAsync(() => sink.GetCompleteAsync(name, session.Interrupted));
         var skip = session.Get(_skip) ?? [];
-        await session.ConfirmAsync([.. EffectsOf(backup, increment, cluster.Text("serviceId"), skip)]);
+        await session.ConfirmAsync([.. EffectsOf(backup, increment, cluster, skip)]);
         var starting = session.Client.PostAsync(
             $"{chosen.Route}/restore",
             ("id", increment?.Id.ToString() ?? backup.Text("id")),
@@ -92,16 +92,22 @@ internal sealed class RestoreCommand : IRemoteCommand
     private static IEnumerable<string> EffectsOf(
         JsonNode backup,
         RaftBackup? increment,
-        string serviceId,
+        JsonNode cluster,
         string[] skip
     )
     {
+        var serviceId = cluster.Text("serviceId");
+        var emptied = string.Join(", ", cluster.Items("emptied"));
         var full = RestorePointResolver.Of(backup);
         var changes = increment is null
             ? ""
             : $", and increment {increment.Increment?.Number} brings them to {RestorePointTime.Show(increment.Time)}";
-        yield return $"The backup {full.Name} has {BackupCommand.Describe(backup)}{changes}. They are written into "
-            + $"the cluster '{serviceId}', which must be empty.";
+        yield return $"The backup {full.Name} has {BackupCommand.Describe(backup)}{changes}. "
+            + (
+                emptied.Length == 0
+                    ? $"They are written into the cluster '{serviceId}', which must be empty."
+                    : $"Only the groups of '{serviceId}' that have lost their data are restored: {emptied}."
+            );
         if (full.Chain is { } chain && chain.Until > (increment ?? full).Time)
         {
             yield return $"Its chain has later restore points, until {RestorePointTime.Show(chain.Until)}. Their changes are not restored. "
@@ -129,7 +135,8 @@ internal sealed class RestoreCommand : IRemoteCommand
             yield return $"Not restored: {string.Join(", ", missing)}.";
         }
 
-        yield return "Idle grains are deactivated. Until the restore is complete, grains cannot read or write, and no "
-            + "reminder fires.";
+        yield return emptied.Length == 0
+            ? "Idle grains are deactivated. Until the restore is complete, grains cannot read or write, and no reminder fires."
+            : "Those groups serve again when the restore is complete. All others stay in use, and keep their data.";
     }
 }

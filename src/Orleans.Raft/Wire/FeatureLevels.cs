@@ -101,6 +101,9 @@ internal static class FeatureLevels
     /// <summary>Silos secure their ports with the cluster's secret, so those can stop accepting plain connections.</summary>
     public const int SecuredPorts = 17;
 
+    /// <summary>The catalog records the groups that continue without their data, and silos refuse their requests.</summary>
+    public const int EmptiedGroups = 17;
+
     /// <summary>The highest that these binaries know.</summary>
     public const int Known = SecuredPorts;
 

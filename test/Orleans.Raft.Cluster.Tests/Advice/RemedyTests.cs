@@ -205,6 +205,7 @@ public sealed partial class RemedyTests
             "upgrade-unfinished",
             "directory-damaged",
             "files-gone",
+            "group-emptied",
             "not-scraped",
         ];
         Assert.All(

@@ -66,6 +66,11 @@ internal sealed class Operator(SimCluster cluster)
                     {
                         await recoveries.RecoverAsync(plan.Group, plan.Confirmation!, default);
                     }
+
+                    foreach (var emptied in EmptiedGroups.Of(await silo.Local.Opened.Control.ReadAsync(default)))
+                    {
+                        await recoveries.RecoverAsync(emptied, EmptiedGroups.ConfirmationOf(emptied), default);
+                    }
                 })
             );
             return Health.WhyNotWhole(cluster);

@@ -22,6 +22,8 @@ internal sealed class BackupContext(
 
     public IServiceProvider Services => services;
 
+    public IFeatureHost Raft => raft;
+
     public IBackupHost Host => host;
 
     /// <inheritdoc cref="IFeatureHost.Catalog"/>

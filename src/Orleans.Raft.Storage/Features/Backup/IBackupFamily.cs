@@ -4,6 +4,9 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Backup;
 
+/// <summary>The group to which a record of a backup belongs; null if a <see cref="GroupRestore"/> leaves it out.</summary>
+internal delegate RaftGroupId? GroupOfRecord(RaftStateRecord record);
+
 /// <summary>
 /// A family of groups that is part of every backup. A family joins by registering this service; its state machine only
 /// has to record its changes, and answer queries from the view whose id is <see cref="BarrierView.BarrierId"/>. The moment,
@@ -62,6 +65,12 @@ internal interface IBackupFamily
         Func<IAsyncEnumerable<RaftStateRecord>> records,
         CancellationToken cancellationToken
     ) => Task.FromResult<Func<Task>?>(null);
+
+    /// <summary>Tells the group of each record; null if single groups can't be restored while the others are in use.</summary>
+    Task<GroupOfRecord?> FindGroupsAsync(CancellationToken cancellationToken) => Task.FromResult<GroupOfRecord?>(null);
+
+    /// <summary>Called before a <see cref="GroupRestore"/> writes to the family.</summary>
+    Task BeforeGroupRestoreAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>The order in which to restore a part; null if that of the backup is as good.</summary>
     Task<RestoreOrder?> FindOrderAsync(RaftBackupPart part, CancellationToken cancellationToken) =>

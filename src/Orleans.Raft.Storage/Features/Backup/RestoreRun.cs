@@ -58,7 +58,15 @@ internal sealed class RestoreRun(
         CancellationToken cancellationToken
     )
     {
+        EmptiedGroups.EnterRestore();
         await silo.RequireLevelAsync(cancellationToken);
+        var begun = await silo.Raft.ReadCatalogAsync(cancellationToken);
+        var emptied = EmptiedGroups.Of(begun);
+        if (emptied is not [] && silo.MetadataStore.WhyClosed is null)
+        {
+            return await new GroupRestore(silo, peers, sink, progress).RunAsync(name, skip, begun, cancellationToken);
+        }
+
         var chain = await BackupChain.ReadAsync(sink, name, silo.Keys, progress, cancellationToken);
         var backup = chain.Whole with { Parts = Choose(chain.Whole, skip) };
         await RequireLevelAsync(backup, cancellationToken);
@@ -73,6 +81,12 @@ internal sealed class RestoreRun(
             await DeactivateGrainsAsync(cancellationToken);
             var restored = await WriteAsync(chain, backup, cancellationToken);
             await DeactivateGrainsAsync(cancellationToken);
+            emptied = Array.FindAll(emptied, group => backup.Parts.Any(part => part.Name == group.Name));
+            await (
+                emptied is []
+                    ? Task.CompletedTask
+                    : GroupRestore.OpenAsync(silo, peers, begun, emptied, cancellationToken)
+            );
             await OpenAsync(chain, cancellationToken);
             return restored;
         }
@@ -133,7 +147,7 @@ internal sealed class RestoreRun(
                 + $"data directories. If the other storage has the current ones, add --skip {part.Name}."
         : null;
 
-    private async Task RequireLevelAsync(RaftBackup backup, CancellationToken cancellationToken)
+    public async Task RequireLevelAsync(RaftBackup backup, CancellationToken cancellationToken)
     {
         if (
             backup.Parts.MaxBy(static part => part.FeatureLevel) is { } newest
@@ -152,7 +166,7 @@ internal sealed class RestoreRun(
         silo.Families.FirstOrDefault(family => family.Name == part.Name && family.Kind == part.Kind);
 
     // The checksums alone don't show that this release can read the parts. Returns what stores their metadata.
-    private async Task<List<Func<Task>>> VerifyAsync(
+    public async Task<List<Func<Task>>> VerifyAsync(
         BackupChain chain,
         RaftBackup backup,
         CancellationToken cancellationToken
@@ -190,7 +204,7 @@ internal sealed class RestoreRun(
         return stores;
     }
 
-    private IAsyncEnumerable<RaftStateRecord> Read(
+    public IAsyncEnumerable<RaftStateRecord> Read(
         BackupChain chain,
         RaftBackupPart part,
         CancellationToken cancellationToken

@@ -11,6 +11,7 @@ internal sealed class ReminderBackupFamily(
     IServiceProvider services
 ) : RecordBackupFamily(RaftReminderTable.Family, "reminders", time)
 {
+    private readonly RowFamily _rows = rows;
     private readonly RaftReminderCatalog _catalog = new(rows, time, services);
 
     /// <inheritdoc/>
@@ -41,6 +42,13 @@ internal sealed class ReminderBackupFamily(
             )
         );
         return refreshing.Task.Unwrap();
+    }
+
+    /// <inheritdoc/>
+    public override async Task<GroupOfRecord?> FindGroupsAsync(CancellationToken cancellationToken)
+    {
+        var groupOf = await _rows.FindGroupsAsync(cancellationToken);
+        return record => groupOf(ReminderKey.Create(record.GrainId, record.StateName));
     }
 
     /// <inheritdoc/>

@@ -112,6 +112,7 @@ internal sealed class RaftStorageCatalog(
     )
     {
         ArgumentNullException.ThrowIfNull(source);
+        Cluster.EmptiedGroups.EnterRestore();
         var backup = new BackupReader(source);
         await backup.CheckAsync(cancellationToken);
         await (source.CanSeek ? RestoreSamplesAsync() : Task.CompletedTask);

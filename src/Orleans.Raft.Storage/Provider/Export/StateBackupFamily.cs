@@ -33,6 +33,19 @@ internal sealed class StateBackupFamily(
         await FamilyMetadata.FindStatesAsync(router, cancellationToken) is [];
 
     /// <inheritdoc/>
+    /// <remarks>The queues have continued since the backup, and may no longer know which of its events they have taken.</remarks>
+    public override async Task<GroupOfRecord?> FindGroupsAsync(CancellationToken cancellationToken)
+    {
+        var owners = await router.OwnersAsync(cancellationToken);
+        return record =>
+            OutboxBackup.IsEvent(record) ? null : owners[router.SlotOf(owners, record.GrainId, record.StateName)].Id;
+    }
+
+    /// <inheritdoc/>
+    public override Task BeforeGroupRestoreAsync(CancellationToken cancellationToken) =>
+        catalog.Expiry?.PauseForRestoreAsync(cancellationToken) ?? Task.CompletedTask;
+
+    /// <inheritdoc/>
     public override string? WhyUnfit(RaftBackupPart part) =>
         part.LargestRecord <= options.MaxStateSize
             ? null

@@ -12,7 +12,8 @@ namespace Orleans.Raft.Storage.Metadata;
 internal abstract class MetadataStore<TMetadata>(IFeatureHost raft, bool waitsForRestore) : IServiceGate
     where TMetadata : ClusterMetadata
 {
-    private const int MaxAttempts = 20;
+    /// <summary>How often a change of the catalog is planned again.</summary>
+    public const int MaxAttempts = 20;
 
     private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);

@@ -108,6 +108,8 @@ internal static class CatalogChanges
                 return CatalogSplits.TryEnd(ref catalog, end.Target);
             case CatalogStep.Pin pin:
                 return TryUpdate(ref catalog, pin.Group, placement => placement with { IsPinned = pin.IsPinned });
+            case CatalogStep.SetEmptied set:
+                return TryUpdate(ref catalog, set.Group, placement => placement with { IsEmptied = set.IsEmptied });
             case CatalogStep.Keep keep:
                 return TryKeep(ref catalog, keep);
             case CatalogStep.RecordEvent eventStep:

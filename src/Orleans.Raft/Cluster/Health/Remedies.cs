@@ -70,6 +70,15 @@ internal static class Remedies
                 + "not, run 'orleans-raft group recover --all'. That can lose the latest writes."
         );
 
+    /// <summary>A group was recovered without its data, and serves nothing.</summary>
+    public static Remedy GroupEmptied(string group) =>
+        new(
+            "group-emptied",
+            "Run 'orleans-raft restore BACKUP', which writes only to such groups. To include the increments of a backup, give "
+                + $"--at now in place of its name. To let a group serve without its data, run 'orleans-raft group recover {group} --give-up'.",
+            Group: group
+        );
+
     /// <summary>The membership table has no majority, and the catalog has not lost its own.</summary>
     public static Remedy MembershipLost() =>
         new(

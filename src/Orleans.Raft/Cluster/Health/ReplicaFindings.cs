@@ -139,6 +139,7 @@ internal sealed record ReplicaFindings(
             Reported =
             [
                 .. OfMissingFiles(groups, answers),
+                .. EmptiedGroups.Diagnose(catalog),
                 .. ReportedFindings.Of(reports, IdsOf([.. stopped, .. unregistered]), unwritable),
                 .. silent,
                 .. UnregisteredGroups.Diagnose(placements, ReportOf),

@@ -33,7 +33,10 @@ internal sealed partial class GroupRecoveries(
         ];
     }
 
-    /// <summary>Plans one group again, and stores its recovery if the plan is the one that was confirmed.</summary>
+    /// <summary>
+    /// Plans one group again, and stores its recovery if the plan is the one that was confirmed. Or lets an
+    /// emptied group serve, if the confirmation gives its data up.
+    /// </summary>
     public async Task RecoverAsync(RaftGroupId group, string confirmation, CancellationToken cancellationToken)
     {
         // A lost silo that returns introduces itself, which changes the catalog's version and so outdates the plan.
@@ -47,6 +50,16 @@ internal sealed partial class GroupRecoveries(
 
         async ValueTask<CatalogPlan<string>> ConfirmAsync(Catalog decided)
         {
+            if (confirmation == EmptiedGroups.ConfirmationOf(group))
+            {
+                return decided.PlacementOf(group) is { IsEmptied: true }
+                    ? new(
+                        $"{group} serves again, without the data that it has lost.",
+                        [new CatalogStep.SetEmptied(group, false)]
+                    )
+                    : throw Refused($"{group} does not wait for a restore.");
+            }
+
             var (catalog, reports) = await ObserveAsync(decided, group);
             var placement = catalog.PlacementOf(group) ?? throw Refused($"There is no group {group}.");
             var plan = (

@@ -113,7 +113,8 @@ internal static class RecoveryPlanner
             .Where(reports.ContainsKey)
             .ToArray();
         var obstacle = FindObstacle(placement, found, silo => !reports.ContainsKey(silo) && !isGone(silo))
-            ?? WhyNoSurvivor(best, idle);
+            ?? WhyNoSurvivor(best, idle)
+            ?? WhyNotEmptied(catalog, group, best!);
         return obstacle is null
             ? PlanFrom(catalog, placement, best!, idle, reports.ContainsKey)
             : new RecoveryPlan(group, null, $"{group} can't be recovered now: {obstacle}.", []);
@@ -148,9 +149,21 @@ internal static class RecoveryPlanner
                         $" {silo} runs, but its replica does not and may have more. Unless it is a restored copy, try a restart of {silo} first."
                     )
                 ),
-            [new CatalogStep.Recover(group, best.Replica, best.Last.Index), new CatalogStep.Move(refill)]
+            [
+                new CatalogStep.Recover(group, best.Replica, best.Last.Index),
+                new CatalogStep.Move(refill),
+                .. EmptiedGroups.IsEmptiedBy(catalog, group, best.Last.Index)
+                    ? [new CatalogStep.SetEmptied(group, true)]
+                    : (CatalogStep[])[],
+            ]
         );
     }
+
+    private static string? WhyNotEmptied(Catalog catalog, RaftGroupId group, SurvivingCopy best) =>
+        EmptiedGroups.IsEmptiedBy(catalog, group, best.Last.Index) && catalog.FeatureLevel < FeatureLevels.EmptiedGroups
+            ? "it would continue empty, and silos of an earlier release would serve empty states. "
+                + Remedies.UpgradeUnfinished().Clause
+            : null;
 
     // A replica that does not run may have the only data that is left, and a recovery would delete it.
     private static string? WhyNoSurvivor(SurvivingCopy? best, string[] idle) =>
@@ -203,7 +216,8 @@ internal sealed record SurvivingCopy(string Silo, ReplicaId Replica, EntryId Las
     /// <summary>What a recovery from it loses, as the rest of a sentence about the group.</summary>
     public string DescribeLoss() =>
         Last.Index == 0
-            ? $"continues from the replica on {Silo}, which is EMPTY: all data of the group is lost."
+            ? $"continues from the replica on {Silo}, which is EMPTY: all data of the group is lost. It serves nothing "
+                + "until you restore a backup, or give the data up."
             : $"continues from the replica on {Silo}, whose log ends at {Last}. Acknowledged writes that it had not "
                 + $"received are lost{(LacksPayloads ? ", and so are the states that its backing storage lacks" : "")}."
                 + (IsDamaged ? " An audit has found this replica DAMAGED, so some of its rows are wrong." : "");

@@ -231,6 +231,27 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
         public Task RestAsync(TimeSpan took, double weight) =>
             silo.Pacer.RestAsync(took, weight, isUrgent: null, stopping);
 
+        public async Task CloseIfLackingAsync(int target, bool isCutShort)
+        {
+            var group = new RaftGroupId(Source.Name, target);
+            if (isCutShort || silo.Catalog.Current?.PlacementOf(Source) is { IsEmptied: true })
+            {
+                await silo.Control.ChangeAsync<bool>(
+                    catalog => new(Plan(catalog)),
+                    Deadline.After(settings.RequestTimeout, settings.Time),
+                    $"{group}: other requests have kept changing the catalog.",
+                    stopping
+                );
+            }
+
+            CatalogPlan<bool> Plan(Catalog catalog) =>
+                catalog.FeatureLevel >= FeatureLevels.EmptiedGroups
+                && catalog.IsUnfinished(group)
+                && catalog.PlacementOf(group) is { IsEmptied: false }
+                    ? new(true, [new CatalogStep.SetEmptied(group, true)])
+                    : new(false);
+        }
+
         public async Task<bool> IsEverywhereAsync(int group, long index)
         {
             var id = new RaftGroupId(source.Name, group);

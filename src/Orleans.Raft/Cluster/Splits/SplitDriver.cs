@@ -27,6 +27,12 @@ internal interface ISplitPort
 
     /// <summary>Whether every replica of a group that could survive a disaster has applied an entry.</summary>
     Task<bool> IsEverywhereAsync(int group, long index);
+
+    /// <summary>
+    /// Called before the target gets its rows. Records it as one of the <see cref="EmptiedGroups"/> if its copy is cut
+    /// short, or if the source is such a group.
+    /// </summary>
+    Task CloseIfLackingAsync(int target, bool isCutShort) => Task.CompletedTask;
 }
 
 /// <summary>
@@ -103,6 +109,7 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
             mayRest: source.Progress.Stage is not SplitStage.Sealed,
             static one => one.Progress is { Stage: SplitStage.Clearing, History: not CutShort }
         );
+        await port.CloseIfLackingAsync(target, isCutShort: false);
         return await CopyAsync(receiver);
     }
 
@@ -114,9 +121,13 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
             receiver = await SendAsync(target, Kind.Reset, receiver, history: CutShort);
         }
 
-        return receiver.Progress.History is CutShort
-            ? await SendAsync(target, Kind.Put, receiver, new SplitPage { IsLast = true })
-            : receiver;
+        if (receiver.Progress.History is not CutShort)
+        {
+            return receiver;
+        }
+
+        await port.CloseIfLackingAsync(target, isCutShort: true);
+        return await SendAsync(target, Kind.Put, receiver, new SplitPage { IsLast = true });
     }
 
     private async Task<SplitAnswer> CopyAsync(SplitAnswer receiver)

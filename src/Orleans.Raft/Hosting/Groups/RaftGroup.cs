@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
@@ -12,6 +13,11 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
 
     /// <inheritdoc/>
     public RaftGroupId Id { get; } = id;
+
+    private bool IsEmptied => EmptiedGroups.Refuses(raft.Opened.Catalog.Current, Id);
+
+    // Null unless a request can be sent at once.
+    private GroupRuntime? Serving => _runtime is { IsReplaced: false } runtime && !IsEmptied ? runtime : null;
 
     /// <inheritdoc/>
     public ValueTask<ReadOnlyMemory<byte>> ProposeAsync(
@@ -38,8 +44,11 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
         RaftActivities.IsObserved
             ? new(ProposeObservedAsync(command, heldBytes, cancellationToken))
             : new(
-                _runtime is { IsReplaced: false } runtime
-                    ? runtime.Client.ProposeAsync(command, skipsLine: false, heldBytes, cancellationToken)
+                Serving is { } runtime
+                    ? CheckAsync(
+                        runtime.Client.ProposeAsync(command, skipsLine: false, heldBytes, cancellationToken),
+                        isWrite: true
+                    )
                     : FindAndProposeAsync(command, heldBytes, cancellationToken)
             );
 
@@ -49,8 +58,8 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
         RaftReadOptions options,
         CancellationToken cancellationToken
     ) =>
-        _runtime is { IsReplaced: false } runtime && options != RaftReadOptions.Local && !RaftActivities.IsObserved
-            ? new(runtime.Client.ReadAsync(query, cancellationToken))
+        Serving is { } runtime && options != RaftReadOptions.Local && !RaftActivities.IsObserved
+            ? new(CheckAsync(runtime.Client.ReadAsync(query, cancellationToken)))
             : FindAndReadAsync(query, options, cancellationToken);
 
     private async ValueTask<ReadOnlyMemory<byte>> FindAndReadAsync(
@@ -60,7 +69,7 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
     )
     {
         // Handles are handed out before the host is open and before the group is made.
-        var runtime = await FindAsync(cancellationToken);
+        var runtime = await FindServingAsync(cancellationToken);
         if (options == RaftReadOptions.Local && runtime.Replica is { Fault: null } replica)
         {
             try
@@ -85,7 +94,7 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
         }
 
         var activity = RaftActivities.Start("read", Id);
-        var operation = runtime.Client.ReadAsync(query, cancellationToken);
+        var operation = CheckAsync(runtime.Client.ReadAsync(query, cancellationToken));
         return await (activity is null ? operation : RaftActivities.UntilAsync(activity, operation));
     }
 
@@ -99,8 +108,11 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
         CancellationToken cancellationToken
     )
     {
-        var runtime = await FindAsync(cancellationToken);
-        return await runtime.Client.ProposeAsync(command, skipsLine: true, cancellationToken);
+        var runtime = await FindServingAsync(cancellationToken);
+        return await CheckAsync(
+            runtime.Client.ProposeAsync(command, skipsLine: true, cancellationToken),
+            isWrite: true
+        );
     }
 
     /// <summary>Answers a query on any replica but this silo's own.</summary>
@@ -109,8 +121,8 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
         CancellationToken cancellationToken
     )
     {
-        var runtime = await FindAsync(cancellationToken);
-        return await runtime.Client.ReadAsync(query, isElsewhere: true, cancellationToken);
+        var runtime = await FindServingAsync(cancellationToken);
+        return await CheckAsync(runtime.Client.ReadAsync(query, isElsewhere: true, cancellationToken));
     }
 
     /// <inheritdoc/>
@@ -120,8 +132,8 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
         CancellationToken cancellationToken
     )
     {
-        var runtime = await FindAsync(cancellationToken);
-        return await runtime.Client.ReadOnAsync(query, replica, cancellationToken);
+        var runtime = await FindServingAsync(cancellationToken);
+        return await CheckAsync(runtime.Client.ReadOnAsync(query, replica, cancellationToken));
     }
 
     /// <inheritdoc/>
@@ -166,6 +178,24 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
             ? runtime
             : _runtime = await raft.Finder.FindAsync(Id, cancellationToken);
 
+    private async ValueTask<GroupRuntime> FindServingAsync(CancellationToken cancellationToken)
+    {
+        var runtime = await FindAsync(cancellationToken);
+        return IsEmptied ? throw new RaftUnavailableException(DescribeEmptied("Nothing was done.")) : runtime;
+    }
+
+    // A request that was waiting for a leader goes to the recovered group.
+    private async Task<T> CheckAsync<T>(Task<T> request, bool isWrite = false)
+    {
+        var answer = await request;
+        return !IsEmptied ? answer
+            : isWrite ? throw new OutcomeUnknownException(DescribeEmptied("A restore may replace this write."))
+            : throw new RaftUnavailableException(DescribeEmptied("Nothing was done."));
+    }
+
+    private string DescribeEmptied(string outcome) =>
+        $"{Id} has lost its data, and serves nothing until that is restored. {outcome} {Remedies.GroupEmptied($"{Id}")}";
+
     private async Task MoveAsync(
         PlacementChange change,
         IProgress<RaftGroupStatus>? progress,
@@ -195,8 +225,11 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
         CancellationToken cancellationToken
     )
     {
-        var runtime = await FindAsync(cancellationToken);
-        return await runtime.Client.ProposeAsync(command, skipsLine: false, heldBytes, cancellationToken);
+        var runtime = await FindServingAsync(cancellationToken);
+        return await CheckAsync(
+            runtime.Client.ProposeAsync(command, skipsLine: false, heldBytes, cancellationToken),
+            isWrite: true
+        );
     }
 }
 

@@ -68,6 +68,13 @@ internal abstract record CatalogStep
     /// <summary>Sets <see cref="GroupPlacement.IsPinned"/>.</summary>
     internal sealed record Pin(RaftGroupId Group, bool IsPinned) : CatalogStep;
 
+    /// <summary>Sets <see cref="GroupPlacement.IsEmptied"/>.</summary>
+    internal sealed record SetEmptied(RaftGroupId Group, bool IsEmptied) : CatalogStep
+    {
+        /// <inheritdoc/>
+        public override int Level => FeatureLevels.EmptiedGroups;
+    }
+
     /// <summary>Records a group's audit in place of its last one.</summary>
     internal sealed record SetAudit(GroupAudit Audit) : CatalogStep
     {

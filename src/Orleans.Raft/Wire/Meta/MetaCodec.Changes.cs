@@ -114,6 +114,10 @@ internal static partial class MetaCodec
             {
                 Pin = new() { Group = pin.Group.ToString(), IsPinned = pin.IsPinned },
             },
+            CatalogStep.SetEmptied set => new()
+            {
+                Emptied = new() { Group = set.Group.ToString(), IsEmptied = set.IsEmptied },
+            },
             CatalogStep.Keep keep => new()
             {
                 Keep = new() { Group = keep.Group.ToString(), Replica = ToSchema(keep.Replica) },
@@ -156,6 +160,10 @@ internal static partial class MetaCodec
             Schema.CatalogStep.StepOneofCase.EndSplit => new CatalogStep.EndSplit(ToGroup(read.EndSplit)),
             Schema.CatalogStep.StepOneofCase.Target => new CatalogStep.SetTarget(ToValue(read.Target)),
             Schema.CatalogStep.StepOneofCase.Pin => new CatalogStep.Pin(ToGroup(read.Pin.Group), read.Pin.IsPinned),
+            Schema.CatalogStep.StepOneofCase.Emptied => new CatalogStep.SetEmptied(
+                ToGroup(read.Emptied.Group),
+                read.Emptied.IsEmptied
+            ),
             Schema.CatalogStep.StepOneofCase.Keep => new CatalogStep.Keep(
                 ToGroup(read.Keep.Group),
                 ToReplica(read.Keep.Replica)

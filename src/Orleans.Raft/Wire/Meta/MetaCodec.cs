@@ -248,6 +248,7 @@ internal static partial class MetaCodec
             Removed = { value.Removed.Select(ToSchema) },
             RecoveredAt = (ulong)value.RecoveredAt,
             IsPinned = value.IsPinned,
+            IsEmptied = value.IsEmptied,
         };
 
     private static GroupPlacement ToValue(Schema.GroupPlacement read) =>
@@ -260,6 +261,7 @@ internal static partial class MetaCodec
         {
             RecoveredAt = read.RecoveredAt.ToNumber(),
             IsPinned = read.IsPinned,
+            IsEmptied = read.IsEmptied,
         };
 
     private static Schema.PlacementChange ToSchema(PlacementChange value) =>

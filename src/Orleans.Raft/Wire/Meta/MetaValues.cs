@@ -124,6 +124,9 @@ internal sealed record GroupPlacement(
     /// <summary>An operator has placed a replica by hand, so the planner only repairs and drains the group.</summary>
     public bool IsPinned { get; init; }
 
+    /// <summary>The group has lost its data, and serves only a restore (docs/safety/history.md#emptied-groups).</summary>
+    public bool IsEmptied { get; init; }
+
     /// <summary>The replicas that are not leaving.</summary>
     public IEnumerable<PlacedReplica> Staying() => Replicas.Where(static replica => !replica.IsLeaving);
 

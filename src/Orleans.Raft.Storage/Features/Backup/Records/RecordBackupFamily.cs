@@ -136,6 +136,12 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     public abstract Task<bool> IsEmptyAsync(CancellationToken cancellationToken);
 
     /// <inheritdoc/>
+    public abstract Task<GroupOfRecord?> FindGroupsAsync(CancellationToken cancellationToken);
+
+    /// <inheritdoc/>
+    public virtual Task BeforeGroupRestoreAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <inheritdoc/>
     public virtual string? WhyUnfit(RaftBackupPart part) => null;
 
     /// <inheritdoc/>

@@ -229,6 +229,7 @@ internal static class SplitRule
     private static string? WhyNotNow(PlannedGroup group, CatalogFamily family) =>
         !group.CanDecide || group.IsMoving || group.Working < group.Replicas.Length
             ? "not all of its replicas work, or one is moving"
+        : group.Placement.IsEmptied ? "it has lost its data, and waits for a restore"
         : group.IsDisputed || group.Replicas.Any(group.IsMarked) ? "an audit has found that its replicas differ"
         : Array.Find(group.Staying, silo => FactsOf(silo, family) is null) is { } unaware
             ? $"{unaware.Name} does not report that it can split the family"
