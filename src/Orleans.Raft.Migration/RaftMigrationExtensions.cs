@@ -19,7 +19,9 @@ public static class RaftMigrationExtensions
     public static RaftMove MoveFrom(this RaftGrainStorageOptions options, string provider)
     {
         ArgumentNullException.ThrowIfNull(options);
-        return options.MoveFrom(provider, (context, token) => context.ListStatesAsync(provider, token));
+        var move = options.MoveFrom(provider, (context, token) => context.ListStatesAsync(provider, token));
+        move.ListsAll = true;
+        return move;
     }
 
     /// <summary>Calls <see cref="RaftGrainStorageOptions.MoveTo"/> with <see cref="ListStatesAsync"/>.</summary>

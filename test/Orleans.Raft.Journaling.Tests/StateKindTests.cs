@@ -262,7 +262,13 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
         await AddToAllAsync(test, 2);
         await Until.AsyncTrue(() => move.GetStatusAsync(), static status => status is { IsSettled: true, Pending: 0 });
         Assert.Empty((await move.CompareAsync()).Problems);
-        await move.FinishAsync();
+        if (!isOutward)
+        {
+            var refusal = await Assert.ThrowsAsync<RaftException>(() => move.FinishAsync());
+            Assert.Contains("The listing is the application's own", refusal.Message, StringComparison.Ordinal);
+        }
+
+        await move.FinishAsync(allowUnlisted: !isOutward);
         await AddToAllAsync(test, 3);
 
         IAsyncEnumerable<RaftStateId> List(RaftMoveContext context, CancellationToken cancellationToken) =>

@@ -81,7 +81,7 @@ internal static class Labels
                     {
                         "start" => move!.StartAsync(),
                         "back" => move!.BackAsync(),
-                        _ => move!.FinishAsync(),
+                        _ => move!.FinishAsync(allowUnlisted: true),
                     }
                 );
                 return key;

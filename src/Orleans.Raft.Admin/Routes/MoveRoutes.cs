@@ -74,6 +74,7 @@ internal sealed class MoveRoutes : IAdminRoutes
             status.Failed,
             status.Pending,
             status.Unlisted,
+            host.Move.Declared.ListsAll,
             Summary = SummaryOf(status.Phase, status.IsSettled, status.IsOutward, status.OtherProvider)
                 + OutlookOf(status)
                 + (status.HasCopies ? KeepsCopies : ""),

@@ -46,6 +46,7 @@ internal sealed class OrphanRoutes : IAdminRoutes
         }
 
         var isEmpty = isComplete && count == 0;
+        await (isEmpty ? Task.CompletedTask : RequireEvidenceAsync(call, orphans));
         return new
         {
             Count = count,
@@ -66,11 +67,43 @@ internal sealed class OrphanRoutes : IAdminRoutes
             throw new AdminException(400, "The argument 'confirmation' must repeat the grain type.");
         }
 
+        await RequireEvidenceAsync(call, orphans);
         var silo = call.Silo;
         var expected = call.Number("count", 0, long.MaxValue, fallback: 0);
         return call.StartJob("orphan-drop", $"Delete the {orphans.Noun}s {orphans.Owner}", job =>
             DeleteAsync(silo, orphans, expected, job)
         );
+    }
+
+    // Without evidence that no code opens the states, the operator must name those that are given up.
+    private static async Task RequireEvidenceAsync(AdminCall call, Orphans orphans)
+    {
+        var loss = orphans.StateName is null ? $"{orphans.Type}" : $"{orphans.Type}/{orphans.StateName}";
+        if (orphans.Kind != States || call.Optional("giveUp") == loss)
+        {
+            return;
+        }
+
+        var classes = orphans.Classes.Look();
+        foreach (var store in orphans.Stores)
+        {
+            if (
+                !(await store.FindRemovedAsync(classes, call.Aborted))(orphans.Type)
+                && await orphans.FindKindsAsync(store, call.Aborted) is [_, ..]
+            )
+            {
+                throw new AdminException(
+                    409,
+                    $"Nothing was deleted, because the application may open the states {orphans.Owner} at run time: "
+                        + (
+                            classes.RunsClass(orphans.Type)
+                                ? "their class still runs"
+                                : "no release is known to have had such a class"
+                        )
+                        + $". If no code reads them, add --give-up {loss}."
+                );
+            }
+        }
     }
 
     private static async Task DeleteAsync(AdminSilo silo, Orphans orphans, long expected, Job job)
@@ -175,6 +208,13 @@ internal sealed class OrphanRoutes : IAdminRoutes
             }
         }
 
+        public async Task<StateKind[]> FindKindsAsync(StateStore store, CancellationToken cancellationToken) =>
+            [
+                .. (await store.FindKindsAsync(null, cancellationToken)).Where(kind =>
+                    Includes(GrainType.Create(kind.Type)) && (StateName ?? kind.Name) == kind.Name
+                ),
+            ];
+
         // Has items of other types too, so that a long search for a few can be paced and cancelled.
         public IAsyncEnumerable<GrainItem> ReadAsync(CancellationToken cancellationToken) =>
             Sources
@@ -183,8 +223,9 @@ internal sealed class OrphanRoutes : IAdminRoutes
                 .Concat(
                     Stores
                         .ToAsyncEnumerable()
-                        .SelectMany(async (store, _) => await store.FindKindsAsync(null, cancellationToken))
-                        .Where(kind => Includes(GrainType.Create(kind.Type)) && (StateName ?? kind.Name) == kind.Name)
+                        .SelectMany<StateStore, StateKind>(
+                            async (store, _) => await FindKindsAsync(store, cancellationToken)
+                        )
                         .SelectMany(kind => kind.Store.ReadItemsAsync(kind, cancellationToken))
                 );
     }

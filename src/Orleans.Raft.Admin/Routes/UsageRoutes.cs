@@ -20,6 +20,22 @@ internal sealed class UsageRoutes : IAdminRoutes
         var countable = call
             .Silo.Status.Known.Where(id => call.Silo.Local.HasSlots(id.Name))
             .Select(id => id.ToString());
+        var kinds = SiloUsage.Sum(silos.SelectMany(one => one.Kinds)).ToArray();
+        var unclaimed = Array.FindAll(kinds, one =>
+            classes is not null
+            && classes.WhyNeeded(GrainType.Create(one.Type)) is null
+            && StateStore.IsProvider(call.Silo.Services, one.Provider)
+        );
+        var removed = new Dictionary<string, Func<GrainType, bool>>(StringComparer.Ordinal);
+        foreach (var provider in unclaimed.Select(static one => one.Provider).Distinct())
+        {
+            removed[provider] = await FindRemovedAsync(
+                new StateStore(call.Silo.Services, provider),
+                classes!,
+                call.Aborted
+            );
+        }
+
         return new
         {
             Busiest = SiloUsage
@@ -33,17 +49,15 @@ internal sealed class UsageRoutes : IAdminRoutes
             Largest = SiloUsage
                 .SumLargest(silos.SelectMany(one => one.Largest))
                 .Select(one => new { State = Describe(one), one.Bytes }),
-            Types = SiloUsage
-                .Sum(silos.SelectMany(one => one.Kinds))
-                .Select(one => new
-                {
-                    one.Provider,
-                    one.Type,
-                    one.Name,
-                    one.States,
-                    one.Bytes,
-                    IsOrphaned = classes is not null && classes.WhyNeeded(GrainType.Create(one.Type), one.Name) is null,
-                }),
+            Types = kinds.Select(one => new
+            {
+                one.Provider,
+                one.Type,
+                one.Name,
+                one.States,
+                one.Bytes,
+                IsOrphaned = unclaimed.Contains(one) && removed[one.Provider](GrainType.Create(one.Type)),
+            }),
             Parts = SiloUsage.Sum(silos.SelectMany(one => one.Parts)),
             Disks = answers
                 .OrderBy(one => one.Key, StringComparer.Ordinal)
@@ -81,6 +95,23 @@ internal sealed class UsageRoutes : IAdminRoutes
                     view.Type,
                     view.Name,
                 };
+        }
+    }
+
+    // The page must also open while a group is unavailable.
+    private static async Task<Func<GrainType, bool>> FindRemovedAsync(
+        StateStore store,
+        GrainClasses.View classes,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            return await store.FindRemovedAsync(classes, cancellationToken);
+        }
+        catch (RaftUnavailableException)
+        {
+            return classes.KnowsClass;
         }
     }
 }

@@ -7,6 +7,7 @@ using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Samples;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
@@ -44,6 +45,24 @@ internal sealed class StateStore(IServiceProvider services, string provider)
     public string Provider => provider;
 
     public StateSerializers Serializers => field ??= services.GetRequiredKeyedService<StateSerializers>(provider);
+
+    /// <summary>
+    /// Tells the grain types whose class was removed (docs/safety/console.md#orphans). Only their states are known to be
+    /// unused: a class that runs can open a state of any name, and any code can store one under a made-up grain type.
+    /// </summary>
+    public async Task<Func<GrainType, bool>> FindRemovedAsync(
+        GrainClasses.View classes,
+        CancellationToken cancellationToken
+    )
+    {
+        var (history, _) = await new SampleStore(_router).ReadAsync(RaftReadOptions.Linearizable, cancellationToken);
+        var declared = history
+            .Kinds.Select(static kind => GrainClasses.DefinitionOf(GrainType.Create(kind.GrainType)))
+            .ToHashSet();
+        return type =>
+            !classes.RunsClass(type)
+            && (classes.KnowsClass(type) || declared.Contains(GrainClasses.DefinitionOf(type)));
+    }
 
     /// <summary>Whether a family of groups stores grain states.</summary>
     public static bool IsProvider(IServiceProvider services, string family) =>

@@ -14,7 +14,7 @@ internal sealed class MoveCommand : IRemoteCommand
     );
     private readonly Option<bool> _allowUnlisted = Flag(
         "--allow-unlisted",
-        "Finish although the listing is empty, fails, or lacks states that grains have read."
+        "Give up the states that the listing lacks, if it is your own, empty or incomplete, or fails."
     );
     private readonly Option<string> _acceptLoss = Text(
         "--accept-loss",

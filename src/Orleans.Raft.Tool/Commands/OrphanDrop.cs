@@ -11,7 +11,7 @@ internal static class OrphanDrop
     /// <param name="name">The command's name.</param>
     /// <param name="kind">What it deletes, as the route names it.</param>
     /// <param name="description">Its help.</param>
-    /// <param name="filters">Options that become arguments of the route under their own names.</param>
+    /// <param name="filters">Options that become arguments of the route under their names in camel case.</param>
     public static Command Make(
         RemoteCommands commands,
         string name,
@@ -30,7 +30,7 @@ internal static class OrphanDrop
             (string, string?)[] choice =
             [
                 ("type", session.Get(type)),
-                .. filters.Select(filter => (filter.Name.TrimStart('-'), session.Get(filter))),
+                .. filters.Select(filter => (ArgumentOf(filter), session.Get(filter))),
             ];
             var plan = await session.Client.GetAsync(route, choice);
             if (plan["confirmation"] is not { } confirmation)
@@ -48,4 +48,12 @@ internal static class OrphanDrop
             );
         });
     }
+
+    private static string ArgumentOf(Option option) =>
+        string.Concat(
+            option
+                .Name.TrimStart('-')
+                .Split('-')
+                .Select(static (word, place) => place == 0 ? word : char.ToUpperInvariant(word[0]) + word[1..])
+        );
 }

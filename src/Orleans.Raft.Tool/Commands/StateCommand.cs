@@ -96,7 +96,8 @@ internal sealed class StateCommand : IRemoteCommand
                 "states",
                 "Deletes the states of a grain type that no silo has, or with --name those that its class no longer declares.",
                 _name,
-                _provider
+                _provider,
+                Text("--give-up", "TYPE or TYPE/NAME, to delete states that the application may open at run time.")
             ),
         };
     }

@@ -57,8 +57,8 @@ internal sealed class UsageCommand : IRemoteCommand
         if (usage.Items("types").Any(row => row.Is("isOrphaned")))
         {
             session.Note(
-                "No silo has a grain class that declares the orphaned states. If the class or the state was renamed, give it "
-                    + "its former name. To delete them, run 'orleans-raft state drop TYPE --name NAME'."
+                "The grain class of the orphaned states was removed. If it was renamed, give it its former grain type. "
+                    + "To delete them, run 'orleans-raft state drop TYPE --name NAME'."
             );
         }
 

@@ -157,7 +157,10 @@ internal sealed class MoveBenchmark : IBenchmark
         );
         await move.StartAsync();
         await MeasureAsync([("A second copy, without callers", CopyAsync)]);
-        await UnderLoadAsync(("Finishing", () => move.FinishAsync()), ("Raft alone", () => Pause.ForAsync(span)));
+        await UnderLoadAsync(
+            ("Finishing", () => move.FinishAsync(allowUnlisted: true)),
+            ("Raft alone", () => Pause.ForAsync(span))
+        );
         return string.Create(
             CultureInfo.InvariantCulture,
             $"| Phase | Seconds | Writes per second | Longest call, ms |\n| --- | ---: | ---: | ---: |\n"

@@ -43,8 +43,20 @@ public sealed class OrphanTests
         await person.ExpectAsync("state rewrite basket", 1, "several kinds of states");
         await person.ExpectAsync("state rewrite basket --name other", 1, "has such a state");
         await person.ExpectAsync("state rewrite basket --name contents", 0, "had the present serializer already");
-        await ExpectUsageAsync(person, "basket contents", "basket former orphaned", "till state");
-        await person.ExpectAsync("state drop basket --name former", 0, "Deleted 1 state named 'former'");
+        await ExpectUsageAsync(person, "basket contents", "basket former", "till state");
+        await person.ExpectAsync("state drop basket --name former", 1, "add --give-up basket/former");
+        await person.ExpectAsync("state drop basket --name former --give-up basket", 1, "their class still runs");
+        await person.ExpectAsync(
+            "state drop basket --name former --give-up basket/former",
+            0,
+            "Deleted 1 state named 'former'"
+        );
+        await scene
+            .Silos[0]
+            .GetRequiredKeyedService<IGrainStorage>("shop")
+            .WriteStateAsync("count", GrainId.Create("visits", "all"), new GrainState<int>(1));
+        await person.ExpectAsync("state drop visits", 1, "no release is known to have had such a class");
+        await person.ExpectAsync("state drop visits --give-up visits", 0, "Deleted 1 state of");
 
         await scene.Silos.StopAsync(1);
         await Until.TrueAsync(

@@ -49,7 +49,7 @@ public sealed class MoveKeyTests
         await scene.Grains.GetGrain<IBasketGrain>("01067").AddAsync("tea");
         await StartAsync(scene, "shop");
         move.WithKeys("basket", static key => key.ToUpperInvariant().PadLeft(5, '0'));
-        await scene.ExpectAsync("move finish shop --yes");
+        await scene.ExpectAsync("move finish shop --yes --allow-unlisted");
         await AssertHasAsync(scene, "shop", "contents", grains[1..]);
 
         // The first rule may have been the right one, so its copies stay.

@@ -30,9 +30,11 @@ public sealed class MoveMistakeTests
                 {
                     if (declares)
                     {
-                        options.MoveFrom("other", (context, token) =>
-                            context.ListStatesAsync(database, token).Where(id => id.StateName != lacking)
-                        );
+                        options
+                            .MoveFrom("other", (context, token) =>
+                                context.ListStatesAsync(database, token).Where(id => id.StateName != lacking)
+                            )
+                            .ListsAll = true;
                     }
                 }));
         await scene.StartAsync(0);

@@ -169,7 +169,9 @@ public sealed partial class MoveRemedyTests
         await scene.PutAsync("shop", Users[0], Profile, "new");
         await scene.CatchUpAsync();
         await scene.RunAsync("move repair", 0, "version of 0 states");
-        await scene.FinishAsync();
+        await scene.AwaitStatusAsync("can be finished");
+        await scene.RunAsync("move finish", 1, "The listing is the application's own");
+        await scene.InsistAsync("move finish", "--allow-unlisted");
         Assert.Equal("new old old", await scene.TextsAsync("shop", Profile, Users));
         Assert.Equal("new old old", await scene.TextsAsync("other", Profile, Users));
         Assert.Equal("guest -", await scene.TextsAsync("shop", "badge", "moved-guest/gil", "moved-profile/gil"));

@@ -519,7 +519,7 @@ internal static class StateMoveScenarios
         place.Lose(copy);
 
         await StartAnewAsync(move);
-        await silos.UntilDoneAsync(() => move.FinishAsync());
+        await silos.UntilDoneAsync(() => move.FinishAsync(allowUnlisted: true));
         await backups.CreateAsync();
         var after = await BackupPlace.RestorePointAsync(silos, "new");
         Assert.NotEqual(before.Base, after.Base);

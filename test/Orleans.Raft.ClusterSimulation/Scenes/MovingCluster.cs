@@ -91,6 +91,7 @@ internal sealed class MovingCluster : IDisposable
                 null => null,
             };
             move?.WithState<Note>(MovingWorkload.Name, MovingWorkload.Name);
+            move?.ListsAll = true;
             _ = KeyRule is null ? null : move?.WithKeys(MovingWorkload.Name, KeyRule);
         });
     }

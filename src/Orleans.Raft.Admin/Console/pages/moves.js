@@ -32,7 +32,7 @@ function renderMove(view, move) {
   const canStart = move.phase === (move.isOutward ? 'in-raft' : 'in-other');
   const isMoving = move.phase === 'moving';
   // The silo refuses to finish such a move, unless the operator overrules it.
-  const allowUnlisted = !move.isOutward && (move.unlisted > 0 || move.copied === 0);
+  const allowUnlisted = !move.isOutward && (!move.listsAll || move.unlisted > 0 || move.copied === 0);
   return card(visible(`${move.provider} ${move.isOutward ? 'to' : 'from'} ${move.otherProvider}`),
     h('div.padded',
       h('p', visible(move.summary)),

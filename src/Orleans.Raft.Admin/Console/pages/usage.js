@@ -55,7 +55,7 @@ export default {
       { title: 'States', cell: row => number(row.states), isNumber: true },
       size('Size'),
       types.some(row => row.isOrphaned) && { title: 'Use', cell: ({ isOrphaned, provider, type, name }) => isOrphaned &&
-        h('div.actions', h('span.badge.warn', { title: 'No silo has a grain class that declares this state.' }, 'Orphaned'), dropButton(view, 'states', { provider, type, name })) },
+        h('div.actions', h('span.badge.warn', { title: 'The grain class of this state was removed.' }, 'Orphaned'), dropButton(view, 'states', { provider, type, name })) },
     ])),
     card('One copy of the data, uncompressed', table(parts, row => `${row.family} ${row.part}`, [
       { title: 'Family', cell: row => visible(row.family) },

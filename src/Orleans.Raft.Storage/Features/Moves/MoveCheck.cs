@@ -178,6 +178,16 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
             );
         }
 
+        // This comes last, so that the operator has seen every definite problem before overruling it.
+        if (keepsRaft && !move.Declared.ListsAll && !end.AllowUnlisted)
+        {
+            throw MoveManagement.Refused(
+                $"The listing is the application's own, so nothing shows that it names every state of '{move.Other.Name}'. "
+                    + "Those that it lacks would stay behind, and their grains would start empty. Compare the number of rows "
+                    + "in that storage with 'orleans-raft move status'. To give up whatever is not listed, add --allow-unlisted."
+            );
+        }
+
         foreach (var problem in accepted)
         {
             LogAccepted(move.Logger, move.Provider, report.Failed, problem.State ?? "the listing", problem.Reason);

@@ -137,9 +137,15 @@ internal sealed class GrainClasses(IServiceProvider services)
                 : null;
         }
 
+        /// <summary>Whether a silo has, or had when it left, the class of a grain type.</summary>
+        public bool KnowsClass(GrainType type) => Silos.Any(silo => silo.Has(type));
+
+        /// <summary>Whether a running silo has the class of a grain type.</summary>
+        public bool RunsClass(GrainType type) => Running.Any(silo => silo.Has(type));
+
         /// <summary>What may still need items that can be deleted; null if nothing is known.</summary>
         public string? DescribeDoubts(GrainType type, string? stateName) =>
-            stateName is not null && Running.Any(silo => silo.Has(type))
+            stateName is not null && RunsClass(type)
                 ? $"The class still runs, and does not declare '{stateName}'. Do not continue if it opens that state at run time, "
                     + $"as with IPersistentStateFactory or IGrainStorage. {DescribeAbsent(type, stateName)}".TrimEnd()
                 : DescribeAbsent(type, stateName);

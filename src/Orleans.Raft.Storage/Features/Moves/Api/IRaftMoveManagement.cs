@@ -90,7 +90,7 @@ public interface IRaftMoveManagement
     /// </summary>
     /// <param name="allowUnlisted">See <see cref="RaftMoveEnd.AllowUnlisted"/>.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="RaftException">A state differs or is not copied, the listing is empty or incomplete, or the other
+    /// <exception cref="RaftException">A state differs or is not copied, the listing is not known to be complete, or the other
     /// storage did not get all changes in time.</exception>
     Task FinishAsync(bool allowUnlisted = false, CancellationToken cancellationToken = default);
 

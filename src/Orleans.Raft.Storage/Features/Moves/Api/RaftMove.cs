@@ -25,6 +25,9 @@ public sealed class RaftMove
 
     internal Func<RaftMoveContext, CancellationToken, IAsyncEnumerable<RaftStateId>> List { get; }
 
+    /// <summary>Whether the listing is known to go through all rows of the other storage.</summary>
+    internal bool ListsAll { get; set; }
+
     internal List<RaftMovedState> States { get; } = [];
 
     internal Dictionary<GrainType, Func<string, string>> KeyRules { get; } = [];

@@ -6,7 +6,10 @@ public sealed class RaftMoveEnd
     /// <summary>Whether to undo the move instead of finishing it.</summary>
     public bool GoesBack { get; init; }
 
-    /// <summary>Whether to finish although the listing is empty, fails, or lacks states that grains have read.</summary>
+    /// <summary>
+    /// Whether to give up the states that the listing lacks. A move in needs this if the listing is the application's own,
+    /// is empty, fails, or lacks states that grains have read.
+    /// </summary>
     public bool AllowUnlisted { get; init; }
 
     /// <summary>
