@@ -9,6 +9,10 @@ namespace Orleans.Raft.Testing.Tests;
 /// <summary>What needs a cluster of its own.</summary>
 public sealed class ClusterTests
 {
+    private static readonly RaftIndex<Basket> Open = RaftIndex
+        .For<Basket>(GrainType.Create("box`1"), "box")
+        .On("open", one => one.Items.Count);
+
     [Fact]
     public async Task States_events_and_a_late_write_survive_the_kill_of_two_silos_in_turn()
     {
@@ -90,9 +94,7 @@ public sealed class ClusterTests
                 options.Indexes.Add(
                     RaftIndex.For<BasketGrain, Basket>("basket").On("size", one => one.Items.Count + added)
                 );
-                options.Indexes.Add(
-                    RaftIndex.For<Basket>(GrainType.Create("box`1"), "box").On("open", one => one.Items.Count)
-                );
+                options.Indexes.Add(Open);
             });
         });
         var (jar, basket) = (test.Client.GetGrain<IJarGrain>("j"), test.Client.GetGrain<IBasketGrain>("b"));
@@ -110,6 +112,9 @@ public sealed class ClusterTests
         Assert.Contains(log.Warnings, line =>
             line.Contains("box`1, which lacks its type arguments", StringComparison.Ordinal)
         );
+        var boxes = test.Services.GetRequiredKeyedService<IRaftStorageCatalog>("raft").Query(Open);
+        var refusal = await Assert.ThrowsAsync<RaftException>(() => boxes.CountAsync());
+        Assert.Contains("lacks its type arguments", refusal.Message, StringComparison.Ordinal);
         Assert.DoesNotContain(log.Warnings, IsOfSelector);
         offset = 1;
         await test.RestartSiloAsync();

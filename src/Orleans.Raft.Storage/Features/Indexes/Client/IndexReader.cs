@@ -215,6 +215,18 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
         CancellationToken cancellationToken
     )
     {
+        if (
+            local?.Declared.GrainType is { } type
+            && GenericGrainType.TryParse(type, out var generic)
+            && !generic.IsConstructed
+        )
+        {
+            throw new RaftException(
+                $"The index '{index.Name}' is declared for the grain type {type}, which lacks its type arguments, so a query would "
+                    + "find no state. Declare an index for each class with its arguments, such as Box<int>."
+            );
+        }
+
         var owners = await groups.OwnersAsync(cancellationToken);
         var deadline = (Deadline?)null;
         for (var pauses = 0; ; pauses++)
