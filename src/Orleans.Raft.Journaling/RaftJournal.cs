@@ -13,6 +13,7 @@ namespace Orleans.Raft.Journaling;
 internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJournalStorage
 {
     private const int MaxReads = 10;
+    private const int MaxUnreadWrites = 100;
 
     // Compaction is due after this many appends, or bytes, if it would also halve what has to be read.
     private const ulong ManyAppends = 1000;
@@ -244,19 +245,48 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
     {
         // The caller may reuse its buffer as soon as this method awaits.
         var parts = JournalParts.Split(value);
+        var seen = _seen;
+        await BeginAsync(cancellationToken);
+        if (seen is not null)
+        {
+            await WriteAsync(kind, parts, seen.Version, cancellationToken);
+            return;
+        }
+
+        // This writer accepts any content. It still names a version, or a late copy could replace later writes.
+        for (var attempt = 1; ; attempt++)
+        {
+            var found = await Rows.ReadAsync(RowKey.HashOf(_key), [KeyRange.OfKey(_key)], cancellationToken);
+            try
+            {
+                var version = found is [var head]
+                    ? JournalHead.Parser.ParseFrom(head.Value.Span).Extent.Version
+                    : ByteString.Empty;
+                await WriteAsync(kind, parts, version, cancellationToken);
+                return;
+            }
+            catch (InconsistentStateException) when (attempt < MaxUnreadWrites)
+            {
+                // Another writer has come between.
+            }
+        }
+    }
+
+    private async Task WriteAsync(
+        byte kind,
+        List<ByteString> parts,
+        ByteString expected,
+        CancellationToken cancellationToken
+    )
+    {
         var write = new JournalWrite
         {
             Run = NewRun(),
             LastPart = parts.Count > 0 ? parts[^1] : ByteString.Empty,
-            Bytes = (ulong)value.Length,
+            Bytes = (ulong)parts.Sum(static part => (long)part.Length),
             FormatKey = storage.FormatKey,
+            Expected = expected,
         };
-        if (_seen is { } seen)
-        {
-            write.Expected = seen.Version;
-        }
-
-        await BeginAsync(cancellationToken);
 
         // Only a write that expects a version can be sent twice: the version that it leaves behind stops the other copy.
         var isRepeated = JobShards.Contains(id) && !write.Expected.IsEmpty;

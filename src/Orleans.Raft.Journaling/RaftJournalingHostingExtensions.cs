@@ -84,7 +84,7 @@ public static class RaftJournalingHostingExtensions
     /// <see cref="DurableJobsOptions.ShardCheckInterval"/> is 30 s,
     /// <see cref="DurableJobsOptions.ShardLoadLookaheadPeriod"/> is one hour,
     /// <see cref="DurableJobsOptions.ShardClaimRampUpDuration"/> is zero,
-    /// <see cref="DurableJobsOptions.MaxAdoptedCount"/> is 100, and <see cref="DurableJobsOptions.ShouldRetry"/> never
+    /// <see cref="DurableJobsOptions.MaxAdoptedCount"/> is a million, and <see cref="DurableJobsOptions.ShouldRetry"/> never
     /// gives up on a job that failed because a Raft group was unavailable.
     /// </summary>
     /// <example>

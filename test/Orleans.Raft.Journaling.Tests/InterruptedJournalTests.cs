@@ -54,6 +54,23 @@ public sealed class InterruptedJournalTests : IClassFixture<JournalSilo>
         Assert.Equal("ab", await _silo.TextOfAsync(_id));
     }
 
+    [Fact]
+    public async Task A_late_write_of_a_writer_that_has_read_nothing_replaces_no_later_one()
+    {
+        await _silo.Open(_id).AppendAsync(Bytes("a"), None);
+        Func<Task>? lost = null;
+        _groups.Before = (request, send) =>
+        {
+            lost = send;
+            return request == 2 ? throw new OutcomeUnknownException("no answer") : Task.CompletedTask;
+        };
+        await Assert.ThrowsAsync<OutcomeUnknownException>(async () => await Open().ReplaceAsync(Bytes("late"), None));
+
+        await Task.WhenAll(Enumerable.Range(0, 5).Select(_ => _silo.Open(_id).AppendAsync(Bytes("b"), None).AsTask()));
+        await lost!();
+        Assert.Equal("abbbbb", await _silo.TextOfAsync(_id));
+    }
+
     [Theory]
     [InlineData(1, true)]
     [InlineData(1, false)]
@@ -154,7 +171,7 @@ public sealed class InterruptedJournalTests : IClassFixture<JournalSilo>
         await Open().AppendAsync(Bytes("a"), None);
         _groups.Before = async (request, send) =>
         {
-            if (request == 2)
+            if (request == 3)
             {
                 await send();
                 throw new OutcomeUnknownException("no answer");
@@ -168,8 +185,8 @@ public sealed class InterruptedJournalTests : IClassFixture<JournalSilo>
     }
 
     [Theory]
-    [InlineData(2)]
     [InlineData(3)]
+    [InlineData(4)]
     public async Task A_large_write_whose_parts_were_swept_meanwhile_fails(int before)
     {
         await Open().AppendAsync(Bytes("a"), None);

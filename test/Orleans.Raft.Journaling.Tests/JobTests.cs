@@ -208,7 +208,7 @@ public sealed class JobTests
             var owned = new Dictionary<string, string>
             {
                 ["DurableJobsOwner"] = SiloAddress.New(self.Endpoint, self.Generation - 1).ToParsableString(),
-                ["DurableJobsAdoptedCount"] = "100",
+                ["DurableJobsAdoptedCount"] = "1000000",
             };
             await JournalOf(crashed).UpdateMetadataAsync(owned);
             Assert.Equal(crashed.ShardId, (await JobsOf(silo).ScheduleJobAsync(request, None)).ShardId);

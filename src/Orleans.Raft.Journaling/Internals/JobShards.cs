@@ -132,8 +132,8 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
         // Time to adopt the shards that all earlier starts have left for the next day.
         jobs.ShardLoadLookaheadPeriod = TimeSpan.FromHours(1);
 
-        // A shard can outlive many owners.
-        jobs.MaxAdoptedCount = 100;
+        // A shard can outlive any number of owners, and Orleans never runs its jobs once it has had more.
+        jobs.MaxAdoptedCount = 1_000_000;
 
         // A day can have more shards than a new silo's budget of claims, and due jobs would wait.
         jobs.ShardClaimRampUpDuration = TimeSpan.Zero;
