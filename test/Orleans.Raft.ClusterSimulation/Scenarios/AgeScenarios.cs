@@ -16,6 +16,9 @@ internal static class AgeScenarios
     // Has a small limit too, and stays empty unless a restart happens to cut a batch off.
     private const string LateBatches = $"{nameof(InFlightBatches)}._late";
 
+    // At most twelve for each group that the silo leads, if it leads any.
+    private const string LoadWindows = "Watch._windows";
+
     // These grow up to a limit of their own, which a run does not reach.
     private static readonly string[] Limited =
     [
@@ -88,7 +91,7 @@ internal static class AgeScenarios
         Assert.All(Limited, name => Assert.Contains(name, samples[^1].Keys));
         var growing = string.Join(
             "; ",
-            from name in samples[^1].Keys.Except([.. Limited, LateBatches]).Order(StringComparer.Ordinal)
+            from name in samples[^1].Keys.Except([.. Limited, LateBatches, LoadWindows]).Order(StringComparer.Ordinal)
             let sizes = samples.ConvertAll(sample => sample.GetValueOrDefault(name))
             where sizes.Zip(sizes.Skip(1)).All(pair => pair.Second - pair.First >= perPeriod / 2)
             select $"{name} {string.Join(' ', sizes)}"
