@@ -133,8 +133,7 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
             }
         }
 
-        // A flush into a deleted folder would stop the state store, whose open files may be the last copy.
-        if (saved.Count > 0 && settings.Files?.FindMissing() is null)
+        if (saved.Count > 0)
         {
             await FlushAsync(stopping);
             saved.ForEach(replica => replica.PostCompact(keepsTail: !damaged.Contains(replica.Group)));

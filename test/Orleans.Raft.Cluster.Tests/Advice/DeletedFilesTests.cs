@@ -1,6 +1,8 @@
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Admin;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Tool;
 using Xunit;
 
@@ -29,6 +31,9 @@ public sealed class DeletedFilesTests
             {
                 // A move is atomic, and leaves the silo the same: open files that no start would find.
                 Directory.Move(scene.DirectoryOf(silo), scene.DirectoryOf(silo) + "-gone");
+
+                // A compaction may come before the silo has noticed anything.
+                await scene.Silos[silo].GetRequiredService<LocalRaft>().Opened.Shared.StateStore.FlushAsync(default);
             }
 
             var person = new Operator(scene.Url(0));

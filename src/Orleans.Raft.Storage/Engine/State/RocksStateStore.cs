@@ -394,6 +394,14 @@ internal sealed partial class RocksStateStore
     private bool Flush()
     {
         using var use = _gate.Enter();
+
+        // In a deleted folder nothing can become durable. The attempt would stop the store, whose open files and
+        // memory may be the last copy (docs/safety/damage.md#missing-files).
+        if (EngineDirectory.IsGone(Path.Combine(_path, "CURRENT")))
+        {
+            return false;
+        }
+
         while (true)
         {
             try
