@@ -7,7 +7,6 @@ using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
-using Orleans.Raft.Storage.Samples;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
@@ -55,9 +54,9 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         CancellationToken cancellationToken
     )
     {
-        var (history, _) = await new SampleStore(_router).ReadAsync(RaftReadOptions.Linearizable, cancellationToken);
-        var declared = history
-            .Kinds.Select(static kind => GrainClasses.DefinitionOf(GrainType.Create(kind.GrainType)))
+        var catalog = (RaftStorageCatalog)RaftGrainStorageFactory.CreateCatalog(services, provider);
+        var declared = (await catalog.FindDeclaringTypesAsync(cancellationToken))
+            .Select(GrainClasses.DefinitionOf)
             .ToHashSet();
         return type =>
             !classes.RunsClass(type)

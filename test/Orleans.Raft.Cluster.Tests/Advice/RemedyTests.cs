@@ -63,6 +63,7 @@ public sealed partial class RemedyTests
         "ReleaseSamples.cs",
         "NonRaftStorage.cs",
         "RaftJournal.cs",
+        "SetupCheck.cs",
         "SlotOwners.cs",
         "StreamQueues.cs",
         // Log messages.

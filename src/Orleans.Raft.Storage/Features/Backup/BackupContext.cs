@@ -22,7 +22,7 @@ internal sealed class BackupContext(
 
     public IServiceProvider Services => services;
 
-    public IFeatureHost Raft => raft;
+    public IFeatureHost Features => raft;
 
     public IBackupHost Host => host;
 

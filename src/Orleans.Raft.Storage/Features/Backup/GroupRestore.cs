@@ -34,7 +34,7 @@ internal sealed class GroupRestore(
                 throw new RaftUnavailableException("The cluster's catalog kept changing. Run the restore again.");
             }
 
-            (_, isOutdated) = await silo.Raft.TryChangeCatalogAsync<bool>(
+            (_, isOutdated) = await silo.Features.TryChangeCatalogAsync<bool>(
                 catalog =>
                 {
                     RequireEmptied(catalog, begun, groups);
@@ -50,7 +50,7 @@ internal sealed class GroupRestore(
         }
 
         // A silo that misses this request learns it from the catalog a moment later.
-        await peers.FollowAsync((await silo.Raft.ReadCatalogAsync(cancellationToken)).Version);
+        await peers.FollowAsync((await silo.Features.ReadCatalogAsync(cancellationToken)).Version);
     }
 
     /// <summary>Returns the backup with the parts that were used, and the numbers of their restored records.</summary>
@@ -138,7 +138,7 @@ internal sealed class GroupRestore(
         }
 
         async Task ApproveAsync(string? replaced) =>
-            RequireEmptied(await silo.Raft.ReadCatalogAsync(cancellationToken), begun, groups);
+            RequireEmptied(await silo.Features.ReadCatalogAsync(cancellationToken), begun, groups);
     }
 
     private static void RequireEmptied(Catalog catalog, Catalog begun, RaftGroupId[] groups)

@@ -60,7 +60,7 @@ internal sealed class RestoreRun(
     {
         EmptiedGroups.EnterRestore();
         await silo.RequireLevelAsync(cancellationToken);
-        var begun = await silo.Raft.ReadCatalogAsync(cancellationToken);
+        var begun = await silo.Features.ReadCatalogAsync(cancellationToken);
         var emptied = EmptiedGroups.Of(begun);
         if (emptied is not [] && silo.MetadataStore.WhyClosed is null)
         {

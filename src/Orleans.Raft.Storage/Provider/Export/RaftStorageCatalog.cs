@@ -152,6 +152,13 @@ internal sealed class RaftStorageCatalog(
         }
     }
 
+    /// <summary>The grain types whose class has declared a state in this release or an earlier one.</summary>
+    public async Task<GrainType[]> FindDeclaringTypesAsync(CancellationToken cancellationToken)
+    {
+        var (history, _) = await new SampleStore(router).ReadAsync(RaftReadOptions.Linearizable, cancellationToken);
+        return [.. history.Kinds.Select(static kind => GrainType.Create(kind.GrainType))];
+    }
+
     /// <inheritdoc/>
     public Task<RaftImportProgress> RewriteAsync(
         GrainType grainType,

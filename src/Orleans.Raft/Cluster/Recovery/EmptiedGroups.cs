@@ -5,9 +5,10 @@ namespace Orleans.Raft.Cluster;
 /// <summary>
 /// Groups that continue without their data after a recovery (docs/safety/history.md#emptied-groups).
 /// <para>
-/// Such a group works, and would answer that no state exists. Grains would start empty, and their writes would take the
-/// place of the states in the backup. So the change of the catalog that recovers it also records it as <b>emptied</b>. Every
-/// silo then refuses its requests, except those of a restore, until the restore has ended or an operator has given the data up.
+/// Such a group works, and would answer that no state exists. Grains would start empty, and their writes would take
+/// the place of the states in the backup. So the change of the catalog that recovers it also records it as
+/// <b>emptied</b>. Every silo then refuses its requests, except those of a restore, until the restore has ended or an
+/// operator has given the data up.
 /// </para>
 /// </summary>
 internal static class EmptiedGroups

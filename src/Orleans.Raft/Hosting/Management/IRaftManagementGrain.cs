@@ -142,8 +142,8 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// <param name="name">The group's family.</param>
     /// <param name="index">The group's number in it.</param>
     /// <param name="confirmation">The <see cref="RaftRecoveryPlan.Confirmation"/> of the group's plan. A group
-    /// that continues empty serves nothing until a backup is restored. To let it serve without one, call this again with a
-    /// text like <c>give up the data of orders/3</c>.</param>
+    /// that continues empty serves nothing until a backup is restored. To let it serve without one, call this
+    /// again with a text like <c>give up the data of orders/3</c>.</param>
     /// <exception cref="RaftException">The group has a majority, can't be recovered now, or its plan has changed;
     /// nothing was changed.</exception>
     [Alias("RecoverGroup")]
