@@ -14,6 +14,7 @@ internal sealed class QuotaListener : IDisposable
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
 
     private readonly string _dataDirectory;
+    private readonly string _current;
     private readonly Timer _retry;
 
     // RocksDB calls it, so it must live until the database is closed.
@@ -31,6 +32,7 @@ internal sealed class QuotaListener : IDisposable
     public QuotaListener(DbOptions options, string path)
     {
         _dataDirectory = Path.GetDirectoryName(Path.GetFullPath(path))!;
+        _current = Path.Combine(path, "CURRENT");
         _retry = new Timer(_ => Retry());
         _onError = (_, _, status) => OnError(status);
         if (OperatingSystem.IsWindows())
@@ -121,6 +123,17 @@ internal sealed class QuotaListener : IDisposable
         }
         catch (RocksDbException error)
         {
+            // The folder was deleted. The rows stay readable for a backup (docs/safety/damage.md#missing-files).
+            if (
+                _isWaiting
+                && error.Message.Contains("No such file", StringComparison.Ordinal)
+                && !File.Exists(_current)
+            )
+            {
+                Native.Instance.rocksdb_reset_status(status);
+                return;
+            }
+
             if (_isWaiting && Quota.IsNamedBy(error.Message))
             {
                 Quota.OnRefused(_dataDirectory);
