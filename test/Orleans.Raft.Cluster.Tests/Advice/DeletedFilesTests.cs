@@ -23,6 +23,7 @@ public sealed class DeletedFilesTests
         using var rescue = new TemporaryDirectory();
         var names = Enumerable.Range(0, 6).Select(static one => $"basket-{one}").ToArray();
         string restore;
+        Exception?[] errors;
         await using (var scene = Scene(silos))
         {
             await scene.StartAsync([.. Enumerable.Range(0, silos)]);
@@ -39,14 +40,14 @@ public sealed class DeletedFilesTests
             var person = new Operator(scene.Url(0));
             var gone = string.Join(", ", SiloSet.Names(deleted));
             await person.FindAsync("files-gone", $"Do not stop or restart {gone}.");
-            var errors = await Task.WhenAll(
+            errors = await Task.WhenAll(
                 names.Select(name =>
                     Record.ExceptionAsync(() => scene.Grains.GetGrain<IBasketGrain>(name).AddAsync("milk"))
                 )
             );
             Safety.Check(() => Assert.All(errors, Assert.NotNull));
-            Assert.All(errors, static error => Assert.Contains("files are gone", error.Message));
-            Assert.Equal(1, await scene.Grains.GetGrain<IBasketGrain>(names[0]).CountAsync());
+            Assert.All(errors, static error => Assert.Contains("files are gone", error!.Message));
+            Assert.InRange(await scene.Grains.GetGrain<IBasketGrain>(names[0]).CountAsync(), 1, MostAfter(errors[0]));
             await person.ExpectAsync("silo can-stop s1", 1, "");
 
             var first = (await person.AwaitAsync(static _ => true)).Items("problems")[0];
@@ -60,7 +61,10 @@ public sealed class DeletedFilesTests
         await fresh.StartAsync(0);
         await fresh.ExpectAsync(restore, input: "yes\n");
         var counts = await Task.WhenAll(names.Select(name => fresh.Grains.GetGrain<IBasketGrain>(name).CountAsync()));
-        Safety.Check(() => Assert.All(counts, static count => Assert.Equal(1, count)));
+        Safety.Check(() => Assert.All(counts, (count, at) => Assert.InRange(count, 1, MostAfter(errors[at]))));
+
+        // A write that reached an intact leader before the reports of its followers stays in doubt.
+        static int MostAfter(Exception? error) => error is OutcomeUnknownException ? 2 : 1;
     }
 
     private static AdminScene Scene(int silos) =>
