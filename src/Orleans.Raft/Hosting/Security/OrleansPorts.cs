@@ -18,7 +18,8 @@ internal sealed partial class OrleansPorts(PortHandshake handshake, TimeProvider
     /// <summary>The most handshakes at a time on one port. All clients of a silo that has restarted arrive together.</summary>
     public const int MaxPending = 256;
 
-    // Each buffer is one call of SslStream, and a record has at most 16 KiB. An idle connection holds none.
+    // Each buffer is one call of SslStream, and a record has at most 16 KiB.
+    // An idle client holds none, which costs a second read each time, and so is not done for the few silos.
     private const int BufferBytes = 32 * 1024;
 
     private readonly PortState _state = handshake.State;
@@ -171,7 +172,7 @@ internal sealed partial class OrleansPorts(PortHandshake handshake, TimeProvider
             connection.Transport = new DuplexPipe(
                 PipeReader.Create(
                     secured.Stream,
-                    new(bufferSize: BufferBytes, leaveOpen: true, useZeroByteReads: true)
+                    new(bufferSize: BufferBytes, leaveOpen: true, useZeroByteReads: !isSilo)
                 ),
                 PipeWriter.Create(secured.Stream, new(minimumBufferSize: BufferBytes, leaveOpen: true))
             );
