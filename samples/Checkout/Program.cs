@@ -5,7 +5,7 @@ using Orleans.Raft.Testing;
 
 var payments = new FakePayments();
 await using var test = await RaftTestCluster.StartAsync(silos: 1, silo =>
-    silo.AddRaftGrainStorage("raft", storage => storage.DeactivateOnFailedWrite = true).Services.AddSingleton(payments)
+    silo.AddRaftGrainStorage("raft").Services.AddSingleton(payments)
 );
 
 await ExploreAsync("The careless order", test.Client.GetGrain<ICarelessOrder>("order-7"));

@@ -31,7 +31,6 @@ await using var silos = new ThreeSilos(args.ElementAtOrDefault(2) ?? "move-data"
     AddOldStorage(orleans, "old");
     orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions options) =>
     {
-        options.DeactivateOnFailedWrite = true;
         options
             .MoveFrom("old")
             .WithState<Rating>("product", "rating")

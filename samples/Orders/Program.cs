@@ -16,7 +16,6 @@ var port = args.Length > 1 ? int.Parse(args[1]) : 13411;
 await using var silos = new ThreeSilos(data, port, silo => silo.AddRaftGrainStorage("raft", storage =>
         {
             storage.Groups = 4;
-            storage.DeactivateOnFailedWrite = true;
         })
         .AddRaftStreams("events")
         // Orleans reports each call that the kill breaks.

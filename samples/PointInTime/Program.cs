@@ -42,8 +42,7 @@ await using (var silos = Cluster("new", waitsForRestore: true))
 }
 
 ThreeSilos Cluster(string folder, bool waitsForRestore) =>
-    new(Path.Combine(data, folder), port, silo =>
-        silo.AddRaftGrainStorage("raft", storage => storage.DeactivateOnFailedWrite = true)
+    new(Path.Combine(data, folder), port, silo => silo.AddRaftGrainStorage("raft")
             .ConfigureRaftBackups(options =>
             {
                 options.Directory = $"{backups}";
@@ -52,8 +51,7 @@ ThreeSilos Cluster(string folder, bool waitsForRestore) =>
                 options.Keys["first"] = key;
                 options.EncryptWith = "first";
                 options.WaitForRestore = waitsForRestore;
-            })
-    );
+            }));
 
 // Waits for the next restore point, because the moments between two restore points cannot be restored.
 async Task SetPriceAsync(ThreeSilos silos, int cents)

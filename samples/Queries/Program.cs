@@ -13,7 +13,6 @@ var port = args.Length > 1 ? int.Parse(args[1]) : 14411;
 await using var silos = new ThreeSilos(data, port, silo => silo.AddRaftGrainStorage("raft", storage =>
     {
         storage.Groups = 4;
-        storage.DeactivateOnFailedWrite = true;
         storage.Indexes.Add(ShopIndexes.ByCustomer);
         storage.Indexes.Add(ShopIndexes.ByProduct);
         storage.Indexes.Add(ShopIndexes.OldCarts);

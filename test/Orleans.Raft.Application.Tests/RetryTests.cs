@@ -29,7 +29,6 @@ public sealed class RetryTests(ITestOutputHelper output)
     {
         await using var rig = new SiloRig(output.WriteLine);
         rig.Settings[BurstScenes.StreamsSetting] = "Raft";
-        rig.Settings["Orleans:GrainStorage:raft:DeactivateOnFailedWrite"] = "true";
         await rig.StartAsync(1, 2, 3);
         await rig.ConnectAsync();
         var (expected, attempts) = (new int[Wallets], 0);
