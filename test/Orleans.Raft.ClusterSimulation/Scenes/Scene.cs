@@ -80,7 +80,11 @@ internal sealed class Scene : IDisposable
 
     // The guard belongs to the grain's call filter, which only Orleans invokes.
     public IRaftManagementGrain Management(int silo) =>
-        Remote.To<IRaftManagementGrain>(this[silo], static own => new RaftManagementGrain(own.Local, guard: null!));
+        Remote.To<IRaftManagementGrain>(this[silo], static own => new RaftManagementGrain(
+            own.Local,
+            guard: null!,
+            ports: null!
+        ));
 
     public Task<RaftGroupStatus> MetaStatusAsync(int silo) => Management(silo).GetGroupAsync("$meta", 0);
 
