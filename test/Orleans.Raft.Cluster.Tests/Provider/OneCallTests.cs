@@ -62,6 +62,16 @@ public sealed class OneCallTests : IAsyncLifetime
         }
     }
 
+    [Fact]
+    public async Task A_silo_does_not_start_if_a_later_registration_has_replaced_its_provider() =>
+        Assert.Contains(
+            "'carts' is not used",
+            await RefusalAsync(Alone(), static one =>
+                one.UseRaft().AddRaftGrainStorage("carts").AddMemoryGrainStorage("carts")
+            ),
+            StringComparison.Ordinal
+        );
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -13,9 +13,10 @@ using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Warns at the start of mistakes that would otherwise show only when data is missing.</summary>
+/// <summary>Reports at the start the mistakes that would otherwise show only when data is missing.</summary>
 /// <remarks>
-/// They are warnings, because a silo of an earlier release starts with them, and a grain class may never be used.
+/// Those of state classes are warnings, because a grain class may never be used. A provider that a later registration has
+/// replaced stops the start, because its grains would store their states where no backup of Raft has them.
 /// </remarks>
 internal sealed partial class ProviderCheck(string name, IServiceProvider services)
     : ILifecycleParticipant<ISiloLifecycle>
@@ -39,27 +40,44 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
 
     private Task CheckAsync(CancellationToken cancellationToken)
     {
+        string? replaced;
         try
         {
-            Check();
+            replaced =
+                services.GetKeyedService<IGrainStorage>(name) is var storage && !IsCreated ? Replaced(storage) : null;
+            if (replaced is null)
+            {
+                CheckClasses();
+                return Task.CompletedTask;
+            }
         }
         catch (Exception exception)
         {
             // The application's own code has thrown, such as the factory of a storage that this silo may never use.
             LogUnchecked(exception, name);
+            return Task.CompletedTask;
         }
 
+        // AddRaftStreams adds its storage unasked, so a later one is the application's only choice. Tests replace providers too.
+        if (
+            name is not ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME
+            && !services.GetRequiredService<IOptions<RaftOptions>>().Value.InMemory
+        )
+        {
+            throw new OrleansConfigurationException(replaced);
+        }
+
+        LogReplaced(replaced);
         return Task.CompletedTask;
     }
 
-    private void Check()
-    {
-        if (services.GetKeyedService<IGrainStorage>(name) is var storage && !IsCreated)
-        {
-            LogReplaced(name, storage?.GetType());
-            return;
-        }
+    private string Replaced(IGrainStorage? storage) =>
+        $"Raft grain storage '{name}' is not used, because a later registration of that name has replaced it with "
+        + $"{storage?.GetType()}. Any states that its grains have stored are there. To keep that storage, register it before "
+        + "AddRaftStreams, and remove any AddRaftGrainStorage with this name. To use Raft, remove that registration.";
 
+    private void CheckClasses()
+    {
         var options = services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name);
         var classes =
             from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
@@ -159,15 +177,8 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
     )]
     private partial void LogUndeclared(string name, string member);
 
-    [LoggerMessage(
-        EventId = 70,
-        Level = LogLevel.Warning,
-        Message = "Raft grain storage '{Name}' is not used, because a later registration of that name has replaced it with "
-            + "{Storage}. Its grains store their states there. To use Raft, call AddRaftGrainStorage with this name after "
-            + "that registration, and before AddRaftStreams. To use the other storage, register it before AddRaftStreams, "
-            + "and remove any AddRaftGrainStorage with this name."
-    )]
-    private partial void LogReplaced(string name, Type? storage);
+    [LoggerMessage(EventId = 70, Level = LogLevel.Warning, Message = "{Finding}")]
+    private partial void LogReplaced(string finding);
 
     [LoggerMessage(
         EventId = 71,
