@@ -24,6 +24,13 @@ public sealed class RaftGroupOptions
     public int ReplicationFactor { get; set; } = DefaultReplicationFactor;
 
     /// <summary>
+    /// Says that the application knows that backups leave these groups out. A silo that takes backups on a schedule does
+    /// not start without it.
+    /// </summary>
+    /// <value>False.</value>
+    public bool AcceptNoBackup { get; set; }
+
+    /// <summary>
     /// How linearizable reads of these groups are confirmed. Not replicated: it may differ from silo to silo, and
     /// counts where it is set.
     /// </summary>

@@ -172,7 +172,7 @@ public static class RaftServiceCollectionExtensions
         var options = new RaftGroupOptions();
         configure?.Invoke(options);
         services.AddRaft();
-        services.AddSingleton(new RaftGroupFamily(name, options, create));
+        services.AddSingleton(new RaftGroupFamily(name, options, create) { IsCustom = true });
         return services;
     }
 }

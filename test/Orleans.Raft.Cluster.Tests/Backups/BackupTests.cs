@@ -261,7 +261,7 @@ public sealed class BackupTests : IDisposable
         orleans.Services.AddKeyedSingleton<IGrainStorage>("fake", new FakeBacking());
         orleans
             .AddRaftGrainStorage(Backed, options => (options.Groups, options.BackingStorageName) = (2, "fake"))
-            .AddRaftGroup<KeyValueMachine>(SiloSet.Family);
+            .AddRaftGroup<KeyValueMachine>(SiloSet.Family, static options => options.AcceptNoBackup = true);
     }
 
     private static async Task AssertClosedAsync(BackupScene scene, ReminderEntry reminder)

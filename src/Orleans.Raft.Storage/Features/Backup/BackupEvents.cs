@@ -57,14 +57,6 @@ internal static partial class BackupEvents
     [LoggerMessage(12, LogLevel.Warning, "The restore of '{Name}' ended before it wrote anything, and is given up")]
     public static partial void LogGivenUp(ILogger logger, string name);
 
-    [LoggerMessage(
-        13,
-        LogLevel.Warning,
-        "This silo has keys for backups, but does not encrypt new ones. Set Orleans:Raft:Backup:EncryptWith once all silos "
-            + "have the key"
-    )]
-    public static partial void LogNotEncrypted(ILogger logger);
-
     [LoggerMessage(14, LogLevel.Debug, "The increment '{Name}' as of {Time:u} is complete")]
     public static partial void LogIncremented(ILogger logger, string name, DateTimeOffset time);
 

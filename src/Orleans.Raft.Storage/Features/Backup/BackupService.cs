@@ -450,11 +450,6 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
     private Task AnnounceAsync(CancellationToken cancellationToken)
     {
         ShowAge();
-        if (silo.Options.Keys.Count > 0 && !silo.Keys.Encrypts)
-        {
-            BackupEvents.LogNotEncrypted(silo.Logger);
-        }
-
         if (silo.Options.Interval is { } interval)
         {
             BackupEvents.LogScheduled(silo.Logger, interval.TotalHours, silo.Sink, silo.Options.Keep);

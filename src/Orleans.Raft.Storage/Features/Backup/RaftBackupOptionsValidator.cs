@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Raft;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Configuration;
@@ -22,7 +23,7 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
             services.GetService<ConfiguredStore>()?.Sink is not null
                 || services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(IRaftBackupSink)),
             services.GetRequiredService<IOptions<RaftOptions>>().Value.DataDirectory
-        );
+        ) ?? FindUnsaved(options);
         if (mistake is not null)
         {
             throw new OrleansConfigurationException($"{nameof(RaftBackupOptions)}.{mistake}");
@@ -58,6 +59,16 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
                 ? $"Offset is {options.Offset}, and must be at least zero and less than Interval."
             : null
         );
+
+    private string? FindUnsaved(RaftBackupOptions options) =>
+        options.Interval is not null
+        && services
+            .GetServices<RaftGroupFamily>()
+            .FirstOrDefault(static one => one is { IsCustom: true, Options.AcceptNoBackup: false })
+            is { } family
+            ? $"Interval is set, but no backup can contain the custom state machine '{family.Name}'. Save its state in "
+                + $"another way, and set {nameof(RaftGroupOptions)}.{nameof(RaftGroupOptions.AcceptNoBackup)} for it."
+            : null;
 
     private static string? FindMistakeInPlace(RaftBackupOptions options, bool hasSink, string? dataDirectory) =>
         options.Directory switch
@@ -97,7 +108,10 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
         options.Keys.Select(static key => BackupKeys.FindMistake(key.Key, key.Value)).OfType<string>().FirstOrDefault()
             is { } mistake
             ? $"Keys: {mistake}"
-        : options.EncryptWith is not { Length: > 0 } name || options.Keys.ContainsKey(name) ? null
+        : options.EncryptWith is not { Length: > 0 } name
+            ? options.Keys.Count == 0 ? null
+                : $"Keys is set, but EncryptWith is not, so new backups would not be encrypted. Set {Section}:EncryptWith to a key's name."
+        : options.Keys.ContainsKey(name) ? null
         : BackupKeys.IsName(name) ? $"EncryptWith is '{name}', and there is no such key. Set {Section}:Keys:{name}."
         : $"EncryptWith must be the name of a key. The key itself belongs in {Section}:Keys:NAME.";
 

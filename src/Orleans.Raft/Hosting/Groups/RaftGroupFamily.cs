@@ -15,6 +15,9 @@ internal sealed record RaftGroupFamily(
     Func<IServiceProvider, GroupOrigin, object> Create
 )
 {
+    /// <summary>Whether its state machine is the application's, which backups leave out.</summary>
+    public bool IsCustom { get; init; }
+
     /// <inheritdoc cref="FamilySettings.Splitting"/>
     public FamilySplitting? Splitting { get; init; }
 

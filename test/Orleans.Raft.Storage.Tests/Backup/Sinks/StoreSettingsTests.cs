@@ -95,6 +95,24 @@ public sealed class StoreSettingsTests
                 .Distinct()
         );
 
+    [Fact]
+    public void A_key_that_would_encrypt_nothing_is_refused() =>
+        AssertFails(ServicesOf($"Keys:2027={new string('7', 64)}"), "would not be encrypted");
+
+    [Fact]
+    public void A_schedule_that_would_leave_a_state_machine_out_is_refused_unless_the_application_accepts_that()
+    {
+        var options = new RaftGroupOptions();
+        var collection = ServicesOf($"{S3} Interval=01:00:00")
+            .AddSingleton(
+                new Orleans.Raft.Hosting.RaftGroupFamily("counter", options, (_, _) => new()) { IsCustom = true }
+            );
+        AssertFails(collection, "custom state machine 'counter'");
+        options.AcceptNoBackup = true;
+        using var services = collection.BuildServiceProvider();
+        Assert.Null(Record.Exception(new RaftBackupOptionsValidator(services).ValidateConfiguration));
+    }
+
     private static void AssertFails(IServiceCollection collection, string text)
     {
         using var services = collection.BuildServiceProvider();
