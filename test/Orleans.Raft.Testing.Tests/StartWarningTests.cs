@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
-using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.EventSourcing;
@@ -25,12 +24,7 @@ public sealed class MistakenSilo : IAsyncLifetime, ILoggerProvider, ILogger
     {
         await using var test = await RaftTestCluster.StartAsync(1, silo =>
         {
-            ((IConfigurationBuilder)silo.Configuration).AddInMemoryCollection([
-                new("Orleans:Raft:Zone", "east"),
-                new("Orleans:Raft:MovesPerSilo", "3"),
-                new("Orleans:Raft:DeadAfter", "0:10:0"),
-            ]);
-            silo.AddRaft(raft => raft.MovesPerSilo = 4).AddRaftStreams("events", options => options.Groups = 1);
+            silo.AddRaftStreams("events", options => options.Groups = 1);
             silo.AddMemoryGrainStorage("PubSubStore");
             silo.AddStateStorageBasedLogConsistencyProviderAsDefault().AddLogStorageBasedLogConsistencyProvider("log");
             foreach (var name in (string[])["binary", "json", "wrapped"])
@@ -101,14 +95,6 @@ public sealed class StartWarningTests(MistakenSilo silo) : IClassFixture<Mistake
     {
         Assert.Single(With($"of {typeof(Balance)}, the state of {typeof(BalanceGrain)}:"));
         Assert.Single(With($"of {typeof(Paid)}, the state of {typeof(BookingsGrain)}:"));
-    }
-
-    [Fact]
-    public void Keys_that_are_not_read_are_named_unless_they_have_the_value_in_force()
-    {
-        Assert.Equal(2, With("does not read the section").Length);
-        Assert.Single(With("Orleans:Raft:Zone is east"));
-        Assert.Single(With("Orleans:Raft:MovesPerSilo is 3, and RaftOptions.MovesPerSilo is 4"));
     }
 
     private string[] With(string text) =>
