@@ -69,7 +69,7 @@ public sealed class SecretClusterTests : IAsyncLifetime
         await _silos.StartAsync("plain");
 
         _silos.Secrets = (Ends.First, "");
-        await RestartAsync("s1", "plain");
+        await RestartAsync("s1", "plain", meanwhile: LeaveFilesOfFailedUpgrade);
         await _silos.AwaitToolAsync("s1", "ports close --yes", ExitCode.Failed, "has no protection");
         await RestartAsync("s2", "plain");
         await _silos.AwaitToolAsync(
@@ -208,9 +208,21 @@ public sealed class SecretClusterTests : IAsyncLifetime
         await _silos.AwaitToolAsync("s1", "status", ExitCode.Done);
     }
 
-    private async Task RestartAsync(string silo, string client)
+    // Release 0.6.0 has no files of the ports, and the first start with the secret ends before it reaches a voter.
+    private void LeaveFilesOfFailedUpgrade()
+    {
+        var state = Ends.With(Ends.First, isSilo: true).State;
+        foreach (var directory in (string[])[_silos.PathOf("s1/clustering"), _silos.PathOf("s1")])
+        {
+            File.Delete(Path.Join(directory, PortState.FileName));
+            Assert.Null(state.Attach(directory, hasCluster: true));
+        }
+    }
+
+    private async Task RestartAsync(string silo, string client, Action? meanwhile = null)
     {
         await _silos.StopAsync(silo);
+        meanwhile?.Invoke();
         await _silos.StartAsync(silo);
         await _silos.AwaitToolAsync(silo, "status", ExitCode.Done);
         await Task.WhenAll(

@@ -107,8 +107,9 @@ internal sealed partial class PortState(PortKeys keys, TimeProvider time, ILogge
                 + $"for good, stop all silos and set {TlsFiles.Section}:TrustNetwork to true.";
         }
 
+        // A start that has reached no voter leaves a file that does not say yet whether the cluster has a secret.
         var isOlder = hasCluster && stored is null;
-        _hasOlderData |= isOlder;
+        _hasOlderData |= isOlder || stored is { Silos: not Protection.Unknown, Secret: SecretUse.Unknown };
         lock (_saving)
         {
             _saved[path] = stored;
