@@ -34,7 +34,8 @@ internal sealed class ClusteringPortSecurity(PortHandshake handshake, TimeProvid
         string[] none = mayLack ? [""] : [];
         if (!isPlain)
         {
-            return [.. own.Take(1), .. none];
+            // As in TLS, white space around a secret does not count. It does for a voter of 0.6.0.
+            return [.. own.Take(1).SelectMany(static one => (string[])[one.Trim(), one]).Distinct(), .. none];
         }
 
         var isOpen = policy.Silos switch
@@ -172,7 +173,7 @@ internal sealed record AcceptedConnection(
     /// <summary>The secrets of which the other end must prove one.</summary>
     public string[] Secrets =>
         [
-            .. State.Keys.Secrets.SelectMany(static one => (string[])[one.Text, one.ForClients]),
+            .. State.Keys.Secrets.SelectMany(static one => (string[])[one.Text.Trim(), one.Text, one.ForClients]),
             .. State.AllowsWithoutSecret(isSilo: false, Protection) ? [""] : Array.Empty<string>(),
         ];
 

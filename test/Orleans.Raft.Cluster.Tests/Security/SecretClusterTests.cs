@@ -44,7 +44,9 @@ public sealed class SecretClusterTests : IAsyncLifetime
         Assert.Contains("Set Orleans:Clustering:Secret", rejection.Message, StringComparison.Ordinal);
         _silos.Secrets = (Ends.Second, "");
         await Assert.ThrowsAsync<ConnectionFailedException>(() => _silos.StartAsync("wrong", gatewayOf: "s1"));
-        _silos.Secrets = (ofClients, "");
+
+        // As from a file, with a line break.
+        _silos.Secrets = (ofClients + "\n", "");
         await Task.WhenAll(_silos.StartAsync("client"), _silos.StartAsync("direct", gatewayOf: "s1"));
         await Task.WhenAll(WriteAsync("client"), WriteAsync("direct"));
         await AssertTableIsReadOnlyAsync();
@@ -146,6 +148,7 @@ public sealed class SecretClusterTests : IAsyncLifetime
     [InlineData("", "Endpoints:GatewayListeningEndpoint", "would listen on 0.0.0.0")]
     [InlineData("", "Clustering:BindAddress", "would listen on 0.0.0.0")]
     [InlineData("secret", null, "could be guessed")]
+    [InlineData("\n", null, "only white space")]
     public async Task A_silo_does_not_start_with_an_open_port_or_a_new_cluster_with_a_weak_secret(
         string secret,
         string? address,

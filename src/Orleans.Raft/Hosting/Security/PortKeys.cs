@@ -85,6 +85,9 @@ internal sealed class PortKeys
                 .ToArray() switch
             {
                 [] => null,
+                [var text] when string.IsNullOrWhiteSpace(text) => throw new FormatException(
+                    $"It has only white space. {SecretAdvice}"
+                ),
                 [var text] => new ClusterSecret(text!) is var secret && !(IsSilo && secret.IsOfClient)
                     ? secret
                     : throw new FormatException("It is a client's secret, and a silo needs the cluster's."),
