@@ -45,9 +45,7 @@ internal sealed class ClusteringPortSecurity(PortHandshake handshake, TimeProvid
         };
 
         // The plain proof would let a listener test guesses, so a secret that the cluster may not have yet comes last.
-        return !isOpen ? []
-            : policy.Secret is SecretUse.Optional ? none
-            : [.. none, .. own];
+        return isOpen ? [.. none, .. own] : [];
     }
 
     /// <summary>Runs the dialing end of TLS.</summary>
@@ -93,8 +91,10 @@ internal sealed class ClusteringPortSecurity(PortHandshake handshake, TimeProvid
     {
         if (secured?.Peer is null)
         {
+            // One voter's secret says nothing of the others where some are known to lack it.
             var ports = secured is null ? PortPolicy.Open : default;
-            State.Adopt(ports with { Secret = secret is "" ? SecretUse.Optional : SecretUse.All });
+            var isOfAll = secret is not "" && State.Policy.Secret is SecretUse.Unknown;
+            State.Adopt(ports with { Secret = isOfAll ? SecretUse.All : SecretUse.Optional });
         }
 
         return State.Watch(

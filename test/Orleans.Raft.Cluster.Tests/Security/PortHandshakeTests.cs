@@ -2,6 +2,7 @@ using System.IO.Pipelines;
 using System.Net.Security;
 using System.Security.Authentication;
 using Orleans.Configuration;
+using Orleans.Raft.Storage.Clustering;
 using Orleans.Runtime;
 using Xunit;
 
@@ -149,6 +150,17 @@ public sealed class PortHandshakeTests : IDisposable
         Assert.False(Restart(Ends.First).Allows(isSilo: false, Protection.Plain));
         File.WriteAllText(Path.Join(_folder.Path, PortState.FileName), "damaged");
         Assert.False(Restart(Ends.First).Allows(isSilo: false, Protection.Plain));
+    }
+
+    [Fact]
+    public void A_voter_that_was_rolled_back_with_the_new_secret_is_reached_and_locks_no_other_out()
+    {
+        var port = new ClusteringPortSecurity(Ends.With(Ends.First, isSilo: true), TimeProvider.System);
+        port.State.Adopt(PortPolicy.Open with { Secret = SecretUse.Optional });
+        Assert.Equal(["", Ends.First], port.SecretsToProve(isPlain: true));
+
+        using var watch = port.OnConnected(secured: null, Ends.First, static () => Assert.Fail("It was closed."));
+        Assert.True(port.State.AllowsWithoutSecret(isSilo: true, Protection.Plain));
     }
 
     [Theory]
