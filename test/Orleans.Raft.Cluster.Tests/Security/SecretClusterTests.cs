@@ -2,9 +2,11 @@ using System.Net;
 using System.Net.Sockets;
 using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Provider;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Clustering;
@@ -141,6 +143,23 @@ public sealed class SecretClusterTests : IAsyncLifetime
         await WriteAsync("direct");
         await _silos.StopAsync("direct");
         await Task.WhenAll(TlsSilos.All.Skip(1).Select(_silos.StopAsync));
+    }
+
+    [Fact]
+    public async Task A_silo_without_data_that_starts_first_keeps_strangers_out_and_decides_nothing_for_the_others()
+    {
+        using var host = Host.CreateEmptyApplicationBuilder(new())
+            .UseOrleans(silo =>
+                silo.UseLocalhostClustering(_silos.PortOf("s1", 0), _silos.PortOf("s1", 1))
+                    .UseRaftTls(static tls => tls.Secret = Ends.First)
+            )
+            .Build();
+        await host.StartAsync();
+        var closer = host.Services.GetRequiredService<PortCloser>();
+        await Until.TrueAsync(() => closer.Report().Obstacle is null or "no silo with data has answered");
+        Assert.Equal(default, closer.Report().Policy);
+        Assert.Empty(await SendPlainTextAsync(port: 0));
+        await host.StopAsync();
     }
 
     [Theory]

@@ -124,8 +124,14 @@ internal sealed class PortCloser(
     {
         if (services.GetService<LocalRaft>() is not { } raft)
         {
+            // A silo without data or voters can't tell a new cluster from an open one whose other silos are down.
             var isHeld = services.GetRequiredService<IOptions<RaftOptions>>().Value.HoldUpgrade;
-            return isHeld && _state.Policy.Silos is Protection.Plain ? "HoldUpgrade is set" : null;
+            return _state.Policy.Silos switch
+            {
+                Protection.Plain when isHeld => "HoldUpgrade is set",
+                Protection.Unknown when services.GetService<VoterPort>() is null => "no silo with data has answered",
+                _ => null,
+            };
         }
 
         if (
