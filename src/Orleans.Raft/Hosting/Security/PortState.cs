@@ -103,8 +103,8 @@ internal sealed partial class PortState(PortKeys keys, TimeProvider time, ILogge
         )
         {
             return $"The ports of the cluster in {directory} are closed to strangers, and this silo has neither a secret "
-                + "nor certificates. Set its Secret again (the variable Orleans__Clustering__Secret). To open the ports "
-                + $"for good, stop all silos and set {TlsFiles.Section}:TrustNetwork to true.";
+                + "nor certificates. Set its Secret again, or its certificates, as the other silos have them. To open the "
+                + $"ports for good, stop all silos and set {TlsFiles.Section}:TrustNetwork to true.";
         }
 
         // A start that has reached no voter leaves a file that does not say yet whether the cluster has a secret.
