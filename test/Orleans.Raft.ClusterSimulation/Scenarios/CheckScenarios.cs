@@ -43,7 +43,7 @@ internal static class CheckScenarios
             DeadAfter = Seconds(1),
             CallPause = Seconds(16),
         };
-        for (var left = 8; left > 0; left--)
+        for (var left = 32; left > 0; left--)
         {
             var story = new Story(world, mix);
             world.Spawn(() => DeclareDeathsAtOnceAsync(story.Cluster));
