@@ -63,14 +63,17 @@ public sealed partial class OrleansVersionTests(PackagedSilos packages, ITestOut
         Assert.DoesNotMatch($"{Warned}|differ in version|is newer than", printed);
     }
 
-    [Fact]
+    [Theory]
     [Trait("Suite", "Nightly")]
-    public async Task An_application_that_raises_only_the_server_works_and_is_told_which_packages_stay_behind()
+    [InlineData("10.4.0")]
+    [InlineData("10.4.1")]
+    [InlineData("10.4.2")]
+    public async Task An_application_that_raises_only_the_server_works_without_a_warning(string version)
     {
-        var program = await packages.BuildAsync(PackagedSilos.Tested, isMixed: true);
-        var printed = await TryFeaturesAsync(program, [.. Refusing, TestCluster]);
+        var program = await packages.BuildAsync(version, isMixed: true);
+        var printed = await TryFeaturesAsync(program, [.. Refusing, "UseOrleansClient", TestCluster]);
         Assert.Contains(Works, printed, StringComparison.Ordinal);
-        Assert.Contains($"Microsoft.Orleans.Streaming ({PackagedSilos.Oldest})", printed, StringComparison.Ordinal);
+        Assert.DoesNotMatch($"{Warned}|differ in version", printed);
     }
 
     [Fact]

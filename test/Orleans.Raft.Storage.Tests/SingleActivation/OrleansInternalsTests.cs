@@ -48,10 +48,21 @@ public sealed class OrleansInternalsTests
         Assert.Contains(("Orleans.Runtime", tested), OrleansVersions.Loaded());
         Assert.Empty(OrleansVersions.Judge([.. OrleansVersions.Loaded()]));
         Assert.Empty(OrleansVersions.Judge([("Orleans.Runtime", old), ("Orleans.Streaming", old)]));
+        Assert.Empty(OrleansVersions.Judge([("Orleans.Runtime", tested), ("Orleans.Streaming", old)]));
         Assert.EndsWith(
-            $"in version {tested}, like the others: Microsoft.Orleans.Streaming (10.3.1).",
-            Assert.Single(OrleansVersions.Judge([("Orleans.Runtime", tested), ("Orleans.Streaming", old)])),
+            $"{tested}, like the others: Microsoft.Orleans.Reminders (10.4.0), Microsoft.Orleans.Runtime (10.3.1).",
+            Assert.Single(
+                OrleansVersions.Judge([
+                    ("Orleans.Core", tested),
+                    ("Orleans.Runtime", old),
+                    ("Orleans.Reminders", new Version(10, 4, 0)),
+                ])
+            ),
             StringComparison.Ordinal
+        );
+        Assert.Contains(
+            OrleansVersions.Judge([("Orleans.Runtime", new Version(10, 99, 0)), ("Orleans.Streaming", old)]),
+            static doubt => doubt.EndsWith("Microsoft.Orleans.Streaming (10.3.1).", StringComparison.Ordinal)
         );
         Assert.StartsWith(
             $"Orleans 10.99.0 is newer than {tested}",

@@ -5,17 +5,25 @@ namespace Orleans.Raft.Hosting;
 /// <summary>
 /// The versions of the Orleans that runs. Its assemblies use each other's internals, so they should have one version.
 /// NuGet does not see to that: a package that only Orleans.Raft asks for stays at the oldest version that it accepts.
+/// That is the only mixture that is tested.
 /// </summary>
 internal static class OrleansVersions
 {
+    // What our packages bring beside Orleans' server. In the oldest version, these work with each tested server.
+    private static readonly string[] LeftBehind =
+    [
+        "DurableJobs",
+        "Journaling",
+        "Reminders",
+        "Streaming",
+        "TestingHost",
+        "Transactions",
+    ];
+
+    private static readonly Version Oldest = Declared("OldestOrleans");
+
     /// <summary>The newest version that this release was tested with.</summary>
-    public static Version Tested { get; } =
-        Parse(
-            typeof(OrleansVersions)
-                .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-                .Single(static one => one.Key == "TestedOrleans")
-                .Value
-        );
+    public static Version Tested { get; } = Declared("TestedOrleans");
 
     /// <summary>The version of Orleans' runtime.</summary>
     public static Version Running { get; } = Of(typeof(Silo).Assembly);
@@ -36,6 +44,7 @@ internal static class OrleansVersions
         [
             .. assemblies
                 .Where(one => one.Version < newest)
+                .Where(one => newest > Tested || !IsLeftBehind(one.Name, one.Version))
                 .Select(static one => $"Microsoft.{one.Name} ({one.Version})")
                 .Distinct()
                 .Order(StringComparer.Ordinal),
@@ -56,6 +65,17 @@ internal static class OrleansVersions
     /// <summary>The numbers of a text such as "10.4.2-alpha.1. Commit Hash: …". Some packages are always prereleases.</summary>
     public static Version Parse(string? text) =>
         Version.TryParse(text?.Split('-', '+', ' ')[0].TrimEnd('.'), out var version) ? version : new Version(0, 0, 0);
+
+    private static bool IsLeftBehind(string assembly, Version version) =>
+        version == Oldest && LeftBehind.Contains(assembly.Split('.', 2)[^1]);
+
+    private static Version Declared(string key) =>
+        Parse(
+            typeof(OrleansVersions)
+                .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
+                .Single(one => one.Key == key)
+                .Value
+        );
 
     private static Version Of(Assembly assembly) =>
         Parse(assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion);
