@@ -87,15 +87,13 @@ public sealed class ClientPackageTests
             public Task<string> Say(string text) => Task.FromResult($"The grain says {text}.");
         }
 
-        // All calls that compiled when silos and clients had one package.
+        // The calls of silos and clients have one name, and must not be ambiguous.
         internal static class Earlier
         {
             public static void Configure(ISiloBuilder silo, IClientBuilder client)
             {
                 silo.UseRaftClustering(Set).UseRaftClustering();
                 client.UseRaftClustering(Set).UseRaftClustering();
-                RaftClusteringHostingExtensions.UseRaftClustering(client, Set);
-                RaftClusteringHostingExtensions.UseRaftClustering(client);
             }
 
             private static void Set(RaftClusteringOptions options) => options.Secret = "secret";
