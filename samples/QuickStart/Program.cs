@@ -5,7 +5,7 @@ using Orleans.Hosting;
 
 var builder = Host.CreateApplicationBuilder(args);
 builder.Logging.SetMinimumLevel(LogLevel.Warning).AddFilter("Orleans.Runtime", LogLevel.Error); // Less output.
-builder.Configuration["Orleans:Raft:DataDirectory"] ??= "raft-data"; // For this trial. Leave it out of your own silos.
+builder.Configuration["Orleans:Raft:DataDirectory"] ??= "raft-data/silo"; // For this trial only, not for your own silos.
 builder.UseOrleans(silo => silo.UseRaft());
 using var host = builder.Build();
 await host.StartAsync();

@@ -28,6 +28,9 @@ public sealed partial class PackageTests
                 StringComparison.Ordinal
             );
         }
+
+        // The default directory, so the count survives when the reader drops the line that sets it.
+        Assert.True(File.Exists(Path.Combine(project, "raft-data", "silo", "identity")));
     }
 
     [Fact]
