@@ -122,6 +122,26 @@ public sealed class OneCallTests : IAsyncLifetime
         Assert.Empty(Directory.GetFileSystemEntries(_root.Path));
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(100)]
+    public async Task A_silo_that_would_listen_beyond_loopback_does_not_create_the_default_directory(int offset)
+    {
+        var name = $"exposed{_ports[0]}";
+        var settings = Five(name);
+        settings["Orleans:Clustering:Voters"] = $"{name}=127.0.0.1:{_ports[0] + 200}";
+        settings.Remove("Orleans:Raft:DataDirectory");
+        var open = new IPEndPoint(IPAddress.Any, _ports[0] + offset);
+        var refusal = await RefusalAsync(settings, silo =>
+            silo.UseRaft()
+                .Configure<EndpointOptions>(endpoints =>
+                    _ = offset == 0 ? endpoints.SiloListeningEndpoint = open : endpoints.GatewayListeningEndpoint = open
+                )
+        );
+        Assert.Contains($"listens beyond loopback (on {open})", refusal, StringComparison.Ordinal);
+        Assert.False(Directory.Exists(Path.Combine("raft-data", name)));
+    }
+
     [Fact]
     public void The_voters_give_the_address_and_the_ports_that_the_application_leaves_open()
     {

@@ -26,6 +26,14 @@ public sealed class DataDirectoryRulesTests : IDisposable
     }
 
     [Theory]
+    [InlineData("true", 7, "DOTNET_RUNNING_IN_CONTAINER is set")]
+    [InlineData("false", 7, null)]
+    [InlineData(null, 7, null)]
+    [InlineData(null, 1, "it is the process 1")]
+    public void A_container_is_known_by_a_variable_or_by_its_first_process(string? value, int process, string? sign) =>
+        Assert.Equal(sign, DataDirectoryCheck.FindContainer(_ => value, process));
+
+    [Theory]
     [InlineData("raft-data/s1")]
     [InlineData("\"/volume/data\"")]
     [InlineData("volume/${NAME}")]

@@ -26,6 +26,17 @@ internal sealed class DataDirectoryCheck(IServiceProvider services) : ILifecycle
 
     private bool IsDevelopment => services.GetService<IHostEnvironment>()?.IsDevelopment() is true;
 
+    /// <summary>
+    /// What shows that a process runs in a container; null if nothing does. An image's entry point is the process 1.
+    /// Docker's file <c>/.dockerenv</c> does not count, because developers' machines and build agents have it too.
+    /// </summary>
+    public static string? FindContainer(Func<string, string?> variable, int processId) =>
+        Array.Find(ContainerVariables, name => variable(name)?.ToUpperInvariant() is not (null or "" or "0" or "FALSE"))
+            is { } set
+            ? $"{set} is set"
+        : processId == 1 ? "it is the process 1"
+        : null;
+
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle lifecycle) =>
         lifecycle.Subscribe(nameof(DataDirectoryCheck), StartReport.BeforeAnythingIsStored - 1, _ =>
@@ -89,14 +100,12 @@ internal sealed class DataDirectoryCheck(IServiceProvider services) : ILifecycle
             endpoints.GatewayListeningEndpoint ?? silo.GatewayAddress?.Endpoint,
             services.GetService<VoterPort>()?.Listen,
         ];
-        return Array.Find(ContainerVariables, IsOn) is { } variable ? $"runs in a container ({variable} is set)"
-            : Array.Find(listening, static one => one is not null && !IPAddress.IsLoopback(one.Address)) is { } open
+        return Array.Find(listening, static one => one is not null && !IPAddress.IsLoopback(one.Address)) is { } open
             && PortGuard.UsesSockets(services)
                 ? $"listens beyond loopback (on {open})"
+            : FindContainer(Environment.GetEnvironmentVariable, Environment.ProcessId) is { } sign
+                ? $"runs in a container ({sign})"
             : null;
-
-        static bool IsOn(string variable) =>
-            Environment.GetEnvironmentVariable(variable)?.ToUpperInvariant() is not (null or "" or "0" or "FALSE");
     }
 
     private TOptions OptionsOf<TOptions>()
