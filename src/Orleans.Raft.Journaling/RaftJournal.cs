@@ -245,11 +245,12 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
     {
         // The caller may reuse its buffer as soon as this method awaits.
         var parts = JournalParts.Split(value);
+        var bytes = (ulong)value.Length;
         var seen = _seen;
         await BeginAsync(cancellationToken);
         if (seen is not null)
         {
-            await WriteAsync(kind, parts, seen.Version, cancellationToken);
+            await WriteAsync(kind, parts, bytes, seen.Version, cancellationToken);
             return;
         }
 
@@ -262,7 +263,7 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
                 var version = found is [var head]
                     ? JournalHead.Parser.ParseFrom(head.Value.Span).Extent.Version
                     : ByteString.Empty;
-                await WriteAsync(kind, parts, version, cancellationToken);
+                await WriteAsync(kind, parts, bytes, version, cancellationToken);
                 return;
             }
             catch (InconsistentStateException) when (attempt < MaxUnreadWrites)
@@ -275,6 +276,7 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
     private async Task WriteAsync(
         byte kind,
         List<ByteString> parts,
+        ulong bytes,
         ByteString expected,
         CancellationToken cancellationToken
     )
@@ -283,7 +285,7 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
         {
             Run = NewRun(),
             LastPart = parts.Count > 0 ? parts[^1] : ByteString.Empty,
-            Bytes = (ulong)parts.Sum(static part => (long)part.Length),
+            Bytes = bytes,
             FormatKey = storage.FormatKey,
             Expected = expected,
         };
