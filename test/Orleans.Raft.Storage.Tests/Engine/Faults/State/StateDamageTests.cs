@@ -154,9 +154,16 @@ public sealed class StateDamageTests(ITestOutputHelper output) : IDisposable
         };
         batch.Put([1], [1]);
         await state.WriteAsync(batch);
-        Directory.Delete(Original, recursive: true);
 
+        // A folder has the name of each table file that the flush could write.
+        var taken = Enumerable
+            .Range(1, 500)
+            .Select(number => Path.Combine(Original, $"{number:d6}.sst"))
+            .Where(static path => !File.Exists(path))
+            .ToList();
+        taken.ForEach(static path => Directory.CreateDirectory(path));
         await Assert.ThrowsAsync<LogStoreException>(async () => await state.DisposeAsync());
+        taken.Where(Directory.Exists).ToList().ForEach(Directory.Delete);
         await using var again = RocksStateStore.Open(Original, StoreId, Options);
     }
 
