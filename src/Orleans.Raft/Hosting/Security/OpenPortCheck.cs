@@ -7,21 +7,19 @@ using Orleans.Hosting;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>Refuses a silo with a port that other machines can reach, and that nothing protects.</summary>
-internal sealed class OpenPortCheck(
-    PortKeys keys,
-    IOptions<EndpointOptions> endpoints,
-    ILocalSiloDetails local,
-    IServiceProvider services
-) : IConfigurationValidator
+internal sealed class OpenPortCheck(IServiceProvider services) : IConfigurationValidator
 {
     /// <inheritdoc/>
     public void ValidateConfiguration()
     {
+        var keys = services.GetRequiredService<PortKeys>();
         if (keys.Best > Protection.Plain || keys.TrustsNetwork)
         {
             return;
         }
 
+        var endpoints = services.GetRequiredService<IOptions<EndpointOptions>>();
+        var local = services.GetRequiredService<ILocalSiloDetails>();
         var hasOrleansPorts = !keys.IsOrleansTlsCoded && PortGuard.UsesSockets(services);
         IPEndPoint?[] ports =
         [
