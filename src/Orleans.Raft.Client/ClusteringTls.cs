@@ -16,7 +16,12 @@ internal static class ClusteringTls
             {
                 var options = provider.GetRequiredService<IOptions<RaftClusteringOptions>>().Value;
                 var isCoded = options.ServerTls is not null || options.ClientTls is not null;
-                return new ClusteringSecurity(options.Secret, options.AlternateSecret, isCoded);
+                return new ClusteringSecurity(
+                    options.Secret,
+                    options.AlternateSecret,
+                    isCoded,
+                    options.Voters.Count > 0
+                );
             });
 
     /// <summary>Gives a process's settings its secrets, and its TLS unless code has set that.</summary>

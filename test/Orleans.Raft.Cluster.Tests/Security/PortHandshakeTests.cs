@@ -163,6 +163,20 @@ public sealed class PortHandshakeTests : IDisposable
         Assert.True(port.State.AllowsWithoutSecret(isSilo: true, Protection.Plain));
     }
 
+    [Fact]
+    public void Ports_that_Orleans_own_TLS_has_closed_stay_closed_when_the_secret_takes_its_place()
+    {
+        var files = Ends.With(null).State.Keys.Files;
+        var keys = new PortKeys(new() { Secret = Ends.First }, files, null, isSilo: true) { IsOrleansTlsCoded = true };
+        var coded = new PortState(
+            keys,
+            TimeProvider.System,
+            Microsoft.Extensions.Logging.Abstractions.NullLogger<PortState>.Instance
+        );
+        Assert.Null(coded.Attach(_folder.Path, hasCluster: true));
+        Assert.False(Restart(Ends.First).Allows(isSilo: false, Protection.Plain));
+    }
+
     [Theory]
     [InlineData("secret", true)]
     [InlineData("changeme-changeme-changeme-changeme", true)]

@@ -64,13 +64,7 @@ internal sealed class PortCloser(
     public PortsReport Report() =>
         new(Keys.Best, _state.Policy, IsSettled ? null : _obstacle, _state.FindWeakClients().ToDictionary())
         {
-            IsCoded =
-                Keys.IsOrleansTlsCoded
-                && (
-                    Keys.IsClusteringTlsCoded
-                    || Keys.Best is Protection.Plain
-                    || services.GetService<VoterPort>() is null
-                ),
+            IsCoded = Keys.IsAllCoded || Keys is { IsOrleansTlsCoded: true, Best: Protection.Plain },
             TrustsNetwork = Keys.TrustsNetwork,
             HasWeakSecret = Keys.Weakness is not null,
         };

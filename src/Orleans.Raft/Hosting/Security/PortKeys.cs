@@ -7,7 +7,8 @@ namespace Orleans.Raft;
 /// <param name="Secret">The secret; empty for none.</param>
 /// <param name="AlternateSecret">The second one; empty for none.</param>
 /// <param name="HasCodedTls">Whether code sets the clustering port's <see cref="SslClientAuthenticationOptions"/>.</param>
-internal sealed record ClusteringSecurity(string Secret, string AlternateSecret, bool HasCodedTls);
+/// <param name="HasVoters">False if another clustering is in use.</param>
+internal sealed record ClusteringSecurity(string Secret, string AlternateSecret, bool HasCodedTls, bool HasVoters);
 
 /// <summary>What a process has to secure its connections with. It stays the same while the process runs.</summary>
 internal sealed class PortKeys
@@ -17,6 +18,8 @@ internal sealed class PortKeys
         "Make a secret with 'orleans-raft secret new', and give it to all silos as Orleans:Clustering:Secret "
         + "(the variable Orleans__Clustering__Secret), or without Raft clustering as Orleans:Raft:Tls:Secret.";
 
+    private readonly bool _usesClusteringPort;
+
     /// <exception cref="OrleansConfigurationException">The options contradict each other, or a secret does not fit.</exception>
     public PortKeys(RaftTlsOptions options, TlsFiles files, ClusteringSecurity? clustering, bool isSilo)
     {
@@ -24,6 +27,7 @@ internal sealed class PortKeys
         IsSilo = isSilo;
         TrustsNetwork = options.TrustNetwork;
         IsClusteringTlsCoded = clustering is { HasCodedTls: true };
+        _usesClusteringPort = clustering is { HasVoters: true };
         var own = Choose(nameof(options.Secret), options.Secret, clustering?.Secret);
         var alternate = Choose(nameof(options.AlternateSecret), options.AlternateSecret, clustering?.AlternateSecret);
         Secrets = own is null ? [] : [.. new[] { own, alternate }.OfType<ClusterSecret>()];
@@ -62,6 +66,9 @@ internal sealed class PortKeys
 
     /// <summary>Whether the application sets the TLS options of the clustering port itself.</summary>
     public bool IsClusteringTlsCoded { get; }
+
+    /// <summary>Whether the application's own TLS secures all ports, so that no policy applies to them.</summary>
+    public bool IsAllCoded => IsOrleansTlsCoded && (IsClusteringTlsCoded || !_usesClusteringPort);
 
     /// <summary>The strongest protection that the process can give a connection.</summary>
     public Protection Best =>

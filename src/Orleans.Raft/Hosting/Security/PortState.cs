@@ -148,8 +148,10 @@ internal sealed partial class PortState(PortKeys keys, TimeProvider time, ILogge
     {
         lock (_saving)
         {
+            // Ports that the application's own TLS has closed must not open when these options take its place.
+            var policy = keys.IsAllCoded ? new(Protection.Certificates, Protection.Certificates) : Policy;
+
             // A missing file is the evidence of older data, and stays missing until more is known.
-            var policy = Policy;
             if (_hasOlderData && policy.Silos is Protection.Unknown)
             {
                 return true;
