@@ -63,4 +63,10 @@ public interface IRaftClusteringManagement
     /// <exception cref="Runtime.OrleansException">The newcomer can't take the place, for instance because it runs
     /// without listening as a voter; or the wait was cancelled. The message names the cause.</exception>
     Task ReplaceVoterAsync(string name, string newName, string? newAddress, CancellationToken cancellationToken);
+
+    /// <summary>The same as <see cref="IRaftManagementGrain.ClosePortsAsync"/>, also for silos that use Raft only for clustering.</summary>
+    /// <param name="cancellationToken">Ends the wait for the other silos.</param>
+    /// <exception cref="RaftException">The ports are not yet closed to other silos. The message says why.</exception>
+    /// <exception cref="OutcomeUnknownException">A running silo has not confirmed it.</exception>
+    Task ClosePortsAsync(CancellationToken cancellationToken);
 }

@@ -72,6 +72,7 @@ public sealed partial class RemedyTests
         "IndexBuilder.cs",
         "LogCompactor.cs",
         "MoveDriver.cs",
+        "PortCloser.cs",
         "ReplicaKeeper.cs",
     ];
 

@@ -190,7 +190,8 @@ public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
     {
         var management = new RaftClusteringManagement(
             _clients[0],
-            Microsoft.Extensions.Logging.Abstractions.NullLogger<RaftClusteringManagement>.Instance
+            Microsoft.Extensions.Logging.Abstractions.NullLogger<RaftClusteringManagement>.Instance,
+            ports: null!
         );
         long? old = null;
         var watch = Stopwatch.StartNew();

@@ -162,6 +162,29 @@ public sealed class SecretClusterTests : IAsyncLifetime
         await host.StopAsync();
     }
 
+    [Fact]
+    public async Task Silos_that_use_Raft_only_for_clustering_close_their_gateways_from_code()
+    {
+        _silos.HasOnlyClustering = true;
+        _silos.Secrets = ("", "");
+        await Task.WhenAll(TlsSilos.All.Select(silo => _silos.StartAsync(silo)));
+        _silos.Secrets = (Ends.First, "");
+        foreach (var silo in TlsSilos.All)
+        {
+            await _silos.StopAsync(silo);
+            await _silos.StartAsync(silo);
+        }
+
+        await Until.TrueAsync(() =>
+            _silos.Warnings.Lines.Count(line => line.Contains("ClosePortsAsync", StringComparison.Ordinal)) == 3
+        );
+        _silos.Secrets = ("", "");
+        await _silos.StartAsync("early", gatewayOf: "s2");
+        await _silos.StopAsync("early");
+        await _silos["s1"].GetRequiredService<IRaftClusteringManagement>().ClosePortsAsync(default);
+        await Assert.ThrowsAsync<ConnectionFailedException>(() => _silos.StartAsync("late", gatewayOf: "s2"));
+    }
+
     [Theory]
     [InlineData("", "Endpoints:SiloListeningEndpoint", "would listen on 0.0.0.0")]
     [InlineData("", "Endpoints:GatewayListeningEndpoint", "would listen on 0.0.0.0")]

@@ -30,6 +30,9 @@ internal sealed class TlsSilos : IAsyncDisposable
     /// <summary>Whether the silos use Orleans' clustering for development, whose table is in the first silo.</summary>
     public bool HasOtherClustering { get; set; }
 
+    /// <summary>Whether the silos use Raft only for clustering, and so have no console.</summary>
+    public bool HasOnlyClustering { get; set; }
+
     /// <summary>Further settings of all silos and clients.</summary>
     public Dictionary<string, string?> Settings { get; } = [];
 
@@ -90,7 +93,7 @@ internal sealed class TlsSilos : IAsyncDisposable
 
         void Serve(ISiloBuilder silo)
         {
-            silo.AddRaftAdmin();
+            _ = HasOnlyClustering ? silo : silo.AddRaftAdmin();
             if (HasOtherClustering)
             {
                 silo.UseDevelopmentClustering(new IPEndPoint(IPAddress.Loopback, PortOf("s1", 0)))
@@ -163,7 +166,9 @@ internal sealed class TlsSilos : IAsyncDisposable
                     .Select(_ => ("Endpoints:SiloListeningEndpoint", (object)$"127.0.0.1:{PortOf(name, 4)}")),
             ];
         return (HasOtherClustering ? [] : shared)
-            .Concat(own)
+            .Concat(
+                own.Where(one => !HasOnlyClustering || !one.Key.StartsWith("GrainStorage", StringComparison.Ordinal))
+            )
             .Select(one =>
                 KeyValuePair.Create($"Orleans:{one.Key}", Convert.ToString(one.Value, CultureInfo.InvariantCulture))
             );

@@ -198,7 +198,8 @@ internal sealed class VoterStory
         {
             var management = new RaftClusteringManagement(
                 spare.Node,
-                new Logger<RaftClusteringManagement>(new SimLogger(_voters.Site, ""))
+                new Logger<RaftClusteringManagement>(new SimLogger(_voters.Site, "")),
+                ports: null!
             );
             await spare.Process.CallAsync(async () =>
             {

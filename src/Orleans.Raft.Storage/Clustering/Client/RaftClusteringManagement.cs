@@ -5,8 +5,11 @@ using Schema = Orleans.Raft.Wire.TableSchema;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>Asks the group's leader, from any silo.</summary>
-internal sealed class RaftClusteringManagement(ClusteringNode node, ILogger<RaftClusteringManagement> logger)
-    : IRaftClusteringManagement
+internal sealed class RaftClusteringManagement(
+    ClusteringNode node,
+    ILogger<RaftClusteringManagement> logger,
+    PortCloser ports
+) : IRaftClusteringManagement
 {
     private static readonly TimeSpan BetweenLogs = TimeSpan.FromSeconds(10);
 
@@ -35,6 +38,9 @@ internal sealed class RaftClusteringManagement(ClusteringNode node, ILogger<Raft
                 }),
         ];
     }
+
+    /// <inheritdoc/>
+    public Task ClosePortsAsync(CancellationToken cancellationToken) => ports.ClosePortsAsync(cancellationToken);
 
     /// <inheritdoc/>
     public async Task ReplaceVoterAsync(

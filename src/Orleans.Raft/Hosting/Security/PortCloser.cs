@@ -5,16 +5,18 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Hosting;
+namespace Orleans.Raft;
 
 /// <summary>
 /// Raises a silo's <see cref="PortState"/> (docs/safety/history.md#closing-ports). For silos, that happens by itself, once
 /// the upgrade is finished and each silo has shown its protection in a handshake. The cluster can't know all its
 /// clients, so for those it happens on an operator's command.
 /// </summary>
-internal sealed class PortCloser(
+internal sealed partial class PortCloser(
     PortHandshake handshake,
     ILocalSiloDetails local,
     IServiceProvider services,
@@ -29,6 +31,7 @@ internal sealed class PortCloser(
     // A process keeps its keys, so it is asked once. A plain silo logs an error for each probe.
     private readonly ConcurrentDictionary<SiloAddress, ProbeResult> _found = new();
     private volatile string _obstacle = "the silos have not been asked yet";
+    private bool _hasWarned;
 
     private PortKeys Keys => _state.Keys;
 
@@ -103,6 +106,12 @@ internal sealed class PortCloser(
     {
         if (IsSettled)
         {
+            if (_state.Policy.SparesClients && !Keys.IsAllCoded && !_hasWarned)
+            {
+                _hasWarned = true;
+                LogGatewayOpen(logger);
+            }
+
             return;
         }
 
@@ -193,6 +202,14 @@ internal sealed class PortCloser(
 
         return result;
     }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.GatewayOpen,
+        Level = LogLevel.Warning,
+        Message = "Clients may still connect with less protection than the silos have. When all clients have the same, run "
+            + "'orleans-raft ports close', or call IRaftClusteringManagement.ClosePortsAsync."
+    )]
+    private static partial void LogGatewayOpen(ILogger logger);
 }
 
 /// <summary>The protection of one silo's ports.</summary>

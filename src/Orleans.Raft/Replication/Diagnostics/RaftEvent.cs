@@ -276,6 +276,9 @@ internal enum RaftEvent
     /// <summary>The silo port or the gateway has refused a connection.</summary>
     ConnectionRefused = 181856,
 
+    /// <summary>Only an operator's command is missing to close the gateway.</summary>
+    GatewayOpen = 181857,
+
     /// <summary>A configuration key of a client has no effect.</summary>
     UnknownSetting = 181080,
 

@@ -485,7 +485,11 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         names.ToDictionary(name => name, _cluster.AddressOf);
 
     private RaftClusteringManagement ManagementOf(string node) =>
-        new(_cluster[node], new Microsoft.Extensions.Logging.Logger<RaftClusteringManagement>(_cluster.Log));
+        new(
+            _cluster[node],
+            new Microsoft.Extensions.Logging.Logger<RaftClusteringManagement>(_cluster.Log),
+            ports: null!
+        );
 
     private Task ReplaceAsync(string at, string name, string by) =>
         ManagementOf(at).ReplaceVoterAsync(name, by, _cluster.AddressOf(by), _limit.Token);
