@@ -104,6 +104,7 @@ internal sealed class AdminAccess(
             headers[TokenDiscovery.ProofHeader] = TokenDiscovery.Prove(
                 generated.Value,
                 challenge,
+                context.Connection.LocalIpAddress ?? IPAddress.None,
                 context.Connection.LocalPort
             );
         }

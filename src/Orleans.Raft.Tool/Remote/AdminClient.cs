@@ -227,7 +227,7 @@ internal sealed class AdminClient : IDisposable
         }
 
         response.Dispose();
-        _tokens[place] = found;
+        (_tokens[place], _consoles[place]) = found;
         using var again = NewRequest(place, method, route, body?.Invoke());
         return await http.SendAsync(again, limit);
     }

@@ -1,11 +1,13 @@
+using System.Net;
+
 namespace Orleans.Raft.Tool;
 
 /// <summary>The tool's side of <see cref="TokenDiscovery"/>.</summary>
 internal static class LocalToken
 {
-    /// <summary>The token to which a silo's rejection leads; null if it names none.</summary>
+    /// <summary>The token to which a silo's rejection leads, and the console that may get it; null if it names none.</summary>
     /// <exception cref="CommandException">The token can't be read, or is not that of this console.</exception>
-    public static string? Find(Uri console, string challenge, HttpResponseMessage rejection)
+    public static (string Token, Uri Console)? Find(Uri console, string challenge, HttpResponseMessage rejection)
     {
         if (
             !rejection.Headers.TryGetValues(TokenDiscovery.FolderHeader, out var folders)
@@ -28,10 +30,17 @@ internal static class LocalToken
 
         try
         {
+            // The name localhost has two addresses, and another user's process may listen on the other one.
+            IPAddress[] addresses = IPAddress.TryParse(console.IdnHost, out var literal)
+                ? [literal]
+                : [IPAddress.Loopback, IPAddress.IPv6Loopback];
             return
                 TokenDiscovery.Read(folder) is { } token
-                && TokenDiscovery.Prove(token, challenge, console.Port) == proofs.First()
-                ? token
+                && Array.Find(addresses, one =>
+                    TokenDiscovery.Prove(token, challenge, one, console.Port) == proofs.First()
+                )
+                    is { } proven
+                ? (token, console.Scheme == "https" ? console : new UriBuilder(console) { Host = $"{proven}" }.Uri)
                 : throw Refusal("is not known to belong to this port");
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Security.Cryptography;
 using System.Text;
 
@@ -9,7 +10,7 @@ namespace Orleans.Raft;
 /// Only the silo knows its data directory. So a tool without a token sends a random challenge, and the silo's rejection
 /// names the token's file. The file system then decides whether the tool's user may read it. Any process could listen
 /// on a local port and name that file, so the rejection also proves that its sender knows the token. The proof covers
-/// the port, so that it can't be passed on from another one.
+/// the address and the port, so that it can't be passed on from another one.
 /// </para>
 /// </summary>
 internal static class TokenDiscovery
@@ -26,10 +27,13 @@ internal static class TokenDiscovery
     /// <summary>The hexadecimal digits of a token or a challenge.</summary>
     public const int Length = 64;
 
-    public static string Prove(string token, string challenge, int port) =>
-        Convert.ToHexString(
-            HMACSHA256.HashData(Encoding.UTF8.GetBytes(token), Encoding.UTF8.GetBytes($"{port} {challenge}"))
+    public static string Prove(string token, string challenge, IPAddress address, int port)
+    {
+        var place = new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, port);
+        return Convert.ToHexString(
+            HMACSHA256.HashData(Encoding.UTF8.GetBytes(token), Encoding.UTF8.GetBytes($"{place} {challenge}"))
         );
+    }
 
     /// <summary>The token in a folder; null if the file has anything else.</summary>
     /// <exception cref="IOException">The file is missing or can't be read.</exception>

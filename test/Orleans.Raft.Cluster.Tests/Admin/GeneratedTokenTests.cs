@@ -71,7 +71,12 @@ public sealed class GeneratedTokenTests : IDisposable
         Assert.Contains("is not known to belong to this port", relayed.Errors, StringComparison.Ordinal);
 
         var token = await File.ReadAllTextAsync(TokenFile);
-        var link = await RunAsync("console", app.Urls.Single());
+
+        // Of the two addresses of localhost, only the silo's gets the token.
+        var link = await RunAsync(
+            "console",
+            app.Urls.Single().Replace("127.0.0.1", "localhost", StringComparison.Ordinal)
+        );
         Assert.Equal($"{app.Urls.Single()}/admin/#token={token}", link.Output.Trim());
         _http.DefaultRequestHeaders.Authorization = new("Bearer", token);
         var exported = await _http.GetStringAsync($"http://{front}/admin/api/v1/states/export");
