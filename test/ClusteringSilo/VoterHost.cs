@@ -26,7 +26,6 @@ internal static class VoterHost
             Name = silo.Name,
             Cluster = SiloHost.ClusterId,
             Voters = ClusteringNodeSettings.Sorted(silo.Voters),
-            Secret = "secret",
         };
         var voter = new VoterSettings
         {

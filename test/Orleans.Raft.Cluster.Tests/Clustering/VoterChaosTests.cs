@@ -112,7 +112,6 @@ public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
             Voters = ClusteringNodeSettings.Sorted(
                 Enumerable.Range(0, Voters).ToDictionary(Cables.Name, voter => $"127.0.0.1:{_cables.Ports[voter]}")
             ),
-            Secret = "secret",
         };
 
     private async Task DisturbAsync(Random random, List<Task> living, CancellationToken ending)

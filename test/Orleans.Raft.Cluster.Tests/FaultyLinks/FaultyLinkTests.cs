@@ -105,6 +105,8 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
             Variables = { ["DOTNET_GCgen0size"] = "0x1000000" },
             Settings =
             {
+                // The cables read the name with which each connection begins.
+                ["Orleans:Clustering:Secret"] = "",
                 ["Orleans:Raft:Engine:CacheBytes"] = $"{8 << 20}",
                 ["Orleans:Raft:Engine:StateMemoryBytes"] = $"{16 << 20}",
                 ["Orleans:Raft:Engine:StateWriteBufferBytes"] = $"{4 << 20}",

@@ -44,7 +44,8 @@ internal sealed class SoakScene(Action<string> say) : IStorageTarget, IAsyncDisp
     };
 
     // The network gives each silo its own addresses of the voters.
-    private readonly SiloRig _rig = new() { Voters = [] };
+    // Without a secret, because the cables read the name with which each connection begins.
+    private readonly SiloRig _rig = new() { Voters = [], Settings = { ["Orleans:Clustering:Secret"] = "" } };
     private ImmutableList<SoakSilo> _all = [];
     private int _failedCalls;
 

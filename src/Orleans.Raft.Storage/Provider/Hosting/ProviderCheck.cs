@@ -58,7 +58,7 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
             return Task.CompletedTask;
         }
 
-        // AddRaftStreams adds its storage unasked, so a later one is the application's only choice. Tests replace providers too.
+        // AddRaftStreams adds its storage unasked, so a later one is meant. Tests replace providers too.
         if (
             name is not ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME
             && !services.GetRequiredService<IOptions<RaftOptions>>().Value.InMemory
