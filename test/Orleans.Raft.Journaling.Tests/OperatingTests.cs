@@ -7,7 +7,10 @@ using Orleans.DurableJobs;
 using Orleans.Hosting;
 using Orleans.Journaling;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Wire;
+using Orleans.Runtime;
 using Xunit;
 using static Orleans.Raft.Journaling.Tests.JournalSilo;
 
@@ -47,6 +50,78 @@ public sealed class OperatingTests : IAsyncLifetime
 
         var error = await Assert.ThrowsAsync<RaftException>(() => backups.RestoreAsync("b", sink));
         Assert.Contains("empty cluster", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait("Verdict", "Safety")]
+    public async Task Emptied_groups_refuse_their_journals_and_reminders_until_just_these_are_restored()
+    {
+        using var folder = new TemporaryDirectory();
+        var (sink, large) = (new RaftBackupDirectory(folder.Path), new string('x', 2 * JournalParts.MaxBytes));
+        var (source, target) = (await StartAsync(2, AddReminders), await StartAsync(2, AddReminders));
+        var ids = Enumerable.Range(0, 12).Select(static number => $"j{number}").ToArray();
+        foreach (var id in ids)
+        {
+            await source.Open(id).ReplaceAsync(Bytes(large), None);
+            await TableOf(source)
+                .UpsertRow(
+                    new()
+                    {
+                        GrainId = GrainId.Create("clock", id),
+                        ReminderName = "ring",
+                        StartAt = DateTime.UtcNow.AddDays(1),
+                        Period = TimeSpan.FromDays(1),
+                    }
+                );
+        }
+
+        await source.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
+        Assert.All(await ReadAllAsync(), static found => Assert.False(found));
+        var raft = target.Services.GetRequiredService<LocalRaft>().Opened;
+        CatalogStep[] steps =
+        [
+            new CatalogStep.SetEmptied(new(FamilySettings.Journals, 1), true),
+            new CatalogStep.SetEmptied(new(FamilySettings.Reminders, 1), true),
+        ];
+        await raft.Control.ChangeAsync<bool>(
+            _ => new(new CatalogPlan<bool>(true, [.. steps])),
+            Deadline.After(TimeSpan.FromMinutes(1), TimeProvider.System),
+            "The catalog keeps changing.",
+            None
+        );
+        await Until.TrueAsync(() => EmptiedGroups.Of(raft.Catalog.Current!).Length == 2, "the groups are emptied");
+
+        var before = await ReadAllAsync();
+        Assert.All(before.Chunk(ids.Length), static kind => Assert.Equal([null, false], kind.Distinct().Order()));
+        await target.Services.GetRequiredService<IRaftBackups>().RestoreAsync("b", sink);
+        Assert.Equal(before.Select(static found => (bool?)(found is null)), await ReadAllAsync());
+
+        static void AddReminders(ISiloBuilder orleans) =>
+            orleans.UseRaftReminderService(static (RaftReminderOptions reminders) => reminders.Groups = 2);
+
+        static IReminderTable TableOf(JournalSilo silo) => silo.Services.GetRequiredService<IReminderTable>();
+
+        // Whether the target has each journal, and then each reminder; null where it refuses to tell.
+        Task<bool?[]> ReadAllAsync() =>
+            Task.WhenAll([
+                .. ids.Select(id => AskAsync(async () => await target.TextOfAsync(id) == large)),
+                .. ids.Select(id =>
+                    AskAsync(async () => await TableOf(target).ReadRow(GrainId.Create("clock", id), "ring") is not null)
+                ),
+            ]);
+
+        static async Task<bool?> AskAsync(Func<Task<bool>> read)
+        {
+            try
+            {
+                return await read();
+            }
+            catch (RaftUnavailableException error)
+                when (error.Message.Contains("has lost its data", StringComparison.Ordinal))
+            {
+                return null;
+            }
+        }
     }
 
     [Fact]
