@@ -47,4 +47,7 @@ internal interface IDamageReporter
 {
     /// <summary>The first damage; null if there was none.</summary>
     string? Damage { get; }
+
+    /// <summary>Describes a file of rows that the store uses and that is gone; null if there is none.</summary>
+    string? FindMissing();
 }

@@ -34,7 +34,8 @@ public sealed class DeletedFilesTests
                 Directory.Move(scene.DirectoryOf(silo), scene.DirectoryOf(silo) + "-gone");
 
                 // A compaction may come before the silo has noticed anything.
-                await scene.Silos[silo].GetRequiredService<LocalRaft>().Opened.Shared.StateStore.FlushAsync(default);
+                var states = scene.Silos[silo].GetRequiredService<LocalRaft>().Opened.Shared.StateStore;
+                await states.FlushAsync(default).AsTask().WaitAsync(TimeSpan.FromSeconds(30));
             }
 
             var person = new Operator(scene.Url(0));
@@ -65,6 +66,25 @@ public sealed class DeletedFilesTests
 
         // A write that reached an intact leader before the reports of its followers stays in doubt.
         static int MostAfter(Exception? error) => error is OutcomeUnknownException ? 2 : 1;
+    }
+
+    [Fact]
+    public async Task No_write_is_acknowledged_if_only_the_files_of_rows_are_gone()
+    {
+        await using var scene = Scene(silos: 1);
+        await scene.StartAsync(0);
+        var basket = scene.Grains.GetGrain<IBasketGrain>("basket");
+
+        // While an older view is open, RocksDB does not rewrite the new file, which would bring its rows back.
+        var states = scene.Silos[0].GetRequiredService<LocalRaft>().Opened.Shared.StateStore;
+        using var view = states.OpenView(states.Generations.First());
+        await basket.AddAsync("tea");
+        await states.FlushAsync(default);
+        Array.ForEach(Directory.GetFiles(Path.Combine(scene.DirectoryOf(0), "state"), "*.sst"), File.Delete);
+        await new Operator(scene.Url(0)).FindAsync("files-gone", "Do not stop or restart s1.");
+        var error = await Assert.ThrowsAsync<RaftUnavailableException>(() => basket.AddAsync("milk"));
+        Assert.Contains(".sst is gone", error.Message, StringComparison.Ordinal);
+        Assert.Equal(1, await basket.CountAsync());
     }
 
     private static AdminScene Scene(int silos) =>

@@ -23,6 +23,7 @@ internal sealed class QuotaListener : IDisposable
 
     private volatile Action? _flush;
     private volatile bool _isWaiting = true;
+    private volatile bool _hasLostFolder;
     private int _isRetryDue;
     private int _awaitedFlushes;
     private long _cleared;
@@ -68,6 +69,12 @@ internal sealed class QuotaListener : IDisposable
         get => _isWaiting;
         set => _isWaiting = value;
     }
+
+    /// <summary>
+    /// Whether a flush or compaction has failed because the folder was deleted. The listener does not repeat that
+    /// flush, so writes may go on waiting for it.
+    /// </summary>
+    public bool HasLostFolder => _hasLostFolder;
 
     /// <summary>How many errors it has cleared.</summary>
     public long Cleared => Volatile.Read(ref _cleared);
@@ -124,13 +131,15 @@ internal sealed class QuotaListener : IDisposable
         catch (RocksDbException error)
         {
             // The folder was deleted. The rows stay readable for a backup (docs/safety/damage.md#missing-files).
-            if (
-                _isWaiting
-                && error.Message.Contains("No such file", StringComparison.Ordinal)
-                && !File.Exists(_current)
-            )
+            // Even an idle database gets here: when a view closes, RocksDB may compact a file of the last level.
+            if (error.Message.Contains("No such file", StringComparison.Ordinal) && !File.Exists(_current))
             {
-                Native.Instance.rocksdb_reset_status(status);
+                _hasLostFolder = true;
+                if (_isWaiting)
+                {
+                    Native.Instance.rocksdb_reset_status(status);
+                }
+
                 return;
             }
 

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.ExceptionServices;
+using System.Runtime.InteropServices;
 using RocksDbSharp;
 using IOException = System.IO.IOException;
 
@@ -156,6 +157,35 @@ internal sealed partial class RocksStateStore
         }
     }
 
+    public string? FindMissing()
+    {
+        // A compaction deletes a file only after the database has stopped listing it.
+        using var use = _gate.TryEnter();
+        return use is not null && Array.FindAll(ListTables(), EngineDirectory.IsGone) is [_, ..] missing
+            ? missing.Intersect(ListTables()).Select(static file => $"{file} is gone").FirstOrDefault()
+            : null;
+    }
+
+    private string[] ListTables()
+    {
+        var native = Native.Instance;
+        var files = native.rocksdb_livefiles(_database.Handle);
+        try
+        {
+            return
+            [
+                .. Enumerable
+                    .Range(0, native.rocksdb_livefiles_count(files))
+                    .Select(at => Marshal.PtrToStringUTF8(native.rocksdb_livefiles_name(files, at)))
+                    .Select(name => Path.Join(_path, Path.GetFileName(name))),
+            ];
+        }
+        finally
+        {
+            native.rocksdb_livefiles_destroy(files);
+        }
+    }
+
     public AppliedState GetApplied(long generation) =>
         _overlay.Find(generation)?.FindApplied() ?? ReadApplied(generation, null);
 
@@ -272,6 +302,12 @@ internal sealed partial class RocksStateStore
         LogStoreException? unflushed = null;
         try
         {
+            if (_handles.Quota.HasLostFolder)
+            {
+                // This flush fails for good, which ends the waits for an earlier one.
+                await Task.Run(RepeatFlush).WaitAsync(CloseTimeout).ConfigureAwait(false);
+            }
+
             await _stopped.Task.WaitAsync(CloseTimeout).ConfigureAwait(false);
             if (_failure is null)
             {
@@ -665,7 +701,7 @@ internal sealed partial class RocksStateStore
     /// <summary>How often flushing or merging files has failed.</summary>
     private long CountBackgroundErrors() => ReadNumber("rocksdb.background-errors");
 
-    private long ReadNumber(string property) =>
+    internal long ReadNumber(string property) =>
         long.Parse(_database.GetProperty(property), CultureInfo.InvariantCulture);
 
     private LogStoreException Fail(Exception cause)

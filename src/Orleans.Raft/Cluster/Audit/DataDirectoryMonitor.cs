@@ -115,7 +115,12 @@ internal sealed partial class DataDirectoryMonitor(
     // The catalog holds nothing of the application, and must be able to move replicas away.
     private void LookForMissing(IDataDirectory files)
     {
-        var missing = silo.Progress.MissingFile ?? (_rounds++ % RoundsPerLook == 0 ? files.FindMissing() : null);
+        var missing = silo.Progress.MissingFile;
+        if (missing is null && _rounds++ % RoundsPerLook == 0)
+        {
+            missing = files.FindMissing() ?? (silo.Shared.StateStore as IDamageReporter)?.FindMissing();
+        }
+
         if (missing is null)
         {
             return;
