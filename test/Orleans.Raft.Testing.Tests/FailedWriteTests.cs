@@ -39,6 +39,25 @@ public sealed class FailedWriteTests(SharedCluster shared)
         Assert.Equal(2, await StoredAsync(till));
     }
 
+    [Theory]
+    [InlineData(typeof(RetryingTillGrain))]
+    [InlineData(typeof(SavingTillGrain))]
+    public async Task A_filter_that_invokes_the_method_again_does_not_store_the_change_twice(Type kind)
+    {
+        var till = Fail(kind, RaftWriteFault.Busy);
+        await Assert.ThrowsAsync<InconsistentStateException>(till.DepositAsync);
+        await till.DepositAsync();
+        Assert.Equal(1, await StoredAsync(till));
+    }
+
+    [Fact]
+    public async Task A_filter_may_repeat_its_own_write()
+    {
+        var till = Fail(typeof(InsistingTillGrain), RaftWriteFault.Busy);
+        await till.DepositAsync();
+        Assert.Equal(1, await StoredAsync(till));
+    }
+
     [Fact]
     public async Task An_activation_may_repeat_its_own_write()
     {
@@ -178,7 +197,7 @@ public abstract class TillBase(IPersistentState<Basket> till) : Grain, ITillGrai
     public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) =>
         _isRefused ? till.WriteStateAsync(cancellationToken) : Task.CompletedTask;
 
-    public async Task DepositAsync()
+    public virtual async Task DepositAsync()
     {
         till.State.Items.Add($"{++_count}");
         try
@@ -261,4 +280,59 @@ public sealed class WorkerTillGrain([PersistentState("till", "raft")] IPersisten
 public sealed class EagerTillGrain([PersistentState("till", "raft")] IPersistentState<Basket> till) : TillBase(till)
 {
     public override Task OnActivateAsync(CancellationToken cancellationToken) => InsistAsync();
+}
+
+public sealed class RetryingTillGrain([PersistentState("till", "raft")] IPersistentState<Basket> till)
+    : TillBase(till),
+        IIncomingGrainCallFilter
+{
+    public async Task Invoke(IIncomingGrainCallContext context)
+    {
+        try
+        {
+            await context.Invoke();
+        }
+        catch (RaftBusyException)
+        {
+            await context.Invoke();
+        }
+    }
+}
+
+/// <summary>Writes in its filter, and after a failure begins again with the method.</summary>
+public class SavingTillGrain : TillBase, IIncomingGrainCallFilter
+{
+    private readonly IPersistentState<Basket> _till;
+
+    public SavingTillGrain([PersistentState("till", "raft")] IPersistentState<Basket> till)
+        : base(till) => _till = till;
+
+    public override Task DepositAsync()
+    {
+        _till.State.Items.Add("coin");
+        return Task.CompletedTask;
+    }
+
+    public async Task Invoke(IIncomingGrainCallContext context)
+    {
+        await context.Invoke();
+        try
+        {
+            await _till.WriteStateAsync();
+        }
+        catch (RaftBusyException)
+        {
+            await BeforeRepeatAsync(context);
+            await _till.WriteStateAsync();
+        }
+    }
+
+    protected virtual Task BeforeRepeatAsync(IIncomingGrainCallContext context) => context.Invoke();
+}
+
+/// <summary>Writes in its filter, and after a failure repeats only that write.</summary>
+public sealed class InsistingTillGrain([PersistentState("till", "raft")] IPersistentState<Basket> till)
+    : SavingTillGrain(till)
+{
+    protected override Task BeforeRepeatAsync(IIncomingGrainCallContext context) => Task.CompletedTask;
 }

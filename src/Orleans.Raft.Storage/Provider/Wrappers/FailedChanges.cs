@@ -78,6 +78,12 @@ internal sealed class FailedChanges(IGrainContext activation)
     /// <summary>Throws if a write or clear would store a change that another call reports as not applied.</summary>
     public void RequireWritable(object state, string stateName, object? call)
     {
+        // A filter that invokes the method again makes the change a second time.
+        if (_failures?.GetValueOrDefault(state) is { } earlier && earlier.Invocation != InvocationOf(call))
+        {
+            earlier.Owner = NoOwner;
+        }
+
         if (_failures?.GetValueOrDefault(state) is { IsRefused: true } failure && !Equals(failure.Owner, call))
         {
             // The state may now have the change of this call too.
@@ -85,7 +91,7 @@ internal sealed class FailedChanges(IGrainContext activation)
             Deactivate(failure);
             throw new InconsistentStateException(
                 $"State '{stateName}' of grain {activation.GrainId} was not written, because it has a change whose write "
-                    + "has failed in another call, or while another call was running. Let this exception end the call, and "
+                    + "has failed in another call or invocation, or beside another call. Let this exception end the call, and "
                     + $"repeat the call. The failure was: {failure.Message}"
             );
         }
@@ -98,6 +104,7 @@ internal sealed class FailedChanges(IGrainContext activation)
         var failure = (_failures ??= new(ReferenceEqualityComparer.Instance))[state] = new Failure(exception.Message)
         {
             Owner = isAlone ? call : NoOwner,
+            Invocation = InvocationOf(call),
 
             // A change with an unknown outcome may be stored, so a later write may have it too.
             IsRefused = exception is not (OutcomeUnknownException or OperationCanceledException),
@@ -131,6 +138,8 @@ internal sealed class FailedChanges(IGrainContext activation)
             failure.IsInMemory = false;
         }
     }
+
+    private static object? InvocationOf(object? call) => (call as FailedWriteFilter.Call)?.MarkInvocation();
 
     private static bool Interleaves(Type? grainClass) =>
         grainClass is not null
@@ -166,6 +175,9 @@ internal sealed class FailedChanges(IGrainContext activation)
         public string Message => message;
 
         public object? Owner { get; set; }
+
+        /// <summary>Which of the owner's invocations of its method has failed.</summary>
+        public object? Invocation { get; init; }
 
         /// <summary>Whether only the owner may write the state.</summary>
         public bool IsRefused { get; set; }

@@ -1,4 +1,5 @@
 using Orleans.Configuration;
+using Orleans.Serialization.Invocation;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -27,7 +28,7 @@ internal sealed class FailedWriteFilter : IIncomingGrainCallFilter
             context.Request.GetInterfaceType() == typeof(IAsyncEnumerableGrainExtension)
             && context.Request.GetArgument(0) is Guid id
                 ? new Enumeration(id)
-                : new object();
+                : new Call { Context = context };
         var changes = FailedChanges.Of(context.TargetContext);
         var running = changes.BeginCall(call);
         var continues = false;
@@ -42,6 +43,26 @@ internal sealed class FailedWriteFilter : IIncomingGrainCallFilter
         finally
         {
             changes.EndCall(running, continues);
+            (call as Call)?.Context = null;
+        }
+    }
+
+    /// <summary>A call of a method, which a filter may invoke more than once.</summary>
+    internal sealed class Call
+    {
+        /// <summary>Null after the call, because the tasks that it has started keep this object.</summary>
+        public IIncomingGrainCallContext? Context { get; set; }
+
+        /// <summary>An object that stays the same until the method returns the next time.</summary>
+        public object? MarkInvocation()
+        {
+            // All methods without a result share one response.
+            if (Context?.Response == Response.Completed)
+            {
+                Context.Response = new CompletedResponse();
+            }
+
+            return Context?.Response;
         }
     }
 
