@@ -149,7 +149,7 @@ public sealed class RaftOptions
     /// <value>1 day; 1 s to 365 days.</value>
     public TimeSpan AuditInterval { get; set; } = TimeSpan.FromDays(1);
 
-    /// <summary>Keeps everything in memory. Danger: a silo that stops has lost its replicas.</summary>
+    /// <summary>Keeps the replicas in memory, but not a voter's table. Danger: a silo that stops has lost its replicas.</summary>
     /// <value>False.</value>
     public bool InMemory { get; set; }
 

@@ -21,8 +21,22 @@ public sealed class DataDirectoryRulesTests : IDisposable
         Assert.Null((rules with { KeepsData = false }).FindRefusal());
         Assert.Null((rules with { Configured = "volume" }).FindRefusal());
 
+        await CreateAsync("raft-data/s1/clustering", "s1");
+        Assert.NotNull(rules.FindRefusal());
+        Assert.Null((rules with { StoreFolder = "clustering" }).FindRefusal());
+
         await CreateAsync("raft-data/s1", "s1");
         Assert.Null(rules.FindRefusal());
+    }
+
+    [Fact]
+    public async Task A_new_directory_is_refused_if_the_service_or_the_name_changes_with_it()
+    {
+        await CreateAsync("raft-data/s1", "s1");
+        var rules = Rules("s1", "volume/data");
+        Assert.Matches("(?s)Move it.*service shop", (rules with { ServiceId = "another" }).FindRefusal());
+        Assert.Contains("name it s1 again", (rules with { Silo = "s2" }).FindRefusal(), StringComparison.Ordinal);
+        Assert.Null((rules with { Silo = "s2", ServiceId = "another" }).FindRefusal());
     }
 
     [Theory]
@@ -46,8 +60,7 @@ public sealed class DataDirectoryRulesTests : IDisposable
             rules.FindRefusal(),
             StringComparison.Ordinal
         );
-        Assert.Null((rules with { Silo = "s2" }).FindRefusal());
-        Assert.Null((rules with { ServiceId = "another" }).FindRefusal());
+        Assert.Null((rules with { Silo = "s2", Listed = ["s1", "s2"] }).FindRefusal());
 
         await CreateAsync("volume/data", "s1");
         Assert.Null(rules.FindRefusal());

@@ -80,7 +80,7 @@ internal sealed class DataDirectoryCheck(IServiceProvider services) : ILifecycle
             {
                 Silo = voters?.OwnName ?? silo.Name,
                 Configured = voters?.DataDirectory ?? Settings.DataDirectory,
-                StoreFolder = "clustering",
+                StoreFolder = DataDirectoryRules.TableFolder,
                 KeepsData = votes,
             };
     }

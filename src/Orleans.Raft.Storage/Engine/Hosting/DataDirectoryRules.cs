@@ -19,6 +19,9 @@ namespace Orleans.Hosting;
 /// <param name="Configured">Its data directory; null for the default one.</param>
 internal sealed record DataDirectoryRules(string Silo, string ServiceId, string? Configured)
 {
+    /// <summary>The folder of a voter's table within a data directory.</summary>
+    public const string TableFolder = "clustering";
+
     private const string Setting = "Orleans:Raft:DataDirectory";
     private const int MaxFolders = 1000;
 
@@ -42,12 +45,17 @@ internal sealed record DataDirectoryRules(string Silo, string ServiceId, string?
         StoreIn(Own) is var store
         && (File.Exists(store.Identity) || File.Exists(store.Manifest) || File.Exists(store.Renewing));
 
+    // A voter creates the directory for its table even with InMemory, which shows no volume.
+    private bool IsPrepared =>
+        Directory.Exists(Own) && !(StoreFolder is "" && Directory.Exists(Path.Combine(Own, TableFolder)));
+
     private string Own => Configured is null ? Default : FullPath(Configured);
 
     private string Default => FullPath(Path.Combine(RaftSettings.DataRoot, Silo));
 
     /// <summary>Why the silo must not start; null if it may.</summary>
-    public string? FindRefusal() => HasData ? null : FindLeftData() ?? FindFormerName() ?? FindUnsafeDefault();
+    public string? FindRefusal() =>
+        HasData ? null : FindLeftData() ?? FindFormerName(Own) ?? FindFormerName(Default) ?? FindUnsafeDefault();
 
     /// <summary>Why the silo must not run in memory, as a key of its configuration says; null if it may.</summary>
     public string? FindUnusedData(string key) =>
@@ -61,19 +69,24 @@ internal sealed record DataDirectoryRules(string Silo, string ServiceId, string?
             ? $"{Setting} names {Own}, which has no data, and the data of the silo {Silo} is in {left}. Move it while "
                 + $"the silo is stopped, and before its container is deleted:{Environment.NewLine}"
                 + $"  {MoveCommand(left, Own)}{Environment.NewLine}"
+                + (
+                    OwnerOf(left)?.ServiceId is { } service && service != ServiceId
+                        ? $"It belongs to the service {service}, so keep that ServiceId instead of {ServiceId}. "
+                        : ""
+                )
                 + "If that data is no longer needed, delete its folder instead."
             : null;
 
     // Only a folder that is named after its silo changes with that name. An empty one has been prepared on purpose.
-    private string? FindFormerName()
+    private string? FindFormerName(string place)
     {
-        if (!KeepsData || Path.GetFileName(Own) != Silo || Directory.Exists(Own))
+        if (!KeepsData || Path.GetFileName(place) != Silo || Directory.Exists(Own))
         {
             return null;
         }
 
         var siblings = (
-            from folder in FoldersIn(Path.GetDirectoryName(Own)!)
+            from folder in FoldersIn(Path.GetDirectoryName(place)!)
             let owner = OwnerOf(folder)
             where owner?.SiloName == Path.GetFileName(folder) && (Configured is null || owner.ServiceId == ServiceId)
             select (Folder: folder, IsListed: Listed.Contains(owner.SiloName, StringComparer.OrdinalIgnoreCase))
@@ -91,8 +104,8 @@ internal sealed record DataDirectoryRules(string Silo, string ServiceId, string?
     }
 
     private string? FindUnsafeDefault() =>
-        Configured is null && KeepsData && Exposure is not null && !Directory.Exists(Own)
-            ? $"The silo {Silo} {Exposure}, and has no data directory. It does not create {Own}, because its next "
+        Configured is null && KeepsData && Exposure is not null && !IsPrepared
+            ? $"The silo {Silo} {Exposure}, and has no data directory. It does not use {Own}, because its next "
                 + $"container or release would not find the data there. Set {Setting} (environment variable "
                 + "Orleans__Raft__DataDirectory) to a directory on a persistent volume. If nothing is to outlive the "
                 + "process, set Orleans:Raft:InMemory to true instead. On a developer's machine, set the environment "
@@ -120,8 +133,11 @@ internal sealed record DataDirectoryRules(string Silo, string ServiceId, string?
         }
     }
 
+    // The service may change together with the directory, as UseRaft asks for both. Only others' folders are told by it.
     private bool IsOwn(string directory) =>
-        OwnerOf(directory) is { } owner && owner.SiloName == Silo && owner.ServiceId == ServiceId;
+        OwnerOf(directory) is { } owner
+        && owner.SiloName == Silo
+        && (owner.ServiceId == ServiceId || directory == Default);
 
     private IdentityFile? OwnerOf(string directory)
     {
