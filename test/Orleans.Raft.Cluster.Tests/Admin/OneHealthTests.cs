@@ -29,8 +29,9 @@ public sealed class OneHealthTests
             .Answers.Set(PeerRequest.QuestionOneofCase.Admin, static _ => Task.FromResult(new PeerAnswer()));
         var admin = AdminSilo.Of(scene.Silos[0]);
 
-        // A silent link is shown only while it is the only finding.
-        foreach (var remedies in RemedyTests.All.GroupBy(static one => one == Remedies.LinkSilent()))
+        // A silent link is shown only while it is the only finding, and deleted files hide the others from the check.
+        string[] apart = [Remedies.LinkSilent().Kind, Remedies.FilesGone("").Kind];
+        foreach (var remedies in RemedyTests.All.GroupBy(one => Array.IndexOf(apart, one.Kind)))
         {
             feature.Found =
             [

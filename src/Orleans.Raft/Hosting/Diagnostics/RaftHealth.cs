@@ -106,9 +106,10 @@ internal sealed record RaftHealth
     /// </summary>
     public string Advise()
     {
+        // The other remedies may advise a restart, which would lose the last copy.
         if (Findings is [var first, ..] && Diagnosis.IsUrgent(first))
         {
-            return $"{first.Message} {first.Remedy}";
+            return $"{first.WithoutKeys ?? first.Message} {first.Remedy}";
         }
 
         Remedy?[] remedies = [OwnRemedy, Closure?.Remedy, .. (FewCopies?.Silos ?? []).Select(Remedies.FewCopies)];
