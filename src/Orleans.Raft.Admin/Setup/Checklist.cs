@@ -58,9 +58,7 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
         var without = Holders.Where(silo => string.IsNullOrEmpty(silo.Zone)).Select(silo => silo.Name).ToArray();
         var zones = Holders.Select(silo => silo.Zone).Distinct().ToArray();
         var advice =
-            without.Length > 0
-                ? $"{string.Join(", ", without)}: Set Orleans:Raft:Zone to the zone, rack or host. If you add "
-                    + "all providers in code, set Zone with AddRaft instead."
+            without.Length > 0 ? $"{string.Join(", ", without)}: Set Orleans:Raft:Zone to the zone, rack or host."
             : zones.Length < SafeCopies
                 ? $"All holders are in {string.Join(" and ", zones)}, so the loss of one zone can stop the cluster."
             : null;

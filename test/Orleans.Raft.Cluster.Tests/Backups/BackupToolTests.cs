@@ -114,7 +114,7 @@ public sealed class BackupToolTests
             static run =>
                 run.Output.Contains("ok       Keep an intact backup", StringComparison.Ordinal)
                 && run.Output.Contains("ok       Store the data under an absolute path", StringComparison.Ordinal)
-                && run.Output.Contains("advice   Secure the ports", StringComparison.Ordinal)
+                && run.Output.Contains("advice   Close the ports", StringComparison.Ordinal)
         );
         await scene.ExpectAsync($"backup download nightly --to {laptop}", 0, "intact");
         await scene.ExpectAsync("backup create --name nightly", 1, "already a backup 'nightly' on s2");
