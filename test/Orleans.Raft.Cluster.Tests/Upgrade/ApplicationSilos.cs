@@ -40,6 +40,9 @@ internal static class ApplicationSilos
         string? assembly = null
     )
     {
+        // A new silo starts beside the data of other names only if its folder exists.
+        Array.ForEach(names, name => Directory.CreateDirectory(Path.Combine(directory, name)));
+
         // The ports differ from those in the data, as on other machines.
         await using var rig = new SiloRig(output.WriteLine);
         var silos = names
