@@ -46,7 +46,7 @@ public sealed class MissingRegistrationTests
     }
 
     [Fact]
-    public void Groups_that_are_null_in_the_configuration_of_any_provider_name_the_providers_options()
+    public async Task Groups_that_are_null_in_the_configuration_of_any_provider_stop_a_new_silo()
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Configuration.AddJsonStream(
@@ -59,14 +59,7 @@ public sealed class MissingRegistrationTests
         );
         using var host = builder.UseOrleans(silo => silo.UseLocalhostClustering()).Build();
 
-        var refusal = Assert.Throws<OrleansConfigurationException>(() =>
-            host.Services.GetServices<IConfigurationValidator>().ToList().ForEach(each => each.ValidateConfiguration())
-        );
-        Assert.StartsWith(
-            "Raft grain storage 'b', RaftGrainStorageOptions: Groups is 0",
-            refusal.Message,
-            StringComparison.Ordinal
-        );
-        Assert.Contains("null is read as 0", refusal.Message, StringComparison.Ordinal);
+        var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() => host.StartAsync());
+        Assert.Matches("Orleans:GrainStorage:b:Groups.*null", refusal.Message);
     }
 }

@@ -199,8 +199,7 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
     {
         if (value < least || value > most)
         {
-            var hint = value == 0 ? ". In configuration, null is read as 0: leave the key out for the default" : "";
-            Refuse($"{option} is {value}; it must be {least} to {most}{hint}");
+            Refuse($"{option} is {value}; it must be {least} to {most}");
         }
     }
 
