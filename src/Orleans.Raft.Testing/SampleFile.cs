@@ -1,6 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Raft.Storage.Samples;
+using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Testing;
@@ -22,7 +22,7 @@ internal static class SampleFile
         foreach (var release in services.GetKeyedServices<ReleaseSamples>(KeyedService.AnyKey))
         {
             var writer = services.GetRequiredKeyedService<StateSerializers>(release.Provider).LikelyWriter;
-            var before = histories.GetValueOrDefault(release.Provider, SampleHistory.Empty);
+            var before = histories.GetValueOrDefault(release.Provider, ReleaseHistory.Empty);
             var check = await release.CheckAsync(before, writer, static (_, _, _) => Task.FromResult(true));
             refusals.AddRange(check.Refusal is { } refusal ? [$"In '{release.Provider}', {refusal}"] : []);
             changed.AddRange(
@@ -54,8 +54,8 @@ internal static class SampleFile
         if (changed.Count > 0)
         {
             Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-            var sorted = new SortedDictionary<string, SampleHistory>(histories, StringComparer.Ordinal);
-            await File.WriteAllTextAsync(path, JsonSerializer.Serialize(sorted, SampleHistory.Json) + "\n");
+            var sorted = new SortedDictionary<string, ReleaseHistory>(histories, StringComparer.Ordinal);
+            await File.WriteAllTextAsync(path, JsonSerializer.Serialize(sorted, ReleaseHistory.Json) + "\n");
         }
     }
 
@@ -77,19 +77,19 @@ internal static class SampleFile
         return folder?.FullName ?? Environment.CurrentDirectory;
     }
 
-    private static async Task<Dictionary<string, SampleHistory>> ReadAsync(string path)
+    private static async Task<Dictionary<string, ReleaseHistory>> ReadAsync(string path)
     {
         var text = File.Exists(path) ? await File.ReadAllTextAsync(path) : "";
         try
         {
-            var lenient = new JsonSerializerOptions(SampleHistory.Json)
+            var lenient = new JsonSerializerOptions(ReleaseHistory.Json)
             {
                 AllowTrailingCommas = true,
                 ReadCommentHandling = JsonCommentHandling.Skip,
             };
             return string.IsNullOrWhiteSpace(text)
                 ? []
-                : JsonSerializer.Deserialize<Dictionary<string, SampleHistory>>(text, lenient) ?? [];
+                : JsonSerializer.Deserialize<Dictionary<string, ReleaseHistory>>(text, lenient) ?? [];
         }
         catch (JsonException exception)
         {

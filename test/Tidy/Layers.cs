@@ -85,12 +85,12 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         new("Expiry", $"{Storage}/Features/Expiry", $"{Storage}.Expiry", $"{OnRows} States Indexes Outbox"),
         // Other storages have stored the full name of MoveMarker.
         new("Moves", $"{Storage}/Features/Moves", $"{Storage}.Moves {Storage}.Provider", $"{OnRows} States Indexes"),
-        new("Samples", $"{Storage}/Features/Samples", $"{Storage}.Samples", $"{OnRows} States Moves"),
+        new("Releases", $"{Storage}/Features/Releases", $"{Storage}.Releases", $"{OnRows} States Moves"),
         new(
             "Provider",
             $"{Storage}/Provider",
             $"{Storage}.Provider",
-            $"{OnRows} EngineHosting States Indexes Outbox Expiry Moves Samples"
+            $"{OnRows} EngineHosting States Indexes Outbox Expiry Moves Releases"
         ),
         new(
             "StreamHosting",
@@ -133,7 +133,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Testing",
             "Orleans.Raft.Testing",
             "Orleans.Raft.Testing",
-            $"Abstractions Wire Hosting Client Metadata Records Backup Rows Reminders Streams States Indexes Outbox Samples Provider "
+            $"Abstractions Wire Hosting Client Metadata Records Backup Rows Reminders Streams States Indexes Outbox Releases Provider "
                 + $"Internals SingleActivation {Hosts}"
         ),
         new("Aspire", "Orleans.Raft.Aspire", "Aspire.Hosting Aspire.Hosting.ApplicationModel", "Microsoft.Extensions"),

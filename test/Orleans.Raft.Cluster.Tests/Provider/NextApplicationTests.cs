@@ -4,7 +4,7 @@ using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Metadata;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Samples;
+using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
 using Orleans.Runtime;
 using Orleans.Storage;
@@ -111,7 +111,7 @@ public sealed class NextApplicationTests : IAsyncLifetime
         Task UntilWritersAsync(bool areRecorded) =>
             Until.AsyncTrue(
                 () =>
-                    new SampleStore(_silos[0].GetRequiredKeyedService<GroupRouter>(Provider)).ReadAsync(
+                    new HistoryStore(_silos[0].GetRequiredKeyedService<GroupRouter>(Provider)).ReadAsync(
                         RaftReadOptions.Linearizable,
                         default
                     ),
@@ -229,7 +229,7 @@ public sealed class NextApplicationTests : IAsyncLifetime
 
     private async Task<StoredHistory> RecordedAsync()
     {
-        var store = new SampleStore(_silos[0].GetRequiredKeyedService<GroupRouter>(Provider));
+        var store = new HistoryStore(_silos[0].GetRequiredKeyedService<GroupRouter>(Provider));
         var own = _silos[0].GetRequiredKeyedService<ReleaseSamples>(Provider);
         var sample = await own.SampleOfAsync(
             own.States[0],

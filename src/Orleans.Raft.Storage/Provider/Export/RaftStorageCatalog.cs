@@ -4,8 +4,8 @@ using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.Rows;
-using Orleans.Raft.Storage.Samples;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
@@ -35,7 +35,7 @@ internal sealed class RaftStorageCatalog(
     public required StateCopier Foreign { get; init; }
 
     /// <summary>Judges the samples of the state classes in a backup.</summary>
-    public required SampleGuard Guard { get; init; }
+    public required ReleaseGuard Guard { get; init; }
 
     /// <summary>Converts states to the present serializer.</summary>
     public required StateRewriter Rewriter { get; init; }
@@ -128,7 +128,7 @@ internal sealed class RaftStorageCatalog(
         await (
             source.CanSeek || backup.Metadata.IsEmpty
                 ? Task.CompletedTask
-                : Guard.RestoreAsync(SampleHistory.Decode(backup.Metadata), cancellationToken)
+                : Guard.RestoreAsync(ReleaseHistory.Decode(backup.Metadata), cancellationToken)
         );
         return counts;
 
@@ -155,7 +155,7 @@ internal sealed class RaftStorageCatalog(
     /// <summary>The grain types whose class has declared a state in this release or an earlier one.</summary>
     public async Task<GrainType[]> FindDeclaringTypesAsync(CancellationToken cancellationToken)
     {
-        var (history, _) = await new SampleStore(router).ReadAsync(RaftReadOptions.Linearizable, cancellationToken);
+        var (history, _) = await new HistoryStore(router).ReadAsync(RaftReadOptions.Linearizable, cancellationToken);
         return [.. history.Kinds.Select(static kind => GrainType.Create(kind.GrainType))];
     }
 
@@ -320,7 +320,7 @@ internal sealed class RaftStorageCatalog(
                 var records = await ToRecordsAsync(group.Id, page.Page.Records, cancellationToken);
                 yield return new BarrierViewPage(records, page.Index, page.Page.IsLast)
                 {
-                    Metadata = SampleStore.FindIn(page.Page.Records),
+                    Metadata = HistoryStore.FindIn(page.Page.Records),
                 };
             }
         }

@@ -5,8 +5,8 @@ using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.Rows;
-using Orleans.Raft.Storage.Samples;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
@@ -117,7 +117,7 @@ internal sealed class StateBackupFamily(
 
             yield return new BarrierViewPage(records, page.Index, page.Page.IsLast)
             {
-                Metadata = SampleStore.FindIn(page.Page.Records),
+                Metadata = HistoryStore.FindIn(page.Page.Records),
             };
         }
     }
@@ -153,7 +153,7 @@ internal sealed class StateBackupFamily(
             records.AddRange(await catalog.ToRecordsAsync(group.Id, existing, cancellationToken));
             yield return new BarrierViewPage(records, page.Index, page.IsLast)
             {
-                Metadata = SampleStore.FindIn(existing),
+                Metadata = HistoryStore.FindIn(existing),
             };
         }
     }

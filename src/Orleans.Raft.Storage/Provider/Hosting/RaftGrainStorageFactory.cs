@@ -11,7 +11,7 @@ using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
-using Orleans.Raft.Storage.Samples;
+using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization.Serializers;
 using Orleans.Storage;
@@ -103,7 +103,7 @@ internal static class RaftGrainStorageFactory
         return new RaftStorageCatalog(name, router, serializers, texts, options.MaxStateSize, time, declared, reader)
         {
             Foreign = ForeignOf(services, name, options),
-            Guard = services.GetRequiredKeyedService<SampleGuard>(name),
+            Guard = services.GetRequiredKeyedService<ReleaseGuard>(name),
             Rewriter = new(
                 name,
                 services.GetRequiredKeyedService<ReleaseSamples>(name),

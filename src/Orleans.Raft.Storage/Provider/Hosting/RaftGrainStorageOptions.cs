@@ -2,7 +2,7 @@ using System.ComponentModel;
 using Orleans.Raft;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
-using Orleans.Raft.Storage.Samples;
+using Orleans.Raft.Storage.Releases;
 using Orleans.Storage;
 
 namespace Orleans.Configuration;
@@ -12,7 +12,7 @@ public sealed class RaftGrainStorageOptions
     : IStorageProviderSerializerOptions,
         IOutboxOptions,
         IMoveOptions,
-        ISampleOptions
+        IReleaseOptions
 {
     /// <summary>The groups of a new provider with a backing storage, unless <see cref="Groups"/> is set.</summary>
     public const int DefaultGroups = Raft.Cluster.FamilySettings.GroupsWithoutSplits;

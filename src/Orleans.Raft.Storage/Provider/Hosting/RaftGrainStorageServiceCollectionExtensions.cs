@@ -13,8 +13,8 @@ using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.Rows;
-using Orleans.Raft.Storage.Samples;
 using Orleans.Raft.Storage.States;
 using Orleans.Runtime.Hosting;
 using Orleans.Runtime.Placement;
@@ -93,11 +93,11 @@ public static class RaftGrainStorageServiceCollectionExtensions
         );
         ProviderCheck.Add(services, name);
         services.AddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateSamples(provider, name));
-        services.AddKeyedSingleton(name, (provider, _) => new SampleGuard(name, provider));
+        services.AddKeyedSingleton(name, (provider, _) => new ReleaseGuard(name, provider));
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
-            provider.GetRequiredKeyedService<SampleGuard>(name)
+            provider.GetRequiredKeyedService<ReleaseGuard>(name)
         );
-        services.AddSingleton<IServiceGate>(provider => provider.GetRequiredKeyedService<SampleGuard>(name));
+        services.AddSingleton<IServiceGate>(provider => provider.GetRequiredKeyedService<ReleaseGuard>(name));
         OrphanMonitor
             .AddTo(services)
             .TryAddEnumerable(ServiceDescriptor.Singleton<IGrainPropertiesProvider, StateNamesProperty>());

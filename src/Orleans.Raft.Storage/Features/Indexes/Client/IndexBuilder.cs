@@ -24,7 +24,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
     : ILifecycleParticipant<ISiloLifecycle>
 {
     private const int MaxWorking = 16;
-    private const int SampledStates = 16;
+    private const int DeclaredKinds = 16;
 
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(100);
@@ -185,7 +185,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
     )
     {
         var page = await peek(
-            new(IndexReadKind.States, index.Id, MaxRows: SampledStates, Flags: IndexReadFlags.Payloads)
+            new(IndexReadKind.States, index.Id, MaxRows: DeclaredKinds, Flags: IndexReadFlags.Payloads)
         );
         foreach (var (key, record, _) in page.Records.Where(static one => one.Record.Damage is null))
         {

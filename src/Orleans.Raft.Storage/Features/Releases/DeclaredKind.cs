@@ -1,13 +1,13 @@
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>A kind of state that a grain class of this silo shows.</summary>
 /// <param name="GrainType">The grain's type.</param>
 /// <param name="StateName">The state's name.</param>
 /// <param name="Stored">The class that the provider gets.</param>
-internal sealed record SampledState(GrainType GrainType, string StateName, Type Stored)
+internal sealed record DeclaredKind(GrainType GrainType, string StateName, Type Stored)
 {
     private readonly bool _isWrapped = DeclaredStates.KindOfStored(Stored) is not StateKind.Persistent;
 

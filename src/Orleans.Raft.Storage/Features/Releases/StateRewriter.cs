@@ -1,7 +1,7 @@
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>
 /// Writes the stored states of one kind again with the provider's present serializer, while their grains run
@@ -32,7 +32,7 @@ internal sealed class StateRewriter(
                     + $"{string.Join(", ", release.States.Select(static one => $"'{one.StateName}' of '{one.GrainType}'"))}."
             );
         var writer = await serializers.ChooseAsync(cancellationToken);
-        var listed = new SampleStore(router).ListAsync(state, RaftReadOptions.Linearizable, cancellationToken);
+        var listed = new HistoryStore(router).ListAsync(state, RaftReadOptions.Linearizable, cancellationToken);
         return await ImportRun.RunAsync(
             listed,
             (item, stopping) => RewriteAsync(state, item, writer, stopping),
@@ -42,7 +42,7 @@ internal sealed class StateRewriter(
     }
 
     private async Task<ImportOutcome> RewriteAsync(
-        SampledState state,
+        DeclaredKind state,
         KeyedRecord item,
         StateSerializer writer,
         CancellationToken cancellationToken
@@ -90,7 +90,7 @@ internal sealed class StateRewriter(
         return ImportOutcome.Kept;
     }
 
-    private byte[] Convert(SampledState state, RaftStateRecord stored, StateSerializer writer)
+    private byte[] Convert(DeclaredKind state, RaftStateRecord stored, StateSerializer writer)
     {
         var id = new RaftStateId(stored.GrainId, stored.StateName);
         var source = TypedSerializer.For(state.Stored, serializers.Of(stored.SerializerId).Serializer);

@@ -6,7 +6,7 @@ using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>Finds the stored states whose serializer this release lacks (docs/safety/states.md#state-samples).</summary>
 /// <remarks>
@@ -30,7 +30,7 @@ internal sealed class SerializerCheck(
         ];
 
     /// <summary>The history if these serializers may have written states of any grain type that this silo has.</summary>
-    public SampleHistory Add(SampleHistory history, IEnumerable<SerializerId> used) =>
+    public ReleaseHistory Add(ReleaseHistory history, IEnumerable<SerializerId> used) =>
         history.WithWriters(
             history.AllWriters.Concat(
                 from serializer in used

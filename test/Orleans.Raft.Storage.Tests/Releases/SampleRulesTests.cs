@@ -1,13 +1,13 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Raft.Storage.Samples;
+using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
 using Orleans.Storage;
 using Xunit;
 
-namespace Orleans.Raft.Storage.Tests.Samples;
+namespace Orleans.Raft.Storage.Tests.Releases;
 
 /// <summary>Each case is the class of one state in successive releases. All but the last are known to start.</summary>
 public sealed class SampleRulesTests
@@ -226,7 +226,7 @@ public sealed class SampleRulesTests
                 "values": [{ "text": "1", "bytes": "4 1 BQ==", "isLarge": false }, { "text": "2", "bytes": "4 1 CQ==", "isLarge": false }] }],
               "isPartial": false, "isRolledBack": false }] }] }
             """;
-        var samples = JsonSerializer.Deserialize<SampleHistory>(Stored, SampleHistory.Json)!.Of("wallet", "s");
+        var samples = JsonSerializer.Deserialize<ReleaseHistory>(Stored, ReleaseHistory.Json)!.Of("wallet", "s");
 
         Assert.Equal("", ProblemsOf(Compare(samples, typeof(Wallet), Binary)));
         Assert.Contains("it would read 0", ProblemsOf(Compare(samples, typeof(Wallet.AsRecord), Binary)));
@@ -241,7 +241,7 @@ public sealed class SampleRulesTests
         foreach (var release in releases)
         {
             Assert.Equal("", ProblemsOf(last));
-            var stored = SampleHistory.Decode(SampleHistory.Empty.With("g", "s", last.Samples).Encode());
+            var stored = ReleaseHistory.Decode(ReleaseHistory.Empty.With("g", "s", last.Samples).Encode());
             last = Compare(stored.Of("g", "s"), release, serializer);
         }
 
@@ -250,7 +250,7 @@ public sealed class SampleRulesTests
 
     private static SampleComparison Compare(ClassSample[] earlier, Type release, StateSerializer serializer)
     {
-        var own = SampleWriter.Write(new SampledState(GrainType.Create("g"), "s", release), serializer, Shapes);
+        var own = SampleWriter.Write(new DeclaredKind(GrainType.Create("g"), "s", release), serializer, Shapes);
         var typed = TypedSerializer.For(release, serializer.Serializer);
         Assert.NotEmpty(own.Members);
         return SampleRules.Compare(earlier, own, (sample, isLenient) =>

@@ -1,7 +1,7 @@
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>A value that was stored under one name, and is now read under another.</summary>
 internal sealed record Renaming(string From, string To, SampledMember Member, string Name);

@@ -3,7 +3,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>The samples of one kind of state that stored states may still need, oldest first.</summary>
 internal sealed record KindSamples(string GrainType, string StateName, ClassSample[] Samples);
@@ -12,9 +12,9 @@ internal sealed record KindSamples(string GrainType, string StateName, ClassSamp
 internal sealed record StateWriter(string GrainType, uint Serializer);
 
 /// <summary>The samples of all kinds of state of one provider. The cluster and backups have it as JSON in Brotli.</summary>
-internal sealed record SampleHistory(KindSamples[] Kinds)
+internal sealed record ReleaseHistory(KindSamples[] Kinds)
 {
-    public static SampleHistory Empty { get; } = new([]);
+    public static ReleaseHistory Empty { get; } = new([]);
 
     public static JsonSerializerOptions Json { get; } =
         new(JsonSerializerDefaults.Web)
@@ -33,10 +33,10 @@ internal sealed record SampleHistory(KindSamples[] Kinds)
     [JsonIgnore]
     public StateWriter[] AllWriters => Writers ?? [];
 
-    public static SampleHistory Decode(ReadOnlyMemory<byte> bytes)
+    public static ReleaseHistory Decode(ReadOnlyMemory<byte> bytes)
     {
         using var json = new BrotliStream(new MemoryStream(bytes.ToArray()), CompressionMode.Decompress);
-        return JsonSerializer.Deserialize<SampleHistory>(json, Json)!;
+        return JsonSerializer.Deserialize<ReleaseHistory>(json, Json)!;
     }
 
     public byte[] Encode()
@@ -54,7 +54,7 @@ internal sealed record SampleHistory(KindSamples[] Kinds)
         Array.Find(Kinds, kind => kind.GrainType == grainType && kind.StateName == stateName)?.Samples ?? [];
 
     /// <summary>The history with other samples for one kind; this very object if they are the same.</summary>
-    public SampleHistory With(string grainType, string stateName, ClassSample[] samples) =>
+    public ReleaseHistory With(string grainType, string stateName, ClassSample[] samples) =>
         samples.SequenceEqual(Of(grainType, stateName), ReferenceEqualityComparer.Instance)
             ? this
             : this with
@@ -70,11 +70,11 @@ internal sealed record SampleHistory(KindSamples[] Kinds)
             };
 
     /// <summary>The history with other writers; this very object if they are the same.</summary>
-    public SampleHistory WithWriters(IEnumerable<StateWriter> writers) =>
+    public ReleaseHistory WithWriters(IEnumerable<StateWriter> writers) =>
         writers.ToHashSet() is var all && all.SetEquals(AllWriters) ? this : this with { Writers = [.. all] };
 
     /// <summary>The history after the states of a backup have come into the cluster. Their samples count as older.</summary>
-    public SampleHistory After(SampleHistory restored) =>
+    public ReleaseHistory After(ReleaseHistory restored) =>
         restored.Kinds.Aggregate(WithWriters(AllWriters.Concat(restored.AllWriters)), static (history, kind) =>
         {
             var own = history.Of(kind.GrainType, kind.StateName);

@@ -1,7 +1,7 @@
 using System.Collections;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>
 /// Finds values in a state by paths such as <c>.Lines[].Price</c>. Names are compared without case and underscores, so a

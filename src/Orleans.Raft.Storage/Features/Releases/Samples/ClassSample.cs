@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
 
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>
 /// How one release stores one state class. For each member it has a few serialized states in which only that member has

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>The values that samples give to members of simple types, and their texts, by which they are compared.</summary>
 /// <remarks>Stored samples have these texts, so the text of a value must never change.</remarks>

@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 // Some classes lack [Id] on purpose.
 #pragma warning disable ORLEANS0004
 
-namespace Orleans.Raft.Storage.Tests.Samples;
+namespace Orleans.Raft.Storage.Tests.Releases;
 
 // Each class is a state class as one release of an application has it. The nested ones are changes of the first.
 [GenerateSerializer]

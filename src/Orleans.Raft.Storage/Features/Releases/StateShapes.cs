@@ -4,7 +4,7 @@ using System.Reflection;
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>
 /// Takes state classes apart by reflection, and builds objects of them. A type is simple, a collection, an object with

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>
 /// Makes the <see cref="ClassSample"/> of a state class. It visits the members level by level, and keeps only the values
@@ -30,14 +30,14 @@ internal sealed class SampleWriter
     }
 
     /// <summary>The sample of a state. A class that rejects empty members is tried as its constructor leaves it.</summary>
-    public static ClassSample Write(SampledState state, StateSerializer serializer, StateShapes shapes)
+    public static ClassSample Write(DeclaredKind state, StateSerializer serializer, StateShapes shapes)
     {
         var typed = TypedSerializer.For(state.Class, serializer.Serializer);
         var sample = new SampleWriter(shapes, typed, BlankDepth).Run(state, serializer);
         return sample.Members is [] ? new SampleWriter(shapes, typed, depth: 0).Run(state, serializer) : sample;
     }
 
-    private ClassSample Run(SampledState state, StateSerializer serializer)
+    private ClassSample Run(DeclaredKind state, StateSerializer serializer)
     {
         var name = StateShapes.NameOf(state.Class);
         _open.Enqueue(new Place("", name, state.Class, [], static value => value));

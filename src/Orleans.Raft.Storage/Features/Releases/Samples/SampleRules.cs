@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>An earlier sample that this release does not read as it was written.</summary>
 /// <param name="Sample">The sample.</param>

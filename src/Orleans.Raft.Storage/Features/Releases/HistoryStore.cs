@@ -2,16 +2,16 @@ using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>A provider's history, and the version of the record that has it; null if there is none.</summary>
-internal sealed record StoredHistory(SampleHistory History, RecordVersion? Version);
+internal sealed record StoredHistory(ReleaseHistory History, RecordVersion? Version);
 
 /// <summary>
-/// Keeps a provider's <see cref="SampleHistory"/> in one record of its own groups, under the reserved grain type that every
+/// Keeps a provider's <see cref="ReleaseHistory"/> in one record of its own groups, under the reserved grain type that every
 /// release leaves out of its listings. So it needs no feature level, and outlasts a rollback.
 /// </summary>
-internal sealed class SampleStore(GroupRouter router)
+internal sealed class HistoryStore(GroupRouter router)
 {
     private const int PageBytes = 64 << 10;
 
@@ -27,13 +27,13 @@ internal sealed class SampleStore(GroupRouter router)
 
     public async Task<StoredHistory> ReadAsync(RaftReadOptions options, CancellationToken cancellationToken) =>
         await router.ReadAsync(await LocateAsync(cancellationToken), options, cancellationToken) is { } record
-            ? new(record.Exists ? SampleHistory.Decode(PayloadOf(record)) : SampleHistory.Empty, record.Version)
-            : new(SampleHistory.Empty, Version: null);
+            ? new(record.Exists ? ReleaseHistory.Decode(PayloadOf(record)) : ReleaseHistory.Empty, record.Version)
+            : new(ReleaseHistory.Empty, Version: null);
 
     /// <summary>Replaces a history; false if another silo has done so since it was read.</summary>
     public async Task<bool> TryReplaceAsync(
         StoredHistory found,
-        SampleHistory next,
+        ReleaseHistory next,
         CancellationToken cancellationToken
     )
     {
@@ -47,7 +47,7 @@ internal sealed class SampleStore(GroupRouter router)
 
     /// <summary>The records of the existing states of one kind.</summary>
     public async IAsyncEnumerable<KeyedRecord> ListAsync(
-        SampledState state,
+        DeclaredKind state,
         RaftReadOptions options,
         [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellationToken
     )

@@ -7,7 +7,7 @@ using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>
 /// Keeps a release of the application from running if it would misread the stored states
@@ -27,7 +27,7 @@ namespace Orleans.Raft.Storage.Samples;
 /// samples only when its silo is active, so one that is refused leaves none.
 /// </para>
 /// </remarks>
-internal sealed partial class SampleGuard(string provider, IServiceProvider services)
+internal sealed partial class ReleaseGuard(string provider, IServiceProvider services)
     : ILifecycleParticipant<ISiloLifecycle>,
         IServiceGate
 {
@@ -42,10 +42,10 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
     private static readonly Backoff Retries = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(5));
 
-    private readonly ILogger _logger = services.GetRequiredService<ILogger<SampleGuard>>();
+    private readonly ILogger _logger = services.GetRequiredService<ILogger<ReleaseGuard>>();
 
     // The kinds and serializers of which the start has found no state, so that they are not searched twice.
-    private readonly HashSet<(SampledState, SerializerId, bool IsOfAll)> _absent = [];
+    private readonly HashSet<(DeclaredKind, SerializerId, bool IsOfAll)> _absent = [];
     private readonly HashSet<SerializerId> _unneeded = [];
     private bool _isNeeded;
     private string? _lastError;
@@ -62,7 +62,7 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
 
     private GroupRouter Router => field ??= services.GetRequiredKeyedService<GroupRouter>(provider);
 
-    private SampleStore Store => field ??= new(Router);
+    private HistoryStore Store => field ??= new(Router);
 
     /// <inheritdoc/>
     /// <remarks>A silo that may yet be refused is not ready, or a rolling deployment would go on to stop the next one.</remarks>
@@ -77,7 +77,7 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
     {
-        var name = $"{nameof(SampleGuard)} {provider}";
+        var name = $"{nameof(ReleaseGuard)} {provider}";
         var work = new BackgroundWork(SiloTime.Of(services));
         observer.Subscribe(name, CheckStage, InterruptedStart.Quiet(CheckAtStartAsync, services));
         work.RunFrom(observer, name, ServiceLifecycleStage.Active, () =>
@@ -90,14 +90,14 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
     /// <param name="records">The backup's records, which are read only if a sample is misread.</param>
     /// <param name="cancellationToken">Ends the check.</param>
     /// <exception cref="RaftException">This release would misread some of the records.</exception>
-    public async Task<SampleHistory> CheckBackupAsync(
+    public async Task<ReleaseHistory> CheckBackupAsync(
         ReadOnlyMemory<byte> samples,
         Func<IAsyncEnumerable<RaftStateRecord>> records,
         CancellationToken cancellationToken
     )
     {
         var writer = await Serializers.PredictAsync(RaftReadOptions.Linearizable, cancellationToken);
-        var check = await Release.CheckAsync(SampleHistory.Decode(samples), writer, (state, serializer, isAffected) =>
+        var check = await Release.CheckAsync(ReleaseHistory.Decode(samples), writer, (state, serializer, isAffected) =>
             records()
                 .AnyAsync(
                     one =>
@@ -125,10 +125,10 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
     }
 
     /// <summary>Adds the samples of a backup, before its states are written. It may be repeated.</summary>
-    public async Task RestoreAsync(SampleHistory restored, CancellationToken cancellationToken)
+    public async Task RestoreAsync(ReleaseHistory restored, CancellationToken cancellationToken)
     {
         StoredHistory found;
-        SampleHistory merged;
+        ReleaseHistory merged;
         do
         {
             found = await Store.ReadAsync(RaftReadOptions.Linearizable, cancellationToken);
@@ -268,7 +268,7 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
         && group.Descriptor.MayDecide(silo => silo == Host.Silo || !Host.Peers.IsGone(silo));
 
     private async Task<ReleaseCheck> CheckAsync(
-        SampleHistory history,
+        ReleaseHistory history,
         StateSerializer writer,
         CancellationToken cancellationToken
     )
@@ -291,7 +291,7 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
     }
 
     private Task<ReleaseCheck> CheckSamplesAsync(
-        SampleHistory history,
+        ReleaseHistory history,
         StateSerializer writer,
         CancellationToken cancellationToken
     ) => Release.CheckAsync(history, writer, async (state, serializer, isAffected) =>
@@ -403,16 +403,16 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
     }
 
     // A cluster of 0.5.0 has no samples, and may have states from before a change of the serializer.
-    private async Task<SampleHistory> SampleFormerSerializersAsync(StateSerializer writer, CancellationToken stopping)
+    private async Task<ReleaseHistory> SampleFormerSerializersAsync(StateSerializer writer, CancellationToken stopping)
     {
         var firsts = await FamilyMetadata.FindStatesAsync(Router, stopping);
         if (firsts is [])
         {
-            return SampleHistory.Empty;
+            return ReleaseHistory.Empty;
         }
 
         var history = Release.Writers.Add(
-            SampleHistory.Empty,
+            ReleaseHistory.Empty,
             Serializers.RegisteredIds.Concat(firsts.Select(static one => one.Serializer))
         );
         foreach (var state in Release.States)
@@ -462,7 +462,7 @@ internal sealed partial class SampleGuard(string provider, IServiceProvider serv
         LogLevel.Information,
         "Raft grain storage '{Name}': {State} has changed. Looking for stored states that {Serializer} has written."
     )]
-    private partial void LogSearching(string name, SampledState state, SerializerId serializer);
+    private partial void LogSearching(string name, DeclaredKind state, SerializerId serializer);
 
     [LoggerMessage(
         5,

@@ -10,10 +10,10 @@ using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization.Configuration;
 
-namespace Orleans.Raft.Storage.Samples;
+namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>The options of a provider that concern samples.</summary>
-internal interface ISampleOptions
+internal interface IReleaseOptions
 {
     ISet<string> TransientMembers { get; }
 
@@ -25,18 +25,18 @@ internal interface ISampleOptions
 /// <param name="serializer">The serializer.</param>
 /// <param name="isAffected">Tells by its payload whether a state counts; null if all do.</param>
 internal delegate Task<bool> StoredStates(
-    SampledState state,
+    DeclaredKind state,
     SerializerId serializer,
     Func<ReadOnlyMemory<byte>, bool>? isAffected
 );
 
-/// <summary>How this release relates to a <see cref="SampleHistory"/>.</summary>
+/// <summary>How this release relates to a <see cref="ReleaseHistory"/>.</summary>
 /// <param name="History">The history once it runs; the same object if that needs no change.</param>
 /// <param name="Refusal">Why it must not run; null if it may.</param>
 /// <param name="IsKnown">Whether the history has all its samples.</param>
 /// <param name="Remarks">What is logged when the history is changed.</param>
 internal sealed record ReleaseCheck(
-    SampleHistory History,
+    ReleaseHistory History,
     string? Refusal,
     bool IsKnown,
     IReadOnlyList<string> Remarks
@@ -45,7 +45,7 @@ internal sealed record ReleaseCheck(
 /// <summary>The state classes of this release in one provider, and their comparison with those of earlier ones.</summary>
 internal sealed partial class ReleaseSamples(
     string provider,
-    ISampleOptions options,
+    IReleaseOptions options,
     StateSerializers serializers,
     IServiceProvider services
 )
@@ -59,14 +59,14 @@ internal sealed partial class ReleaseSamples(
     public string Provider => provider;
 
     /// <summary>The kinds of state that the silo's grain classes show for the provider.</summary>
-    public IReadOnlyList<SampledState> States =>
+    public IReadOnlyList<DeclaredKind> States =>
         field ??= [
             .. from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
             where grain is { IsAbstract: false, ContainsGenericParameters: false }
             from state in StateTypeResolver.StatesOf(grain, services).DistinctBy(static one => (one.Name, one.Provider))
             where state.Provider == provider && StateComparison.IsOfApplication(grain)
             let type = services.GetRequiredService<GrainTypeResolver>().GetGrainType(grain)
-            select new SampledState(type, state.Name, state.Type),
+            select new DeclaredKind(type, state.Name, state.Type),
         ];
 
     /// <summary>The check for missing serializers, which also covers the states without samples.</summary>
@@ -86,13 +86,13 @@ internal sealed partial class ReleaseSamples(
         );
 
     /// <summary>This release's sample of a kind of state; null if making it takes too long.</summary>
-    public Task<ClassSample?> SampleOfAsync(SampledState state, StateSerializer serializer) =>
+    public Task<ClassSample?> SampleOfAsync(DeclaredKind state, StateSerializer serializer) =>
         _own.GetOrAdd((state.Stored, serializer.SerializerId), _ =>
             TryInTimeAsync(state, () => SampleWriter.Write(state, serializer, Shapes))
         );
 
     /// <summary>Compares this release with a history. A sample that it misreads is dropped if no stored state needs it.</summary>
-    public async Task<ReleaseCheck> CheckAsync(SampleHistory history, StateSerializer writer, StoredStates isStored)
+    public async Task<ReleaseCheck> CheckAsync(ReleaseHistory history, StateSerializer writer, StoredStates isStored)
     {
         var refusals = new List<string>();
         var remarks = new List<string>();
@@ -163,7 +163,7 @@ internal sealed partial class ReleaseSamples(
 
     // A computed property of the application may loop without end on made-up values. That must not keep the silo from
     // starting.
-    private async Task<T?> TryInTimeAsync<T>(SampledState state, Func<T> work)
+    private async Task<T?> TryInTimeAsync<T>(DeclaredKind state, Func<T> work)
         where T : class
     {
         var running = Task.Run(work);
@@ -172,12 +172,12 @@ internal sealed partial class ReleaseSamples(
             return await running;
         }
 
-        LogTooSlow(services.GetRequiredService<ILogger<SampleGuard>>(), provider, state, ClassLimit);
+        LogTooSlow(services.GetRequiredService<ILogger<ReleaseGuard>>(), provider, state, ClassLimit);
         return null;
     }
 
     // A made-up value may break a rule that all stored states keep, and a removed subclass may never have been stored.
-    private Func<ReadOnlyMemory<byte>, bool> FailureOf(SampledState state, SerializerId serializer)
+    private Func<ReadOnlyMemory<byte>, bool> FailureOf(DeclaredKind state, SerializerId serializer)
     {
         var typed = TypedSerializer.For(state.Stored, serializers.Of(serializer).Serializer);
         return payload =>
@@ -195,7 +195,7 @@ internal sealed partial class ReleaseSamples(
         };
     }
 
-    private string WaysOut(SampledState state, SerializerId serializer)
+    private string WaysOut(DeclaredKind state, SerializerId serializer)
     {
         var rewrite =
             $"run 'orleans-raft state rewrite {state.GrainType} --name {state.StateName} --provider {provider}' or IRaftStorageCatalog.RewriteAsync";
@@ -212,7 +212,7 @@ internal sealed partial class ReleaseSamples(
         return $"{keep}{Environment.NewLine}  - Or give the stored values up: add \"{StateShapes.NameOf(state.Class)}\" to RaftGrainStorageOptions.{nameof(options.AcceptStateLoss)}.";
     }
 
-    private SampleReading Read(SampledState state, ClassSample sample, ClassSample own, bool isLenient) =>
+    private SampleReading Read(DeclaredKind state, ClassSample sample, ClassSample own, bool isLenient) =>
         serializers.Find(new(sample.Serializer)) is { } serializer
             ? new SampleReader(
                 sample,
@@ -234,5 +234,5 @@ internal sealed partial class ReleaseSamples(
         LogLevel.Warning,
         "Raft grain storage '{Name}' does not check changes of {State}, because writing and reading it with made-up values took over {Limit}. If one of its computed properties loops, exclude that with [JsonIgnore]."
     )]
-    private static partial void LogTooSlow(ILogger logger, string name, SampledState state, TimeSpan limit);
+    private static partial void LogTooSlow(ILogger logger, string name, DeclaredKind state, TimeSpan limit);
 }
