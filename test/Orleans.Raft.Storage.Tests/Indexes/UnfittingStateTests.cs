@@ -75,6 +75,29 @@ public sealed class UnfittingStateTests : IDisposable
             Assert.Equal(tags, await silo.Catalog.Query(first.Version(2)).CountAsync());
         });
 
+    [Theory]
+    [InlineData(600, 'x')]
+    [InlineData(ushort.MaxValue, 'x')]
+    [InlineData(ushort.MaxValue, '\0')]
+    public void Every_key_that_can_be_stored_is_indexed_written_and_paged_through(int length, char filler) =>
+        _model.Order.Run(async () =>
+        {
+            GrainId[] grains = [.. "abc".Select(first => GrainId.Create("cart", $"{first}".PadRight(length, filler)))];
+            var states = Array.ConvertAll(grains, static _ => new GrainState<Cart>(new Cart("before")));
+            foreach (var (grain, state) in grains.Zip(states))
+            {
+                await _plain.Storage.WriteStateAsync("s", grain, state);
+            }
+
+            await _knowing.BuildAsync();
+            states[0].State = new Cart("later");
+            await _knowing.Storage.WriteStateAsync("s", grains[0], states[0]);
+
+            Assert.Equal(0, Assert.Single(await _knowing.Management.ListAsync()).PendingStates);
+            Assert.Equal(await _knowing.ListAsync(), await _knowing.QueryAsync(size: 1));
+            Assert.Equal(grains[0], (await _knowing.Catalog.Query(ByText).ToIdPageAsync(5)).Ids[^1]);
+        });
+
     [Fact]
     public void A_preview_and_the_wait_for_an_index_name_the_state_on_which_a_selector_fails() =>
         _model.Order.Run(async () =>

@@ -34,15 +34,6 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
     /// <see cref="IndexLimits.MaxEntries"/> for all indexes together.</exception>
     public byte[][] IndexKeysOf(GrainId grainId, object? state)
     {
-        if (grainId.Key.AsSpan().Length is > IndexLimits.MaxGrainKeyBytes and var length)
-        {
-            throw Failed(
-                grainId,
-                $"The grain's key has {length} bytes, and may have {IndexLimits.MaxGrainKeyBytes}.",
-                cause: null
-            );
-        }
-
         try
         {
             return state is null ? [] : declaration.IndexKeysOf(state);

@@ -28,7 +28,6 @@ internal static class IndexLimits
     /// <summary>The combinations of values that a query can ask for. Each is a seek in every group.</summary>
     public const int MaxRanges = 256;
 
-    public const int MaxGrainKeyBytes = 512;
     public const int MaxNameLength = 100;
     public const int MaxPageSize = 1000;
 

@@ -13,8 +13,8 @@ internal static class PageToken
     private const byte Format = 1;
     private const int FixedSize = 1 + (2 * sizeof(ulong));
 
-    // Far more than the longest index key and grain key take.
-    private const int MaxLength = 4096;
+    // More than the longest index key and grain key take, even if that consists of zeros, which are escaped.
+    private const int MaxLength = 256 << 10;
 
     public static string Encode(string provider, IndexRead query, ReadOnlySpan<byte> last)
     {

@@ -293,7 +293,7 @@ internal sealed class IndexReads
                 records.Add(new IndexedRecord(grainKey, Wanted(record, grainKey, read), lacksEntry));
             }
 
-            bytes += Math.Max(row.Value.Length, record.PageBytes);
+            bytes += grainKey.Length + Math.Max(row.Value.Length, record.PageBytes);
         }
 
         return PageWith(IndexReadResult.Done) with
