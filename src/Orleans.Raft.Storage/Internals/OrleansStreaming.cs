@@ -2,6 +2,7 @@ using System.Collections;
 using System.Collections.Frozen;
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Serialization.Invocation;
@@ -47,6 +48,7 @@ internal static class OrleansStreaming
     private const string Publisher = "Orleans.Streams.PubSubPublisherState";
     private const string Agent = "Orleans.Streams.PersistentStreamPullingAgent";
     private const string AgentPubSub = "pubSub";
+    private const string AgentLogger = "logger";
     private const string AgentStreams = "pubSubCache";
     private const string AddSubscriberName = "AddSubscriber";
     private const string ImplicitTable = "Orleans.Streams.ImplicitStreamSubscriberTable";
@@ -127,10 +129,31 @@ internal static class OrleansStreaming
         (Task)Call(Consumer, AskForToken, subscriber, subscription);
 
     /// <summary>Where the agents of a provider register, and look up subscriptions.</summary>
-    public static IStreamPubSub PubSubOf(IServiceProvider services, string provider)
+    public static IStreamPubSub PubSubOf(IServiceProvider services, string provider) =>
+        PubSubOf(services, KindOf(services, provider));
+
+    /// <summary>The part of that which has the explicit subscriptions; null if the provider has none.</summary>
+    public static IStreamPubSub? ExplicitPubSubOf(IServiceProvider services, string provider) =>
+        KindOf(services, provider) is StreamPubSubType.ImplicitOnly
+            ? null
+            : PubSubOf(services, StreamPubSubType.ExplicitGrainBasedOnly);
+
+    /// <summary>Makes a delivery that has not been sent to another grain instead, and returns that grain's answer.</summary>
+    public static async Task<object?> ForwardAsync(IOutgoingGrainCallContext delivery, IAddressable subscriber)
     {
-        var kind = services.GetRequiredService<IOptionsMonitor<StreamPubSubOptions>>().Get(provider).PubSubType;
-        return (IStreamPubSub)Call(Runtime, PubSub, services.GetRequiredService(Find(Runtime)!), kind);
+        var arguments = Enumerable.Range(0, delivery.Request.GetArgumentCount()).Select(delivery.Request.GetArgument);
+        var sending = (Task)Call(Consumer, Deliver, subscriber.AsReference(Find(Consumer)!), [.. arguments]);
+        await sending;
+        return Get<object?>(sending, nameof(Task<>.Result));
+    }
+
+    /// <summary>Replaces an agent's logger. Nothing but the size of the log depends on it, so an Orleans may lack the field.</summary>
+    public static void WrapLogger(IGrainContext agent, Func<ILogger, ILogger> wrap)
+    {
+        if (Find(Agent)!.GetField(AgentLogger, Any) is { } field && field.FieldType == typeof(ILogger))
+        {
+            field.SetValue(agent, wrap((ILogger)field.GetValue(agent)!));
+        }
     }
 
     /// <summary>The id of a grain type's implicit subscription to a stream. No silo needs to have that type.</summary>
@@ -165,6 +188,12 @@ internal static class OrleansStreaming
     /// <summary>The explicit subscriptions in the state of a stream; none for any other state.</summary>
     public static IEnumerable<PubSubSubscriptionState> SubscriptionsOf(RaftStateRecord record) =>
         StateOf(record) is { } state ? Get<IEnumerable<PubSubSubscriptionState>>(state, "Consumers") : [];
+
+    private static StreamPubSubType KindOf(IServiceProvider services, string provider) =>
+        services.GetRequiredService<IOptionsMonitor<StreamPubSubOptions>>().Get(provider).PubSubType;
+
+    private static IStreamPubSub PubSubOf(IServiceProvider services, StreamPubSubType kind) =>
+        (IStreamPubSub)Call(Runtime, PubSub, services.GetRequiredService(Find(Runtime)!), kind);
 
     private static object? StateOf(RaftStateRecord record) =>
         record.GrainId.Type.ToString() != Rendezvous

@@ -220,6 +220,8 @@ internal static class OutboxScenarios
 
         public void RequireFit(StreamId stream, int bytes) => queues.RequireFit(stream, bytes);
 
+        public void RequireFittingKey(StreamId stream) => queues.RequireFittingKey(stream);
+
         public ValueTask<int> QueueOfAsync(StreamId stream, CancellationToken cancellationToken)
         {
             onRouted();

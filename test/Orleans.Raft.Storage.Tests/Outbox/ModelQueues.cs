@@ -100,6 +100,9 @@ internal sealed class ModelQueues(int count = 2, int maxRuns = 1000) : IRelayQue
 
     public void RequireFit(StreamId stream, int bytes) => EventPayload.RequireFit(Name, stream, bytes, 64 << 10);
 
+    // The model has no subscribers, so every key fits.
+    public void RequireFittingKey(StreamId stream) { }
+
     public ValueTask<int> QueueOfAsync(StreamId stream, CancellationToken cancellationToken) =>
         new(QueueKeys.QueueOf(stream, count));
 

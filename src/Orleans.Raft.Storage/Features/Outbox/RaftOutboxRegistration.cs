@@ -65,6 +65,8 @@ internal static class RaftOutboxRegistration
 
         public void RequireFit(StreamId stream, int bytes) => queues.RequireFit(stream, bytes);
 
+        public void RequireFittingKey(StreamId stream) => queues.RequireFittingKey(stream);
+
         public async ValueTask<int> QueueOfAsync(StreamId stream, CancellationToken cancellationToken) =>
             QueueKeys.QueueOf(stream, (await queues.FindAsync(cancellationToken)).Length);
 

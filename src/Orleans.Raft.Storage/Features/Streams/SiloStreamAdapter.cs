@@ -1,9 +1,11 @@
 using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Serialization;
 using Orleans.Streaming.Diagnostics;
@@ -32,6 +34,7 @@ internal sealed partial class SiloStreamAdapter
     private readonly SubscriptionMonitor _watch;
     private readonly ConcurrentDictionary<int, PullingAgentContext> _agents = new();
     private readonly StaleProducerRemover _forgotten;
+    private readonly StrongBox<SummarizingLogger?> _agentLog = new();
     private readonly CancellationTokenSource _stopping = new();
     private volatile bool _isDisposed;
 
@@ -113,9 +116,16 @@ internal sealed partial class SiloStreamAdapter
             cache,
             new FailingDeliveries(_queues, queue, _logger),
             _forgotten,
-            new AgentSubscriptions(context, OrleansStreaming.PubSubOf(_services, Name), _queues.Subscribers, cache)
+            new AgentSubscriptions(
+                context,
+                OrleansStreaming.PubSubOf(_services, Name),
+                OrleansStreaming.ExplicitPubSubOf(_services, Name),
+                _queues.Subscribers,
+                cache
+            )
         );
         OrleansStreaming.SetPubSub(context, agent.Subscriptions);
+        OrleansStreaming.WrapLogger(context, Summarize);
         _services.GetRequiredService<AgentCallFilter>().Add(context, agent);
         _agents[queue.Id.Index] = agent;
         return StartPositions.AddTo(cache, cache.OpenEarliest);
@@ -169,9 +179,16 @@ internal sealed partial class SiloStreamAdapter
         _stopping.Dispose();
         _watch.Dispose();
         _forgotten.Stop();
+        _agentLog.Value?.Dispose();
     }
 
     private int Count => _queues.Found.Length is > 0 and var found ? found : _queues.Options.Groups;
+
+    // An agent logs each failed attempt of each subscription with its stack. All agents of a provider have one category.
+    private ILogger Summarize(ILogger orleans) =>
+        LazyInitializer.EnsureInitialized(ref _agentLog.Value, () =>
+            new(orleans, _queues.Time, []) { TellsErrorsApart = true }
+        );
 
     // The first comes from the grain that keeps the stream's subscriptions, and the others from the queue's agent.
     private void OnSubscriptionEvent(StreamingEvents.StreamingEvent happened)

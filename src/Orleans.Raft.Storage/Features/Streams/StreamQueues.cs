@@ -20,6 +20,7 @@ internal sealed class StreamQueues(
     private static readonly Backoff Pauses = Backoff.Doubling(TimeSpan.FromMilliseconds(50), MaxPauses - 1);
 
     private volatile StreamQueue[]? _queues;
+    private ImplicitSubscribers? _subscribers;
 
     /// <summary>The provider's name.</summary>
     public string Name => name;
@@ -30,7 +31,7 @@ internal sealed class StreamQueues(
 
     /// <summary>The grain classes that subscribe implicitly.</summary>
     public ImplicitSubscribers Subscribers =>
-        field ?? Interlocked.CompareExchange(ref field, new(this, services), null) ?? field;
+        _subscribers ?? Interlocked.CompareExchange(ref _subscribers, new(this, services), null) ?? _subscribers;
 
     /// <summary>Names a subscriber for operators.</summary>
     public Func<GrainId, string> NameOf { get; init; } = static grain => grain.ToString();
@@ -75,6 +76,10 @@ internal sealed class StreamQueues(
         EventPayload.RequireFit(name, stream, bytes, limit);
     }
 
+    /// <summary>Rejects a stream that an implicit subscriber could never get. None is known before Orleans has started the provider.</summary>
+    /// <exception cref="RaftException">Its key does not fit the subscriber's class.</exception>
+    public void RequireFittingKey(StreamId stream) => _subscribers?.RequireFittingKey(stream);
+
     /// <summary>Makes the entry for a payload.</summary>
     /// <exception cref="RaftException">It is too large.</exception>
     public byte[] EntryOf(StreamId stream, byte[] payload)
@@ -88,6 +93,11 @@ internal sealed class StreamQueues(
     /// <exception cref="RaftException">It was not added.</exception>
     public async Task PublishAsync(StreamId stream, byte[] payload, CancellationToken cancellationToken)
     {
+        if (payload.Length > 0)
+        {
+            RequireFittingKey(stream);
+        }
+
         var entry = EntryOf(stream, payload);
         var queues = await FindAsync(cancellationToken);
         var queue = queues[QueueKeys.QueueOf(stream, queues.Length)];

@@ -31,6 +31,9 @@ internal sealed partial class SummarizingLogger(
     private readonly TaskCompletionSource _disposed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _lock = new();
 
+    /// <summary>Whether lines of one event are also counted separately if their exceptions differ in type.</summary>
+    public bool TellsErrorsApart { get; init; }
+
     /// <inheritdoc/>
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => inner.BeginScope(state);
@@ -50,7 +53,12 @@ internal sealed partial class SummarizingLogger(
         var isRepeat =
             (mayRepeat?.Invoke(eventId, logLevel) ?? logLevel is LogLevel.Warning or LogLevel.Error)
             && CountRepeat(
-                new Kind(eventId.Id, eventId.Name, logLevel, SubjectOf(state)),
+                new Kind(
+                    eventId.Id,
+                    eventId.Name,
+                    logLevel,
+                    SubjectOf(state) + (TellsErrorsApart ? exception?.GetType().Name : "")
+                ),
                 TextOf(state, exception, formatter)
             );
         inner.Log(isRepeat ? LogLevel.Debug : logLevel, eventId, state, exception, formatter);

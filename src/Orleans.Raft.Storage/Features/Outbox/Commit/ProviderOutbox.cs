@@ -12,6 +12,10 @@ internal interface IEventQueues
     /// <exception cref="RaftException">It is too large.</exception>
     void RequireFit(StreamId stream, int bytes);
 
+    /// <summary>Rejects a stream that an implicit subscriber could never get.</summary>
+    /// <exception cref="RaftException">Its key does not fit the subscriber's class.</exception>
+    void RequireFittingKey(StreamId stream);
+
     /// <summary>The queue of a stream.</summary>
     /// <exception cref="RaftException">The queues were not created in time.</exception>
     ValueTask<int> QueueOfAsync(StreamId stream, CancellationToken cancellationToken);

@@ -125,7 +125,9 @@ internal sealed class GrainOutbox(
     {
         ArgumentNullException.ThrowIfNull(one);
         var payload = EventPayload.Encode(serializer, [one.Item], RequestContext.Entries.ToDictionary());
-        provider.QueuesOf(one.ProviderName).RequireFit(one.StreamId, payload.Length);
+        var queues = provider.QueuesOf(one.ProviderName);
+        queues.RequireFit(one.StreamId, payload.Length);
+        queues.RequireFittingKey(one.StreamId);
         var encoded = new PendingEvent(IsChange: false, one.StreamId, payload).Encode();
         return new StagedEvent(one.ProviderName, one.StreamId, encoded);
     }

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Streams;
 
 namespace Orleans.Raft.Storage.Streams;
@@ -20,10 +21,12 @@ namespace Orleans.Raft.Storage.Streams;
 /// </para>
 /// <para>
 /// Each attempt to deliver is a <see cref="DeliveryAttempt"/>. An agent registers for a stream only when its earlier
-/// registration is removed (<see cref="StaleProducerRemover"/>).
+/// registration is removed (<see cref="StaleProducerRemover"/>). No call reaches a stand-in
+/// (<see cref="SubscriberBindings.SubscriberOf"/>).
 /// </para>
 /// </remarks>
-internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch) : IOutgoingGrainCallFilter
+internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch, IServiceProvider services)
+    : IOutgoingGrainCallFilter
 {
     /// <summary>An idle client reconnects when it next refreshes its list of gateways, by default within a minute.</summary>
     public static readonly TimeSpan ReconnectLimit = TimeSpan.FromMinutes(2);
@@ -43,7 +46,9 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch) : IO
             ? context.Invoke()
             : context.MethodName switch
             {
-                OrleansStreaming.Deliver => DeliverAsync(context, agent),
+                OrleansStreaming.Deliver when IsToStandIn(context) => DeliverUnmappedAsync(context, agent),
+                _ when IsToStandIn(context) => AnswerWithoutToken(context),
+                OrleansStreaming.Deliver => DeliverAsync(context, agent, () => CallAsync(context, agent.Cache)),
                 OrleansStreaming.AskForToken when CallMonitor.IsProbing => context.Invoke(),
                 OrleansStreaming.AskForToken
                     when agent.Subscriptions.SkipsHandshake(context.TargetId, SubscriptionOf(context)) =>
@@ -69,6 +74,11 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch) : IO
         call.Result = null;
         return Task.CompletedTask;
     }
+
+    private static bool IsToStandIn(IOutgoingGrainCallContext call) =>
+        SubscriberBindings.IsStandIn(call.TargetId)
+        && call.Request.GetArgument(0) is GuidId subscription
+        && OrleansStreaming.IsImplicit(subscription.Guid);
 
     private static Guid SubscriptionOf(IOutgoingGrainCallContext call) => ((GuidId)call.Request.GetArgument(0)!).Guid;
 
@@ -98,7 +108,27 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch) : IO
         cache.Answers.Add(call.Result, subscription, isOfDelivery: false);
     }
 
-    private async Task DeliverAsync(IOutgoingGrainCallContext call, PullingAgentContext agent)
+    // The application's predicate or mapper may have thrown only for a while, so each attempt asks it again.
+    private async Task DeliverUnmappedAsync(IOutgoingGrainCallContext call, PullingAgentContext agent)
+    {
+        var stream = ((StreamBatch)call.Request.GetArgument(2)!).StreamId;
+        var (grain, error) = agent
+            .Provider.Subscribers.Classes.GetValueOrDefault(call.TargetId.Type)
+            ?.Bindings?.Map(stream)
+            ?? default;
+        if (grain is { } found && found != call.TargetId)
+        {
+            var subscriber = services.GetRequiredService<IGrainFactory>().GetGrain(found);
+            call.Result = await OrleansStreaming.ForwardAsync(call, subscriber);
+            return;
+        }
+
+        await DeliverAsync(call, agent, () => grain is not null ? call.Invoke()
+            : error is null ? AnswerWithoutToken(call)
+            : Task.FromException(new RaftException($"{error}", error.Cause)));
+    }
+
+    private async Task DeliverAsync(IOutgoingGrainCallContext call, PullingAgentContext agent, Func<Task> send)
     {
         try
         {
@@ -110,7 +140,7 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch) : IO
                 batch.FirstNumber,
                 agent.Cache.Stopping.Token
             );
-            var attempt = new DeliveryAttempt(call, agent, watch).RunAsync(() => CallAsync(call, agent.Cache));
+            var attempt = new DeliveryAttempt(call, agent, watch).RunAsync(send);
             turns?.EndAfterAsync(attempt).Ignore();
             call.Result = await attempt;
             agent.Cache.Answers.Add(call.Result, subscription, isOfDelivery: true);

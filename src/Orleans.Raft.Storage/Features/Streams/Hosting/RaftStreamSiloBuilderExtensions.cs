@@ -115,7 +115,8 @@ public static class RaftStreamSiloBuilderExtensions
             services.AddSingleton<CallMonitor>();
             services.AddSingleton(static one => new AgentCallFilter(
                 SiloTime.Of(one),
-                one.GetRequiredService<CallMonitor>()
+                one.GetRequiredService<CallMonitor>(),
+                one
             ));
             services.AddSingleton<IOutgoingGrainCallFilter>(static one => one.GetRequiredService<AgentCallFilter>());
             services.AddSummarizedLog<SiloStreamAdapter>(["Name", "Group"]);

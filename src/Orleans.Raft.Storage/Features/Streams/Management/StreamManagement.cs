@@ -56,7 +56,10 @@ internal sealed class StreamManagement(StreamQueues provider, Serializer seriali
     )
     {
         var id = new QualifiedStreamId(provider.Name, stream);
-        var found = await PubSub.GetAllSubscriptions(id, default, cancellationToken);
+        var orleans = provider.Subscribers.HasErrors(stream)
+            ? OrleansStreaming.ExplicitPubSubOf(services, provider.Name)
+            : PubSub;
+        var found = orleans is null ? [] : await orleans.GetAllSubscriptions(id, default, cancellationToken);
         var remembered = provider
             .Subscribers.SubscriptionsOf(
                 id,

@@ -9,11 +9,13 @@ namespace Orleans.Raft.Storage.Streams;
 /// </summary>
 /// <param name="agent">Orleans' agent.</param>
 /// <param name="orleans">Orleans' own subscriptions.</param>
+/// <param name="explicitOnes">Those of them that are explicit; null if the provider has none.</param>
 /// <param name="subscribers">The provider's implicit subscribers.</param>
 /// <param name="cache">Knows the subscriptions that the agent has.</param>
 internal sealed class AgentSubscriptions(
     IGrainContext agent,
     IStreamPubSub orleans,
+    IStreamPubSub? explicitOnes,
     ImplicitSubscribers subscribers,
     QueueCache cache
 ) : ICancellableStreamPubSub
@@ -64,7 +66,19 @@ internal sealed class AgentSubscriptions(
         CancellationToken cancellationToken
     )
     {
-        var found = await orleans.RegisterProducer(streamId, streamProducer, cancellationToken);
+        ISet<PubSubSubscriptionState> found;
+        try
+        {
+            found = await orleans.RegisterProducer(streamId, streamProducer, cancellationToken);
+        }
+        catch (Exception) when (subscribers.HasErrors(streamId.StreamId))
+        {
+            // The agent would repeat the lookup for ever, and read nothing else. A stand-in reports the error instead.
+            found = explicitOnes is null
+                ? new HashSet<PubSubSubscriptionState>()
+                : await explicitOnes.RegisterProducer(streamId, streamProducer, cancellationToken);
+        }
+
         var known = subscribers.SubscriptionsOf(streamId, subscribers.Classes.Values);
         return found.UnionBy(known, static one => one.SubscriptionId).ToHashSet();
     }

@@ -66,6 +66,22 @@ internal sealed partial class ImplicitSubscribers(StreamQueues provider, IServic
                 grain
             ));
 
+    /// <summary>Whether a predicate or a mapper throws for a stream, so that Orleans' own lookup may fail.</summary>
+    public bool HasErrors(StreamId stream) => Classes.Values.Any(one => one.Bindings?.Map(stream).Error is not null);
+
+    /// <summary>Rejects a stream whose key an implicit subscriber on a running silo can't have.</summary>
+    /// <exception cref="RaftException">It has such a key.</exception>
+    public void RequireFittingKey(StreamId stream)
+    {
+        foreach (var one in Classes.Values)
+        {
+            if (one.AbsentFrom is null && one.Bindings?.Map(stream) is (null, { IsMisfit: true } error))
+            {
+                throw new RaftException($"Nothing was published to the stream {stream}. {error}", error.Cause);
+            }
+        }
+    }
+
     /// <summary>The record of a subscriber's class, if the subscription is implicit and no running silo has that class.</summary>
     public SubscriberRecord? FindAbsent(GrainId subscriber, Guid subscription) =>
         Classes.GetValueOrDefault(subscriber.Type) is { AbsentFrom: not null } found

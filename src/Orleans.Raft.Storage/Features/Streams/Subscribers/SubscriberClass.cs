@@ -12,10 +12,28 @@ namespace Orleans.Raft.Storage.Streams;
 /// <param name="AbsentFrom">The timestamp since which this silo has seen no silo with the class; null if it sees one.</param>
 internal sealed record SubscriberClass(SubscriberRecord Record, SubscriberBindings? Bindings, long? AbsentFrom);
 
+/// <summary>Why it is not known which grain of a class subscribes to a stream.</summary>
+/// <param name="Type">The class's grain type.</param>
+/// <param name="Thrower">The predicate or the mapper.</param>
+/// <param name="Cause">What it has thrown.</param>
+internal sealed record MappingError(GrainType Type, object Thrower, Exception Cause)
+{
+    /// <summary>Whether the stream's key is not of the kind that the class's grains have, which no retry changes.</summary>
+    public bool IsMisfit => Thrower is DefaultStreamIdMapper;
+
+    public override string ToString() =>
+        IsMisfit
+            ? $"The stream's key does not fit the grain type {Type}, which subscribes to its namespace implicitly. Name the "
+                + "stream with a key of that class's kind, such as a Guid or a long instead of its text."
+            : $"{Thrower.GetType().Name} has thrown when it was asked for the subscriber of the grain type {Type}.";
+}
+
 /// <summary>Finds the grain of a class that subscribes to a stream, as Orleans does while some silo has that class.</summary>
 internal sealed class SubscriberBindings
 {
     private const string Prefix = WellKnownGrainTypeProperties.BindingPrefix + ".";
+
+    private static readonly IdSpan StandInKey = IdSpan.Create("(no grain for this stream)");
 
     private readonly GrainBindings _bindings;
     private readonly (IStreamNamespacePredicate Predicate, IStreamIdMapper Mapper)[] _rules;
@@ -51,23 +69,44 @@ internal sealed class SubscriberBindings
         return string.Join(',', bindings.Distinct().Order(StringComparer.Ordinal)) is [_, ..] all ? $"[{all}]" : null;
     }
 
-    /// <summary>Null if no grain of the class subscribes to the stream.</summary>
-    public GrainId? SubscriberOf(StreamId stream)
+    /// <summary>Whether a grain is one that <see cref="SubscriberOf"/> names for want of the real subscriber.</summary>
+    public static bool IsStandIn(GrainId grain) => grain.Key.Equals(StandInKey);
+
+    /// <summary>
+    /// Null if no grain of the class subscribes to the stream. If that can't be told, the result is a <b>stand-in</b>: an id
+    /// that is never called, and whose deliveries fail with the cause (docs/safety/events.md#unmapped-streams).
+    /// </summary>
+    public GrainId? SubscriberOf(StreamId stream) =>
+        Map(stream) is var (grain, error) && grain is null && error is not null
+            ? GrainId.Create(_bindings.GrainType, StandInKey)
+            : grain;
+
+    /// <summary>Runs all predicates and mappers for a stream. Returns the first grain that they name, and the first error.</summary>
+    public (GrainId? Grain, MappingError? Error) Map(StreamId stream)
     {
+        GrainId? grain = null;
+        MappingError? error = null;
         var space = stream.GetNamespace();
-        try
+        foreach (var (predicate, mapper) in string.IsNullOrWhiteSpace(space) ? [] : _rules)
         {
-            return
-                !string.IsNullOrWhiteSpace(space)
-                && Array.Find(_rules, rule => rule.Predicate.IsMatch(space)).Mapper is { } mapper
-                ? GrainId.Create(_bindings.GrainType, mapper.GetGrainKeyId(_bindings, stream))
-                : null;
+            object running = predicate;
+            try
+            {
+                if (predicate.IsMatch(space!))
+                {
+                    running = mapper;
+                    var key = mapper.GetGrainKeyId(_bindings, stream);
+                    grain ??= GrainId.Create(_bindings.GrainType, key);
+                }
+            }
+            catch (Exception exception)
+            {
+                // Predicates and mappers are the application's code.
+                error ??= new(_bindings.GrainType, running, exception);
+            }
         }
-        catch (ArgumentException)
-        {
-            // The stream's key is not of the kind that the class's grains have, so the stream is for another class.
-            return null;
-        }
+
+        return (grain, error);
     }
 
     // A binding's properties have the keys "binding.NUMBER.NAME".
