@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>
 /// Grain storage in the silos' own Raft groups. A write serializes the state, proposes it to the group that owns the
 /// state, waits until a majority has it on disk, and sets the ETag. A read sees every write acknowledged before it. The
-/// group checks and assigns ETags when it applies a command, in <c>GrainStateMachine</c>.
+/// group checks and assigns ETags when it applies a command, in <see cref="WriteDecider"/>.
 /// </summary>
 /// <param name="options">The provider's options.</param>
 /// <param name="router">Finds the group of a state.</param>

@@ -58,7 +58,7 @@ public sealed partial class RemedyTests
         "IRaftIndexManagement.cs",
         "IndexGroups.cs",
         "IndexReader.cs",
-        "MoveGate.cs",
+        "GateRefusal.cs",
         "MovingGrainStorage.cs",
         "ReleaseSamples.cs",
         "NonRaftStorage.cs",

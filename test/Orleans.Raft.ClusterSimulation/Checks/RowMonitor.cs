@@ -177,9 +177,9 @@ internal sealed class RowMonitor
         // The source of a split deletes the rows that it has given up one by one.
         if (named != stored && GroupConstants.Decode(rows.Get(GroupConstants.Key)!) is var facts)
         {
-            var layout = new GrainRowLayout(
-                _cluster.Mix.ServiceId,
-                new(replica.Group, 0, default, 0) { SlotRule = facts.Rule }
+            var layout = StateMachineFactory.LayoutOf(
+                new(replica.Group, 0, default, 0) { SlotRule = facts.Rule },
+                _cluster.Mix.ServiceId
             );
             if (facts.Owns((ushort)layout.SlotOf(key)))
             {

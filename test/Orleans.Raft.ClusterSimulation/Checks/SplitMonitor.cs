@@ -49,7 +49,10 @@ internal sealed class SplitMonitor(SimCluster cluster)
     {
         IRowLayout layout =
             group.Name == SiloServices.Storage
-                ? new GrainRowLayout(cluster.Mix.ServiceId, new(group, 0, default, 0) { SlotRule = FactsOf(rows).Rule })
+                ? StateMachineFactory.LayoutOf(
+                    new(group, 0, default, 0) { SlotRule = FactsOf(rows).Rule },
+                    cluster.Mix.ServiceId
+                )
                 : RowKeyLayout.Instance;
         return rows.Scan((byte[])[1], (byte[])[byte.MaxValue])
             .Where(row => layout.SlotOf(row.Key) is var slot && slot >= moved.First && slot <= moved.Last)

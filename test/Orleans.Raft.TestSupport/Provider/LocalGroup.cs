@@ -15,7 +15,7 @@ internal sealed class LocalGroup
     private readonly IStateStore _store;
 
     public LocalGroup(GroupOrigin birth, MemoryStateStore? store = null)
-        : this(new GrainStateMachine(birth), store) { }
+        : this(StateMachineFactory.Create(birth), store) { }
 
     public LocalGroup(IStoredStateMachine machine, IStateStore? store = null)
     {

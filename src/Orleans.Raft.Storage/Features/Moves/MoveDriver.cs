@@ -2,7 +2,6 @@ using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Metadata;
-using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Moves;

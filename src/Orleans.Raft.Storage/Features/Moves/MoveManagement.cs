@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Provider;
-using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Moves;

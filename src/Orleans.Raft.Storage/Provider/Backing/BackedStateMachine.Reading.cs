@@ -36,7 +36,7 @@ internal sealed partial class BackedStateMachine
 
     private async ValueTask<ReadOnlyMemory<byte>> GetAsync(ReplicaRowsLocation place, GrainQuery query)
     {
-        var answer = _machine.Get(place.Rows, query);
+        var answer = _machine.States.Get(place.Rows, query);
         if (answer.Result is GrainResult.Read && answer.Record is { Exists: true } record)
         {
             answer = answer with

@@ -53,7 +53,7 @@ internal sealed partial class BackedStateMachine(
     /// <summary>Maximum number of parallel storage calls for one batch, page or search.</summary>
     private const int Parallelism = 16;
 
-    private readonly GrainStateMachine _machine = new(origin, serviceId, signal);
+    private readonly GrainStateMachine _machine = StateMachineFactory.Create(origin, serviceId, signal);
     private readonly RaftGroupId _group = origin.Id;
 
     // If the storage loses rows with any silo, the engine keeps the payloads too; otherwise losing one silo would take

@@ -23,7 +23,7 @@ internal static class BackingFactory
         var signal = services.GetRequiredService<OutboxSignal>();
         if (options.BackingStorageName is not { } backing)
         {
-            return new SplitMachine(origin, new GrainStateMachine(origin, serviceId, signal));
+            return new SplitMachine(origin, StateMachineFactory.Create(origin, serviceId, signal));
         }
 
         var logger = services.GetSummarizedLog<BackedStateMachine>();

@@ -1,3 +1,4 @@
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -8,7 +9,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// a batch is a tag followed by ordinary writes (4 + n each). The group decides each as if it had come alone. It
 /// answers with the tag and one byte for each, which is 1 if the group now has that state.
 /// </remarks>
-internal static class StateBatchCommand
+internal sealed class StateBatchCommand(WriteDecider writes) : IMessageHandler
 {
     /// <summary>Fits every message, and keeps a replica busy for only a moment.</summary>
     public const int MaxBytes = 64 << 10;
@@ -23,11 +24,11 @@ internal static class StateBatchCommand
     public static int SizeOf(byte[] write) => sizeof(int) + write.Length;
 
     /// <summary>Writes a batch, which has one byte more than its writes count.</summary>
-    public static void Encode(IReadOnlyList<byte[]> writes, Span<byte> into)
+    public static void Encode(IReadOnlyList<byte[]> encoded, Span<byte> into)
     {
         var writer = new ByteWriter(into);
         writer.Byte(Tag);
-        foreach (var write in writes)
+        foreach (var write in encoded)
         {
             writer.Bytes(write);
         }
@@ -37,18 +38,15 @@ internal static class StateBatchCommand
     public static bool IsStored(ReadOnlyMemory<byte> answer, int place) =>
         answer.Span is [Tag, ..] && place + 1 < answer.Length && answer.Span[place + 1] == 1;
 
-    /// <summary>Applies a batch with the function that applies one write, and returns the answer.</summary>
-    public static byte[] Apply(
-        CommandPosition position,
-        ReadOnlyMemory<byte> command,
-        Func<CommandPosition, GrainCommand, GrainAnswer> decide
-    )
+    public byte[] Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
     {
+        rows.MarkBulk();
         List<byte> answer = [Tag];
         for (var (reader, place) = (new ByteReader(command[1..]), 0); !reader.IsAtEnd && !reader.IsBroken; place++)
         {
             var own = position with { Offset = position.Offset | (place << OffsetBits) };
-            var isStored = GrainCommand.TryDecode(reader.Bytes(), out var write) && Has(decide(own, write), write);
+            var isStored =
+                GrainCommand.TryDecode(reader.Bytes(), out var write) && Has(writes.Decide(rows, own, write), write);
             answer.Add(isStored ? (byte)1 : (byte)0);
         }
 

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using Google.Protobuf;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
@@ -23,7 +24,10 @@ namespace Orleans.Raft.Storage.Provider;
 /// decides only when tombstones are purged, and not whether that is safe.
 /// </para>
 /// </remarks>
-internal sealed class Tombstones(IRowLayout layout)
+internal sealed class Tombstones(StoredGroupConstants constants, IRowLayout layout)
+    : IMessageHandler,
+        IWriteCheck,
+        IWriteEffect
 {
     private const byte Tag = StoredTags.StateMessageTags.Purge;
     private const byte Records = StoredTags.StateRows.Record;
@@ -37,6 +41,11 @@ internal sealed class Tombstones(IRowLayout layout)
     // As of the commands so far. They are first read when the group owns slots, so no page of a split changes them.
     private readonly Dictionary<(long Generation, ulong Kind), ulong> _fences = [];
 
+    public static RowKind[] RowKinds { get; } = [RowKind.Shared(StoredTags.StateRows.PurgeFence)];
+
+    /// <summary>Backups have no tombstones.</summary>
+    public bool AffectsBackups => false;
+
     private static int PageKeys => Platform.Current.Limit(512);
 
     public static byte[] Encode(IMessage message) => PrefixedMessages.Encode(Tag, message);
@@ -46,8 +55,60 @@ internal sealed class Tombstones(IRowLayout layout)
     /// <summary>Whether a step is of a first pass, whose tombstones may lack purge rows.</summary>
     public static bool IsOfFirstPass(PurgeStep step) => step.Pass?.Cursor is [Records, ..];
 
-    /// <summary>Lets the next pass find a new tombstone.</summary>
-    public static void OnCleared(IScannedRows rows, ReadOnlySpan<byte> key, long index)
+    /// <summary>A command for a state without a record must name the fence.</summary>
+    public GrainAnswer? Check(in StateWrite write) =>
+        !write.HasRecord && FenceOf(write.Rows, write.Command.Key.Span) is var fence && fence != write.Command.Fence
+            ? write.Answer(GrainResult.Fenced) with
+            {
+                Fence = fence,
+            }
+            : null;
+
+    public void Commit(ref StateWrite write)
+    {
+        if (write.Command.Kind is not GrainCommandKind.Write && write.LeavesRecord)
+        {
+            OnCleared(write.Rows, write.Command.Key.Span, write.Position.Index);
+        }
+    }
+
+    /// <summary>The command that is due; empty if there is none.</summary>
+    public byte[] Query(GenerationRows rows, ReadOnlyMemory<byte> query) =>
+        rows.AtOneMoment(now => FindStep(now, constants.Of(now), query));
+
+    /// <summary>Applies a step, unless it is late or repeated. The answer is empty once a new pass has begun.</summary>
+    public byte[] Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
+    {
+        var facts = constants.Of(rows);
+        var step = Decode(PurgeStep.Parser, command);
+        var gate = MoveGate.Decode(rows.Get([StoredTags.StateRows.MoveGate]));
+        var pass = PassOf(rows.Get(PassKey), gate);
+        if (!MayPurge(facts, gate) || !Equals(pass, step.Pass))
+        {
+            return [Tag];
+        }
+
+        foreach (var key in step.Keys)
+        {
+            Purge(rows, facts, pass?.Cutoff ?? 0, key.Span);
+        }
+
+        var next =
+            pass is not null && !step.Next.IsEmpty
+                ? new PurgePass(pass) { Cursor = step.Next }
+                : new PurgePass
+                {
+                    Cutoff = position.Index,
+                    CutoffTime = step.Now,
+                    Cursor = ByteString.CopyFrom(pass is null ? Records : StatePrefix),
+                    MoveEpoch = gate.Epoch,
+                };
+        rows.Put(PassKey, next.ToByteArray());
+        return step.Next.IsEmpty ? [] : [Tag];
+    }
+
+    // Lets the next pass find a new tombstone.
+    private static void OnCleared(IScannedRows rows, ReadOnlySpan<byte> key, long index)
     {
         if (rows.Get(PassKey) is not null)
         {
@@ -55,8 +116,7 @@ internal sealed class Tombstones(IRowLayout layout)
         }
     }
 
-    /// <summary>The command that is due, from rows that are of one moment; empty if there is none.</summary>
-    public static byte[] FindStep(IStateReader rows, GroupConstants facts, ReadOnlyMemory<byte> bytes)
+    private static byte[] FindStep(IStateReader rows, GroupConstants facts, ReadOnlyMemory<byte> bytes)
     {
         var query = Decode(PurgeQuery.Parser, bytes);
         var gate = MoveGate.Decode(rows.Get([StoredTags.StateRows.MoveGate]));
@@ -93,8 +153,8 @@ internal sealed class Tombstones(IRowLayout layout)
         return hasNone ? [] : Encode(pass is null ? new PurgeStep { Now = query.Now } : step);
     }
 
-    /// <summary>The number that a command must name if its state has no record; 0 if none was ever purged.</summary>
-    public ulong FenceOf(IScannedRows rows, ReadOnlySpan<byte> key)
+    // 0 if none was ever purged.
+    private ulong FenceOf(IScannedRows rows, ReadOnlySpan<byte> key)
     {
         var kind = RecordKey.KindOf(key);
         if (!_fences.TryGetValue((rows.Generation, kind), out var fence))
@@ -108,36 +168,6 @@ internal sealed class Tombstones(IRowLayout layout)
         }
 
         return fence;
-    }
-
-    /// <summary>Applies a step, unless it is late or repeated. The answer is empty once a new pass has begun.</summary>
-    public byte[] Apply(IScannedRows rows, CommandPosition position, GroupConstants facts, ReadOnlyMemory<byte> command)
-    {
-        var step = Decode(PurgeStep.Parser, command);
-        var gate = MoveGate.Decode(rows.Get([StoredTags.StateRows.MoveGate]));
-        var pass = PassOf(rows.Get(PassKey), gate);
-        if (!MayPurge(facts, gate) || !Equals(pass, step.Pass))
-        {
-            return [Tag];
-        }
-
-        foreach (var key in step.Keys)
-        {
-            Purge(rows, facts, pass?.Cutoff ?? 0, key.Span);
-        }
-
-        var next =
-            pass is not null && !step.Next.IsEmpty
-                ? new PurgePass(pass) { Cursor = step.Next }
-                : new PurgePass
-                {
-                    Cutoff = position.Index,
-                    CutoffTime = step.Now,
-                    Cursor = ByteString.CopyFrom(pass is null ? Records : StatePrefix),
-                    MoveEpoch = gate.Epoch,
-                };
-        rows.Put(PassKey, next.ToByteArray());
-        return step.Next.IsEmpty ? [] : [Tag];
     }
 
     // During a move, and among kept copies, a tombstone says that the other storage's version must not be used.

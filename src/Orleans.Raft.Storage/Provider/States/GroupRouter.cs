@@ -194,7 +194,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     {
         if (refusal is GrainResult.Moved)
         {
-            throw MoveGate.Refusal(location.Group.Id);
+            throw GateRefusal.Of(location.Group.Id);
         }
 
         if (refusal is not GrainResult.NotOwned)

@@ -242,7 +242,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
             await PassToRaftAsync(call, etag, cancellationToken);
             return true;
         }
-        catch (Exception exception) when (exception is InconsistentStateException || MoveGate.IsRefusal(exception))
+        catch (Exception exception) when (exception is InconsistentStateException || GateRefusal.Is(exception))
         {
             var found = await move.Transfer.EnsureAsync(call.Id, StateClass.Of<T>(), cancellationToken);
             if (!found.Gate.IsServing)
@@ -270,7 +270,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
             await PassToRaftAsync(call, etag, cancellationToken);
             return true;
         }
-        catch (RaftUnavailableException exception) when (MoveGate.IsRefusal(exception))
+        catch (RaftUnavailableException exception) when (GateRefusal.Is(exception))
         {
             return false;
         }

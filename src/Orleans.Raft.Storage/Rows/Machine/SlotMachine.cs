@@ -124,7 +124,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
     {
         if (query.View == Guid.Empty && !query.IsExport)
         {
-            var owned = new OwnedSlotRows(this, rows);
+            var owned = new OwnedSlotRows(Facts, Layout, rows);
             if (!MayRead(owned, query))
             {
                 return RowAnswer.Of(RowResult.NotOwned).Encode();
@@ -154,7 +154,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
         using var scope = rows.Views.BeginPage(view);
 
         // A new view may be of a later moment than the rows that were checked before.
-        var owned = new OwnedSlotRows(this, view);
+        var owned = new OwnedSlotRows(Facts, Layout, view);
         if (!MayRead(owned, query))
         {
             return RowAnswer.Of(RowResult.NotOwned).Encode();

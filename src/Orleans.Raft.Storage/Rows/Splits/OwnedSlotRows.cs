@@ -15,19 +15,19 @@ internal sealed class OwnedSlotRows
     private readonly bool _isSplit;
 
     /// <summary>The rows of a query.</summary>
-    public OwnedSlotRows(ISlotMachine machine, GenerationRows rows)
-        : this(machine, machine.Facts.Of(rows), ScanOf(rows)) { }
+    public OwnedSlotRows(StoredGroupConstants constants, IRowLayout layout, GenerationRows rows)
+        : this(constants, layout, constants.Of(rows), ScanOf(rows)) { }
 
     /// <summary>The rows of a view.</summary>
-    public OwnedSlotRows(ISlotMachine machine, QueryView view)
-        : this(machine, machine.Facts.Of(view), view.Scan) { }
+    public OwnedSlotRows(StoredGroupConstants constants, IRowLayout layout, QueryView view)
+        : this(constants, layout, constants.Of(view), view.Scan) { }
 
-    private OwnedSlotRows(ISlotMachine machine, GroupConstants facts, RowPage.RowScan scan)
+    private OwnedSlotRows(StoredGroupConstants constants, IRowLayout layout, GroupConstants facts, RowPage.RowScan scan)
     {
         _scan = scan;
-        _layout = machine.Layout;
+        _layout = layout;
         _facts = facts;
-        _isSplit = machine.Facts.IsSplit(facts);
+        _isSplit = constants.IsSplit(facts);
     }
 
     /// <summary>The facts as of the same moment as the rows.</summary>

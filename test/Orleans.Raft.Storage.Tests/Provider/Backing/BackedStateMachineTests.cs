@@ -90,7 +90,7 @@ public sealed class BackedStateMachineTests
     public async Task Who_no_longer_names_the_backing_storage_is_told_where_the_payloads_are()
     {
         await _replica.WriteAsync(1, WritePrecondition.Absent, "apples");
-        var plain = ReplicaState.Of(new GrainStateMachine(LocalGroup.Single), _store, 1);
+        var plain = ReplicaState.Of(StateMachineFactory.Create(LocalGroup.Single), _store, 1);
         plain.Load(1);
         var query = GrainQuery.Get(0, 1, BackedReplica.Key(1)).Encode();
         var record = GrainAnswer.Decode(new RaftGroupId("raft", 0), plain.Query(query)).Record!.Value;

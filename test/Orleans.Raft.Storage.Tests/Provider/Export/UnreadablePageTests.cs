@@ -29,7 +29,7 @@ public sealed class UnreadablePageTests : IStateStore, IStateView
     {
         IStoredStateMachine machine = areReminders
             ? new SlotMachine(LocalGroup.Single, new ReminderMachine())
-            : new GrainStateMachine(LocalGroup.Single);
+            : StateMachineFactory.Create(LocalGroup.Single);
         var query = areReminders
             ? new RowQuery(KeyRange.Of(0, 0), PageBytes: 1000, IsExport: true).Encode()
             : GrainQuery.Export(default, default, 1000).Encode();

@@ -121,7 +121,7 @@ internal sealed class SplitModel(string name, int groups, int seed, SlotRule rul
     }
 
     private ISlotMachine Create(GroupOrigin origin) =>
-        name == States ? new GrainStateMachine(origin, Service) : new SlotMachine(origin, new ReminderMachine());
+        name == States ? StateMachineFactory.Create(origin, Service) : new SlotMachine(origin, new ReminderMachine());
 
     private sealed class Port(SplitModel model) : ISplitPort
     {

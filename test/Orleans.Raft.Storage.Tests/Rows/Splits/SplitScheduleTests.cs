@@ -20,12 +20,12 @@ public sealed class SplitScheduleTests
 {
     private const int Keys = 16;
 
-    private static readonly GrainRowLayout Layout = new(
-        SplitModel.Service,
+    private static readonly GrainRowLayout Layout = StateMachineFactory.LayoutOf(
         LocalGroup.Single with
         {
             SlotRule = SlotRule.Grain,
-        }
+        },
+        SplitModel.Service
     );
 
     [Fact]
@@ -271,7 +271,7 @@ public sealed class SplitScheduleTests
         var key = run[1].Rows.First(static row => Layout.SlotOf(row.Key) >= 0).Key;
         var query = GrainQuery.Get((ushort)Layout.SlotOf(key), 0, key.AsMemory(1)).Encode();
         var origin = LocalGroup.BirthOf(1, 1) with { SlotRule = SlotRule.Grain, Taken = SlotRange.Of(2048, 4095) };
-        var replica = new LocalGroup(new SplitMachine(origin, new GrainStateMachine(origin, SplitModel.Service)));
+        var replica = new LocalGroup(new SplitMachine(origin, StateMachineFactory.Create(origin, SplitModel.Service)));
         foreach (var (index, command) in run[1].Log.Index())
         {
             replica.Apply(new CommandPosition(1, index + 1, 0), command);
@@ -288,7 +288,7 @@ public sealed class SplitScheduleTests
         var (run, store) = (RecordSplit(), new InterruptedStore(new MemoryStateStore()));
         var origin = LocalGroup.Single with { SlotRule = SlotRule.Grain };
         var replica = new LocalGroup(
-            new SplitMachine(origin, new GrainStateMachine(origin, SplitModel.Service)),
+            new SplitMachine(origin, StateMachineFactory.Create(origin, SplitModel.Service)),
             store
         );
         Apply(0, Keys);

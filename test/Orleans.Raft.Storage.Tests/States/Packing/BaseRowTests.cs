@@ -14,7 +14,7 @@ public sealed class BaseRowTests : IAsyncLifetime
     private static readonly byte[] Key = BackedReplica.Key(1);
 
     private readonly InterruptedStore _store = new(new MemoryStateStore());
-    private readonly GrainStateMachine _machine = new(LocalGroup.Single);
+    private readonly GrainStateMachine _machine = StateMachineFactory.Create(LocalGroup.Single);
     private readonly EditedText _text = new(20_000);
     private readonly LocalGroup _group;
     private readonly PatchHistory? _history;

@@ -16,9 +16,7 @@ namespace Orleans.Raft.Storage.Indexes;
 /// and read from a replica that lags. No command here changes a state's version.
 /// </para>
 /// </remarks>
-/// <param name="indexes">The group's definitions and entries.</param>
-/// <param name="layout">Tells the slot of a state.</param>
-internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
+internal sealed class IndexBuild(StoredGroupConstants constants, IRowLayout layout, IndexRows indexes) : IMessageHandler
 {
     /// <summary>The most states that one command walks through. Replicas must agree on it, so it must never change.</summary>
     public static int MaxWalked => Platform.Current.Limit(512);
@@ -26,9 +24,13 @@ internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
     // The most entries that one command clears, which must never change either.
     private static int MaxCleared => Platform.Current.Limit(1024);
 
-    /// <summary>Applies a command.</summary>
-    /// <exception cref="NotSupportedException">Only a later release knows it.</exception>
-    public IndexPage Apply(IScannedRows rows, GroupConstants facts, ReadOnlyMemory<byte> bytes)
+    /// <summary>A builder changes only the index keys in a record.</summary>
+    public bool AffectsBackups => false;
+
+    public byte[] Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
+        Apply(rows, constants.Of(rows), command).Encode();
+
+    private IndexPage Apply(IScannedRows rows, GroupConstants facts, ReadOnlyMemory<byte> bytes)
     {
         if (IndexCommand.TryDecode(bytes) is not { } command)
         {

@@ -31,18 +31,6 @@ internal sealed class IndexReads
             ? QueryScope.Ranges
         : QueryScope.Page;
 
-    /// <summary>Answers a query, and says which slots the answer covers.</summary>
-    public static byte[] Answer(ISlotMachine machine, GenerationRows rows, IndexRead read)
-    {
-        // Usually from the cache. If the facts change before the answer is complete, SplitMachine repeats the query.
-        var owned = new OwnedSlotRows(machine, rows);
-
-        // Builders ask for a definition all the time, and one row needs no view.
-        return read.Kind is IndexReadKind.Definition ? Labeled(rows) : rows.AtOneMoment(Labeled);
-
-        byte[] Labeled(GenerationRows now) => owned.Label(Read(now, owned.Facts, machine.Layout, read).Encode());
-    }
-
     /// <summary>Reads a page. Payloads that are kept elsewhere are filled in afterwards.</summary>
     public static IndexPage Read(GenerationRows rows, GroupConstants facts, IRowLayout layout, IndexRead read)
     {
@@ -225,7 +213,7 @@ internal sealed class IndexReads
                 var entry in read.Wants(IndexReadFlags.Reversed) ? _rows.ScanBackward(from, to) : _rows.Scan(from, to)
             )
             {
-                if (_owned.Contains(IndexRowKeys.SlotOf(entry.Key)!.Value))
+                if (_owned.Contains(IndexRowKeys.SlotOf(entry.Key)))
                 {
                     yield return entry.Key.AsMemory(IndexRowKeys.HeaderSize);
                 }

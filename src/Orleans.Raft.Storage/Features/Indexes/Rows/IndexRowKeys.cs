@@ -19,6 +19,9 @@ internal static class IndexRowKeys
     private const byte DefinitionPrefix = StoredTags.StateRows.IndexDefinition;
     private const int TrailerSize = sizeof(int) + sizeof(ushort);
 
+    public static RowKind[] RowKinds { get; } =
+    [RowKind.Shared(DefinitionPrefix) with { IsDefinition = true }, new(EntryPrefix, SlotOf)];
+
     /// <summary>The definitions of all indexes.</summary>
     public static KeyRange Definitions { get; } = KeyRange.OfPrefix([DefinitionPrefix]);
 
@@ -70,14 +73,8 @@ internal static class IndexRowKeys
         return key.Span.Contains((byte)0) ? Unescape(key.ToArray()) : key;
     }
 
-    /// <summary>Where a row belongs in a split; null if it is no row of an index.</summary>
-    public static int? SlotOf(ReadOnlySpan<byte> key) =>
-        key switch
-        {
-            [DefinitionPrefix, ..] => IRowLayout.Shared,
-            [EntryPrefix, ..] => BinaryPrimitives.ReadUInt16BigEndian(key[^sizeof(ushort)..]),
-            _ => null,
-        };
+    /// <summary>The slot in the key of an entry.</summary>
+    public static int SlotOf(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadUInt16BigEndian(key[^sizeof(ushort)..]);
 
     private static int GrainKeyLengthOf(ReadOnlySpan<byte> position) =>
         BinaryPrimitives.ReadInt32BigEndian(position[^TrailerSize..]);

@@ -22,7 +22,7 @@ namespace Orleans.Raft.Storage.Indexes;
 /// selector themselves, until a builder has sent their index keys (<see cref="IndexBuild"/>).
 /// </para>
 /// </remarks>
-internal sealed class IndexRows
+internal sealed class IndexRows : IWriteEffect
 {
     private const int ScannedDefinitions = 64;
 
@@ -32,15 +32,6 @@ internal sealed class IndexRows
     // the generation or the facts.
     private (long Generation, GroupConstants? Facts) _loadedFor;
     private StoredIndex[] _indexes = [];
-
-    /// <summary>Deletes all definitions, so that builders start again.</summary>
-    public static void Forget(IScannedRows rows)
-    {
-        foreach (var row in Scan(rows, IndexRowKeys.Definitions, ScannedDefinitions))
-        {
-            rows.Delete(row);
-        }
-    }
 
     /// <summary>All rows of a range, read in parts.</summary>
     public static IEnumerable<StateRow> Scan(IScannedRows rows, KeyRange range, int partRows)
@@ -57,19 +48,8 @@ internal sealed class IndexRows
         }
     }
 
-    /// <summary>Whether a write of a record may change entries, for which it needs the record's former index keys.</summary>
-    public bool Covers(IScannedRows rows, GroupConstants facts, ReadOnlySpan<byte> recordKey)
-    {
-        foreach (var index in Of(rows, facts))
-        {
-            if (index.IsMaintained && index.Covers(recordKey))
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
+    public void Commit(ref StateWrite write) =>
+        write.IndexKeys = Apply(write.Rows, write.Facts, write.Command, write.FormerIndexKeys);
 
     /// <summary>Changes the entries for a write or clear that is accepted, and returns the index keys of its record.</summary>
     /// <param name="rows">The group's rows.</param>

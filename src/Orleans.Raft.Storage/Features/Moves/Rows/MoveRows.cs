@@ -12,7 +12,10 @@ namespace Orleans.Raft.Storage.Moves;
 /// because the other storage lacks their last change; the version that was <b>mirrored</b> there last; and the states
 /// that were copied for a grain and are still <b>unlisted</b>.
 /// </summary>
-internal sealed class MoveRows(IRowLayout layout)
+internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout, IndexRows indexes)
+    : IMessageHandler,
+        IStateGate,
+        IWriteEffect
 {
     public const byte Records = StoredTags.StateRows.Record;
     public const byte Pending = StoredTags.StateRows.MovePending;
@@ -28,13 +31,41 @@ internal sealed class MoveRows(IRowLayout layout)
     // The gate as of the commands so far. It is first read when the group owns slots, so no page of a split changes it.
     private volatile KnownGate? _applied;
 
+    public static RowKind[] RowKinds { get; } =
+    [RowKind.Shared(StoredTags.StateRows.MoveGate), new(Pending), new(Mirrored), new(Unlisted)];
+
     private static int PageRows => Platform.Current.Limit(512);
 
-    /// <summary>Whether a table's rows have the keys of states, after the table's byte.</summary>
-    public static bool IsOfStates(byte table) => table is Records or Pending or Mirrored or Unlisted;
+    public bool IsMoving(IScannedRows rows, ReadOnlySpan<byte> key) =>
+        For(GateOf(rows), key).Stage is not MoveStage.Open;
 
-    /// <summary>Leaves a state pending, whose record is about to be replaced.</summary>
-    public static void RecordChange(IScannedRows rows, MoveGate gate, ReadOnlySpan<byte> key, GrainRecord? stored)
+    public bool Admits(in StateWrite write) => !GateOf(write.Rows).Refuses(write.Stored);
+
+    /// <summary>Leaves a state pending that is moving.</summary>
+    public void Commit(ref StateWrite write)
+    {
+        if (write.IsMoving)
+        {
+            RecordChange(write.Rows, GateOf(write.Rows), write.Command.Key.Span, write.Stored);
+        }
+    }
+
+    public bool TryFind(GenerationRows rows, ReadOnlyMemory<byte> key, out GrainRecord? record)
+    {
+        (var gate, record) = Find(rows, key);
+        return !gate.Refuses(record);
+    }
+
+    public byte[] Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
+        Apply(rows, position, constants.Of(rows), MoveMessage.Decode(command)).Encode();
+
+    public byte[] Query(GenerationRows rows, ReadOnlyMemory<byte> query) =>
+        rows.AtOneMoment(now => Query(now, constants.Of(now), MoveMessage.Decode(query))).Encode();
+
+    public QueryScope ReachOf(ReadOnlyMemory<byte> query) =>
+        MoveMessage.Decode(query).Kind is MoveMessageKind.Read ? QueryScope.Ranges : QueryScope.Page;
+
+    private static void RecordChange(IScannedRows rows, MoveGate gate, ReadOnlySpan<byte> key, GrainRecord? stored)
     {
         if (!gate.IsWatched)
         {
@@ -46,17 +77,10 @@ internal sealed class MoveRows(IRowLayout layout)
         }
     }
 
-    /// <summary>The gate that decides a command for a state. The group must own its slot.</summary>
-    public MoveGate GateFor(IScannedRows rows, ReadOnlySpan<byte> key) => For(GateOf(rows), key);
-
-    /// <summary>A state's record for a query, and the gate that decides whether it may be served.</summary>
-    public (MoveGate Gate, GrainRecord? Record) Find(IStateReader rows, ReadOnlyMemory<byte> key)
+    private (MoveGate Gate, GrainRecord? Record) Find(GenerationRows rows, ReadOnlyMemory<byte> key)
     {
         var record = RecordRow.Find(rows, RecordRow.KeyOf(key.Span));
-        if (
-            rows is not GenerationRows own
-            || (_applied is { Gate.Epoch: 0 } known && known.Generation == own.Generation)
-        )
+        if (_applied is { Gate.Epoch: 0 } known && known.Generation == rows.Generation)
         {
             return (default, record);
         }
@@ -65,15 +89,10 @@ internal sealed class MoveRows(IRowLayout layout)
         var gate = MoveGate.Decode(rows.Get(GateKey));
         return gate.Epoch == 0 || (gate.Stage is MoveStage.Open && record is not null)
             ? (gate, record)
-            : FindAtOneMoment(own, key);
+            : FindAtOneMoment(rows, key);
     }
 
-    public MoveAnswer Apply(
-        IScannedRows rows,
-        CommandPosition position,
-        (GroupConstants Facts, IndexRows Indexes) group,
-        in MoveMessage message
-    )
+    private MoveAnswer Apply(IScannedRows rows, CommandPosition position, GroupConstants facts, in MoveMessage message)
     {
         if (!Enum.IsDefined(message.Kind) || message.Kind is MoveMessageKind.Read or MoveMessageKind.Keys)
         {
@@ -82,7 +101,7 @@ internal sealed class MoveRows(IRowLayout layout)
             );
         }
 
-        if (!group.Facts.Owns(message.Slot))
+        if (!facts.Owns(message.Slot))
         {
             return MoveAnswer.NotOwned;
         }
@@ -99,13 +118,12 @@ internal sealed class MoveRows(IRowLayout layout)
                 && IsCurrent(rows, message),
             _ => gate.Stage is MoveStage.Copying && gate.FirstEpoch == message.Gate.FirstEpoch,
         };
-        var next = isAllowed ? Change(rows, position, group.Facts, group.Indexes, message) : default;
+        var next = isAllowed ? Change(rows, position, facts, message) : default;
         var result = isAllowed ? GrainResult.Written : GrainResult.Moved;
-        return new(result, group.Facts.Slots[^1].Last, GateOf(rows), [next]);
+        return new(result, facts.Slots[^1].Last, GateOf(rows), [next]);
     }
 
-    /// <summary>Answers from rows that are of one moment.</summary>
-    public MoveAnswer Query(GenerationRows rows, GroupConstants facts, in MoveMessage message)
+    private MoveAnswer Query(GenerationRows rows, GroupConstants facts, in MoveMessage message)
     {
         if (message.Slot == MoveMessage.AnySlot ? facts.Slots.IsEmpty : !facts.Owns(message.Slot))
         {
@@ -239,7 +257,6 @@ internal sealed class MoveRows(IRowLayout layout)
         IScannedRows rows,
         CommandPosition position,
         GroupConstants facts,
-        IndexRows indexes,
         in MoveMessage message
     )
     {
@@ -268,25 +285,24 @@ internal sealed class MoveRows(IRowLayout layout)
                 var page = rows.Scan(message.Body, EndOfTable(message.Body), PageRows, PageBytes);
                 foreach (var row in page.Where(row => IsMoved(facts, row.Key)))
                 {
-                    Sweep(rows, facts, indexes, message.Gate.Stage, row);
+                    Sweep(rows, facts, message.Gate.Stage, row);
                 }
 
                 return page.Count == 0 ? default : (byte[])[.. page[^1].Key, 0];
             default:
                 if (GrainCommand.TryDecode(message.Body, out var command))
                 {
-                    Copy(rows, position, facts, indexes, command, message.Kind is MoveMessageKind.CopyListed);
+                    Copy(rows, position, facts, command, message.Kind is MoveMessageKind.CopyListed);
                 }
 
                 return default;
         }
     }
 
-    private static void Copy(
+    private void Copy(
         IScannedRows rows,
         CommandPosition position,
         GroupConstants facts,
-        IndexRows indexes,
         in GrainCommand command,
         bool isListed
     )
@@ -315,7 +331,7 @@ internal sealed class MoveRows(IRowLayout layout)
         }
     }
 
-    private void Sweep(IScannedRows rows, GroupConstants facts, IndexRows indexes, MoveStage stage, StateRow row)
+    private void Sweep(IScannedRows rows, GroupConstants facts, MoveStage stage, StateRow row)
     {
         var key = row.Key.AsMemory(1);
         switch (stage, row.Key[0])

@@ -62,6 +62,9 @@ internal static class OutboxKeys
     private const byte HeadPrefix = StoredTags.StateRows.OutboxHead;
     private const byte EventPrefix = StoredTags.StateRows.OutboxEvent;
 
+    public static RowKind[] RowKinds { get; } =
+    [RowKind.Shared(HeadPrefix), new(EventPrefix, static key => OutboxId.Decode(key).Slot) { IsBackedUp = true }];
+
     /// <summary>The heads of all lanes.</summary>
     public static KeyRange Heads { get; } = KeyRange.OfPrefix([HeadPrefix]);
 
@@ -86,13 +89,4 @@ internal static class OutboxKeys
         key is [EventPrefix, ..]
         && LaneOf(key) is { Provider: not null } lane
         && key.Length == 1 + lane.Encode().Length + OutboxId.Size;
-
-    /// <summary>Where a row that is no record belongs in a split.</summary>
-    public static int SlotOf(ReadOnlySpan<byte> key) =>
-        key switch
-        {
-            [HeadPrefix, ..] => IRowLayout.Shared,
-            [EventPrefix, ..] => OutboxId.Decode(key).Slot,
-            _ => IRowLayout.Stays,
-        };
 }

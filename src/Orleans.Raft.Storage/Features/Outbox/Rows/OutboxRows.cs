@@ -28,86 +28,52 @@ namespace Orleans.Raft.Storage.Outbox;
 /// </para>
 /// </remarks>
 /// <param name="facts">The group's facts.</param>
+/// <param name="writes">Decides the write that brings events.</param>
 /// <param name="onAdded">Told on each replica that a lane has a new event. It must neither block nor throw.</param>
-internal sealed class OutboxRows(StoredGroupConstants facts, Action<OutboxLane> onAdded)
+internal sealed class OutboxRows(StoredGroupConstants facts, WriteDecider writes, Action<OutboxLane> onAdded)
+    : IMessageHandler
 {
     private const int CountedRows = 1024;
     private const int ScannedBytes = 1 << 20;
 
-    /// <summary>Adds the events of a write that is accepted otherwise. If a lane is full, adds none and returns false.</summary>
-    /// <param name="rows">The group's rows.</param>
-    /// <param name="position">Where the command is in the log.</param>
-    /// <param name="command">The write or clear.</param>
-    /// <param name="stored">The record that it replaces.</param>
-    /// <param name="write">Its events.</param>
-    /// <param name="storesCounts">Whether a rejected write stores what it has counted, which spares the next one that work.</param>
-    public bool TryAdd(
-        IScannedRows rows,
-        CommandPosition position,
-        in GrainCommand command,
-        GrainRecord? stored,
-        OutboxWrite write,
-        bool storesCounts
-    )
+    public bool KeepsToItsRow => true;
+
+    public ReadOnlyMemory<byte> WriteIn(ReadOnlyMemory<byte> command) => OutboxWrite.Unwrap(command);
+
+    public byte[]? Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
     {
-        // A lost write that has made the stored record has added its events already (docs/safety/events.md#outbox-retries).
-        var added = write.Lost.FirstOrDefault(lost => lost.Operation == stored?.Operation).Events;
-        var events = write.Events.Skip(added).ToArray();
-        var own = facts.Of(rows);
-        var heads = events
-            .Select(static one => one.Lane)
-            .Distinct()
-            .ToDictionary(static lane => lane, lane => HeadOf(rows, lane, own.Slots[0]));
-        if (heads.Values.Any(head => head.CountedBytes >= write.MaxBytes))
+        if (!OutboxMessage.TryDecode(command, out var message))
         {
-            foreach (var (lane, head) in heads)
-            {
-                var key = OutboxKeys.HeadOf(lane);
-                var row = head.Encode();
-                if (storesCounts && !row.AsSpan().SequenceEqual(rows.Get(key)))
-                {
-                    rows.Put(key, row);
-                }
-            }
-
-            return false;
+            return null;
         }
 
-        var version = new RecordVersion(own.Incarnation, position.Index, position.Offset);
-        var change = new ChangeFeedPayload(
-            command.Kind,
-            version,
-            command.Operation.Serializer,
-            command.Key,
-            command.Payload
-        );
-        foreach (var (lane, content) in events)
+        if (
+            message.IsWrite
+            && OutboxWrite.TryDecode(message.Body) is { } events
+            && GrainCommand.TryDecode(events.Command, out var write)
+        )
         {
-            var head = heads[lane];
-            if (head.Term != position.Term)
-            {
-                head = head with { Term = position.Term, Run = RunOf(lane, command.Operation, version) };
-            }
-
-            var row = new StateRow(
-                OutboxKeys.EventOf(lane, new OutboxId(head.Next, head.Run, command.Slot)),
-                PendingEvent.IsChangeIn(content.Span) ? change.EncodeAfter(content.Span) : content.ToArray()
-            );
-            rows.Put(row.Key, row.Value);
-            heads[lane] = head.With(row);
+            var storesCounts = message.Kind is OutboxMessageKind.CountingWrite;
+            return writes.Decide(rows, position, write, new NewEvents(events, storesCounts, onAdded)).Encode();
         }
 
-        foreach (var (lane, head) in heads)
+        var result = message.Kind switch
         {
-            rows.Put(OutboxKeys.HeadOf(lane), head.Encode());
-            onAdded(lane);
-        }
-
-        return true;
+            OutboxMessageKind.Write or OutboxMessageKind.CountingWrite => GrainResult.Malformed,
+            OutboxMessageKind.Remove => Remove(rows, message),
+            OutboxMessageKind.Restore => Restore(rows, message),
+            OutboxMessageKind.AcceptExcess => AcceptExcess(rows, message),
+            _ => throw new NotSupportedException(
+                $"The command at {position} is for the outbox, and only a later release knows it. Upgrade this silo."
+            ),
+        };
+        return new GrainAnswer(result, facts.First.Groups, null).Encode();
     }
 
-    /// <summary>Applies a <see cref="OutboxMessageKind.Remove"/>.</summary>
-    public GrainResult Remove(IScannedRows rows, in OutboxMessage command)
+    public byte[]? Query(GenerationRows rows, ReadOnlyMemory<byte> query) =>
+        OutboxMessage.TryDecode(query, out var message) ? Query(rows, message)?.Encode() : null;
+
+    private GrainResult Remove(IScannedRows rows, in OutboxMessage command)
     {
         var lane = OutboxLane.Decode(command.Key.Span);
         if (lane.Provider is null || command.Body.Length % OutboxId.Size != 0)
@@ -139,8 +105,8 @@ internal sealed class OutboxRows(StoredGroupConstants facts, Action<OutboxLane> 
         return GrainResult.Cleared;
     }
 
-    /// <summary>Applies a <see cref="OutboxMessageKind.Restore"/>. The event keeps its id, by which its queue may know it.</summary>
-    public GrainResult Restore(IScannedRows rows, in OutboxMessage command)
+    // The event keeps its id, by which its queue may know it.
+    private GrainResult Restore(IScannedRows rows, in OutboxMessage command)
     {
         if (!OutboxKeys.IsEvent(command.Key.Span))
         {
@@ -163,8 +129,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, Action<OutboxLane> 
         return GrainResult.Written;
     }
 
-    /// <summary>Applies a <see cref="OutboxMessageKind.AcceptExcess"/>.</summary>
-    public GrainResult AcceptExcess(IScannedRows rows, in OutboxMessage command)
+    private GrainResult AcceptExcess(IScannedRows rows, in OutboxMessage command)
     {
         var lane = OutboxLane.Decode(command.Key.Span);
         if (lane.Provider is null || command.Body.Length != sizeof(long))
@@ -183,8 +148,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, Action<OutboxLane> 
         return GrainResult.Written;
     }
 
-    /// <summary>Answers a query; null if the message is none.</summary>
-    public OutboxPage? Query(GenerationRows rows, OutboxMessage query) =>
+    private OutboxPage? Query(GenerationRows rows, OutboxMessage query) =>
         query.Kind switch
         {
             OutboxMessageKind.Lanes => rows.AtOneMoment(ReadLanes),
@@ -265,5 +229,83 @@ internal sealed class OutboxRows(StoredGroupConstants facts, Action<OutboxLane> 
         return scope.Complete(
             facts.Of(view).Slots is [var owned] ? OutboxPage.Read(view.Scan, range, owned) : OutboxPage.Empty
         );
+    }
+
+    /// <summary>The events of one write, which is refused if one of their lanes is full.</summary>
+    /// <param name="sent">The events.</param>
+    /// <param name="storesCounts">Whether a refused write stores what it has counted, which spares the next one that work.</param>
+    /// <param name="onAdded">Told of each lane that gets an event.</param>
+    private sealed class NewEvents(OutboxWrite sent, bool storesCounts, Action<OutboxLane> onAdded) : IWriteExtension
+    {
+        private readonly Dictionary<OutboxLane, OutboxHead> _heads = [];
+        private int _added;
+
+        // The retry of a write must know which write has made the record.
+        public bool NeedsRecord => sent.Lost.Count > 0;
+
+        public GrainAnswer? Check(in StateWrite write)
+        {
+            // A lost write that has made the stored record has added its events already (docs/safety/events.md#outbox-retries).
+            var writer = write.Stored?.Operation;
+            _added = sent.Lost.FirstOrDefault(lost => lost.Operation == writer).Events;
+            foreach (var lane in sent.Events.Skip(_added).Select(static one => one.Lane).Distinct())
+            {
+                _heads[lane] = HeadOf(write.Rows, lane, write.Facts.Slots[0]);
+            }
+
+            if (_heads.Values.All(head => head.CountedBytes < sent.MaxBytes))
+            {
+                return null;
+            }
+
+            foreach (var (lane, head) in _heads)
+            {
+                var key = OutboxKeys.HeadOf(lane);
+                var row = head.Encode();
+                if (storesCounts && !row.AsSpan().SequenceEqual(write.Rows.Get(key)))
+                {
+                    write.Rows.Put(key, row);
+                }
+            }
+
+            return write.Answer(GrainResult.OutboxFull);
+        }
+
+        public void Commit(ref StateWrite write)
+        {
+            ref readonly var command = ref write.Command;
+            var change = new ChangeFeedPayload(
+                command.Kind,
+                write.Version,
+                command.Operation.Serializer,
+                command.Key,
+                command.Payload
+            );
+            foreach (var (lane, content) in sent.Events.Skip(_added))
+            {
+                var head = _heads[lane];
+                if (head.Term != write.Position.Term)
+                {
+                    head = head with
+                    {
+                        Term = write.Position.Term,
+                        Run = RunOf(lane, command.Operation, write.Version),
+                    };
+                }
+
+                var row = new StateRow(
+                    OutboxKeys.EventOf(lane, new OutboxId(head.Next, head.Run, command.Slot)),
+                    PendingEvent.IsChangeIn(content.Span) ? change.EncodeAfter(content.Span) : content.ToArray()
+                );
+                write.Rows.Put(row.Key, row.Value);
+                _heads[lane] = head.With(row);
+            }
+
+            foreach (var (lane, head) in _heads)
+            {
+                write.Rows.Put(OutboxKeys.HeadOf(lane), head.Encode());
+                onAdded(lane);
+            }
+        }
     }
 }

@@ -1,4 +1,6 @@
-namespace Orleans.Raft.Storage.States;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Moves;
 
 /// <summary>What a group does with its states during a move. The numbers are stored.</summary>
 internal enum MoveStage : byte
@@ -27,9 +29,6 @@ internal readonly record struct MoveGate(MoveStage Stage, ulong Epoch, ulong Fir
 {
     public const int Size = 1 + (2 * sizeof(ulong));
 
-    // Marks the error, whose type must be one that every caller can deserialize.
-    private const string RefusalKey = "Orleans.Raft.Moved";
-
     private const byte Watched = 0x80;
 
     /// <summary>Whether pending states record what the other storage must have. It is the stage's highest bit.</summary>
@@ -44,20 +43,6 @@ internal readonly record struct MoveGate(MoveStage Stage, ulong Epoch, ulong Fir
         var first = reader.Byte();
         return new((MoveStage)(first & ~Watched), reader.UInt64(), reader.UInt64()) { IsWatched = first >= Watched };
     }
-
-    /// <summary>The error for <see cref="GrainResult.Moved"/>.</summary>
-    public static RaftUnavailableException Refusal(RaftGroupId group) =>
-        new(
-            $"Group {group} does not serve this state, which another grain storage has. Nothing was done. "
-                + "'orleans-raft move status' shows the move. Until it is finished, all silos must declare it with "
-                + "MoveFrom or MoveTo."
-        )
-        {
-            Data = { [RefusalKey] = true },
-        };
-
-    public static bool IsRefusal(Exception exception) =>
-        exception is RaftUnavailableException && exception.Data.Contains(RefusalKey);
 
     public bool Refuses(in GrainRecord? record) => !IsServing || (Stage is MoveStage.Copying && record is null);
 

@@ -1,0 +1,64 @@
+using System.Collections.Frozen;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
+using Tags = Orleans.Raft.StoredTags.StateMessageTags;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>Attaches the features to a <see cref="GrainStateMachine"/>: their rows, checks, effects and messages.</summary>
+internal static class StateMachineFactory
+{
+    private static readonly FrozenDictionary<byte, RowKind> RowKinds = new[]
+    {
+        GrainRowLayout.RowKinds,
+        IndexRowKeys.RowKinds,
+        OutboxKeys.RowKinds,
+        MoveRows.RowKinds,
+        Tombstones.RowKinds,
+    }
+        .SelectMany(static kinds => kinds)
+        .ToDictionary(static kind => kind.Tag)
+        .ToFrozenDictionary();
+
+    /// <summary>Creates the state machine of one replica.</summary>
+    /// <param name="origin">The group.</param>
+    /// <param name="serviceId">Part of the hash that gives a state's slot.</param>
+    /// <param name="signal">Told of new events in the group's outbox.</param>
+    public static GrainStateMachine Create(GroupOrigin origin, string serviceId = "", OutboxSignal? signal = null)
+    {
+        var constants = new StoredGroupConstants(origin);
+        var layout = LayoutOf(origin, serviceId);
+        var indexes = new IndexRows();
+        var moves = new MoveRows(constants, layout, indexes);
+        var tombstones = new Tombstones(constants, layout);
+        var writes = new WriteDecider(
+            constants,
+            gate: moves,
+            checks: [tombstones],
+            effects: [indexes, moves, tombstones]
+        );
+        var states = new StateHandler(constants, layout, gate: moves, writes);
+        return new GrainStateMachine(
+            states,
+            new()
+            {
+                // Every release has answered this tag as a malformed write, and has not stopped.
+                [0] = states,
+                [Tags.State] = states,
+                [Tags.StateWithParts] = states,
+                [Tags.Outbox] = new OutboxRows(constants, writes, lane => signal?.OnAdded?.Invoke(origin.Id, lane)),
+                [Tags.IndexCommand] = new IndexBuild(constants, layout, indexes),
+                [Tags.IndexRead] = new IndexReadHandler(constants, layout),
+                [Tags.Move] = moves,
+                [Tags.Purge] = tombstones,
+                [Tags.Batch] = new StateBatchCommand(writes),
+            }
+        );
+    }
+
+    /// <summary>Where the rows of a group belong.</summary>
+    public static GrainRowLayout LayoutOf(GroupOrigin origin, string serviceId) => new(serviceId, origin, RowKinds);
+}
