@@ -65,13 +65,14 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         new("Metadata", $"{Storage}/Rows/Metadata", $"{Storage}.Metadata", OnHosting),
         new("Records", $"{Storage}/Provider/Records", $"{Storage}.Records", $"Abstractions {Hosts}"),
         new("Internals", $"{Storage}/Internals", "Orleans.Raft", $"Abstractions Hosting Records {Hosts}"),
-        new("Backup", $"{Storage}/Features/Backup", $"{Storage}.Backup", $"{OnHosting} Metadata Records Engine"),
-        new("Rows", $"{Storage}/Rows", $"{Storage}.Rows", $"{OnHosting} Metadata Records Backup EngineHosting"),
+        new("Rows", $"{Storage}/Rows", $"{Storage}.Rows", $"{OnHosting} Metadata Records"),
+        new("Backup", $"{Storage}/Features/Backup", $"{Storage}.Backup", $"{OnHosting} Metadata Records Engine Rows"),
+        new("RowHosting", $"{Storage}/Rows/Hosting", $"{Storage}.Rows", $"{OnRows} EngineHosting"),
         new(
             "Reminders",
             $"{Storage}/Features/Reminders",
             $"{Storage}.Reminders",
-            $"Abstractions Cluster Hosting.Api Metadata Records Internals Backup Rows {Hosts}"
+            $"Abstractions Cluster Hosting.Api Metadata Records Internals Backup Rows RowHosting {Hosts}"
         ),
         new(
             "Streams",
@@ -96,13 +97,13 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "StreamHosting",
             $"{Storage}/Features/Streams/Hosting",
             $"{Storage}.Streams",
-            $"{OnRows} Streams Outbox Provider"
+            $"{OnRows} RowHosting Streams Outbox Provider"
         ),
         new(
             "Journaling",
             "Orleans.Raft.Journaling",
             "Orleans.Raft.Journaling",
-            $"Abstractions Cluster Hosting.Api Rows Google.Protobuf {Hosts}"
+            $"Abstractions Cluster Hosting.Api Rows RowHosting Google.Protobuf {Hosts}"
         ),
         new(
             "Clustering",

@@ -170,6 +170,22 @@ public sealed class TidyTests
         );
 
     [Fact]
+    public void No_base_layer_may_use_a_feature()
+    {
+        // These two put the features together.
+        string[] assemblers = ["Provider", "RowHosting"];
+        var isFeature = Layer.All.ToLookup(layer => layer.Folder.Contains("/Features/", StringComparison.Ordinal));
+        var above = isFeature[true].Select(layer => layer.Name).Concat(assemblers).ToList();
+        Assert.Empty(
+            from layer in isFeature[false]
+            where layer.Folder.Split('/')[0] is "Orleans.Raft" or "Orleans.Raft.Client" or "Orleans.Raft.Storage"
+            where !assemblers.Contains(layer.Name)
+            from used in layer.MayUse.Select(name => name.Replace(".Api", "")).Intersect(above)
+            select $"{layer.Name} may use {used}"
+        );
+    }
+
+    [Fact]
     public void The_way_of_a_call_through_the_provider_names_no_feature()
     {
         string[] names = ["RaftGrainStorage", "StateCodec", "CommandProposer", "InDoubtWrites"];

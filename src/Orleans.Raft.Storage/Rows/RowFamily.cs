@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Metadata;
 
 namespace Orleans.Raft.Storage.Rows;

@@ -7,6 +7,7 @@ using Orleans.Raft.Benchmarks.Queries;
 using Orleans.Raft.Benchmarks.Scale;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 using Orleans.Runtime;
 using Orleans.Serialization;

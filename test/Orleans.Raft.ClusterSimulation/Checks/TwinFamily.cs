@@ -1,4 +1,5 @@
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.ClusterSimulation;
 

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
 using Xunit;
 using static Orleans.Raft.Storage.Tests.Backup.ChainWriter;
 

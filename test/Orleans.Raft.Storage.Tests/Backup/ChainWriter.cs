@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Tests.Backup;
 

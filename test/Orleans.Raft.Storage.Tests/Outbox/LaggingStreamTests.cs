@@ -275,7 +275,7 @@ public sealed class LaggingStreamTests(ITestOutputHelper output)
             foreach (var row in Scan(KeyRange.All.From))
             {
                 var command = new RowCommand(RowCommand.Restore, row.Key, (byte[])[.. new byte[8], .. row.Value]);
-                Assert.Equal(RowResult.Done, RowBackupFamily.Restore(new(restored, row.Key, default), command).Result);
+                Assert.Equal(RowResult.Done, SlotMachine.Restore(new(restored, row.Key, default), command).Result);
             }
 
             return restored;

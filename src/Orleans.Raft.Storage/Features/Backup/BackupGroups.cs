@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Backup;

@@ -3,6 +3,7 @@ using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Metadata;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Backup;

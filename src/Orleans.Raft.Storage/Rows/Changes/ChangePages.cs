@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Rows;

@@ -1,6 +1,5 @@
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Storage.Rows;
 

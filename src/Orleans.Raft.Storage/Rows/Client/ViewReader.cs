@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Storage.Rows;
 

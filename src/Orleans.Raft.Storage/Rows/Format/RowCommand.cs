@@ -19,7 +19,7 @@ internal readonly record struct RowCommand(
     /// <summary>The format that this code writes.</summary>
     public const byte Format = StoredTags.RowMessageTags.Row;
 
-    /// <summary>The kind that writes a row of a backup (<see cref="RowBackupFamily"/>).</summary>
+    /// <summary>The kind that writes a row of a backup (<see cref="SlotMachine.Restore"/>).</summary>
     public const byte Restore = StoredTags.RowCommands.Restore;
 
     /// <summary>

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.IO.Hashing;
 using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Rows;
@@ -61,6 +62,34 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
             ? QueryScope.Page
             : QueryScope.Ranges;
 
+    /// <summary>
+    /// Applies a <see cref="RowCommand.Restore"/>. Its content is the checksum (8) of a value that may be replaced, and
+    /// the row's value. If the row has another value, the answer is the checksum of that one.
+    /// </summary>
+    public static RowAnswer Restore(in SlotRows rows, in RowCommand command)
+    {
+        var reader = new ByteReader(command.Content);
+        var approved = reader.UInt64();
+        var value = reader.Rest();
+        if (reader.IsBroken)
+        {
+            return RowAnswer.Of(RowResult.Malformed);
+        }
+
+        if (rows.Get(command.Key.Span) is { } found && !value.Span.SequenceEqual(found))
+        {
+            var checksum = new byte[sizeof(ulong)];
+            BinaryPrimitives.WriteUInt64LittleEndian(checksum, XxHash64.HashToUInt64(found) | 1);
+            if (BinaryPrimitives.ReadUInt64LittleEndian(checksum) != approved)
+            {
+                return RowAnswer.Of(RowResult.NoMatch, checksum);
+            }
+        }
+
+        rows.Put(command.Key.Span, value.ToArray());
+        return RowAnswer.Of(RowResult.Done);
+    }
+
     private RowAnswer Decide(IScannedRows rows, CommandPosition position, in RowCommand command)
     {
         var incarnation = 0ul;
@@ -84,7 +113,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
         {
             Term = position.Term,
         };
-        return command.Kind == RowCommand.Restore ? RowBackupFamily.Restore(own, command) : machine.Apply(own, command);
+        return command.Kind == RowCommand.Restore ? Restore(own, command) : machine.Apply(own, command);
     }
 
     private RowAnswer FindWork(GenerationRows rows, ReadOnlySpan<byte> time)

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Backup;

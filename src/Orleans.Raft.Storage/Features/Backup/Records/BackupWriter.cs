@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Text;
 using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Backup;
 

@@ -1,13 +1,7 @@
 using System.Runtime.CompilerServices;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Backup;
-
-/// <summary>A page of a group's view: its records, the view's log index, and whether more follow.</summary>
-internal sealed record BarrierViewPage(IReadOnlyList<RaftStateRecord> Records, long Index, bool IsLast)
-{
-    /// <summary>The content of a <see cref="BackupBlockKind.Metadata"/> block; empty if the page has none.</summary>
-    public ReadOnlyMemory<byte> Metadata { get; init; }
-}
 
 /// <summary>
 /// A family whose part of a cluster's backup is a file of <see cref="BackupFormat"/>, which the family's catalog can also

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Backup;
 

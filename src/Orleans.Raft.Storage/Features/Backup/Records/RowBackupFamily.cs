@@ -1,9 +1,7 @@
-using System.Buffers.Binary;
-using System.IO.Hashing;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.Rows;
 
-namespace Orleans.Raft.Storage.Rows;
+namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// The part of a <see cref="RowFamily"/> in backups: each row is a record, with its key as the grain's key. A key contains
@@ -13,34 +11,6 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
     : RecordBackupFamily(family.Name, "rows", time)
 {
     private static readonly GrainType RowType = GrainType.Create("row");
-
-    /// <summary>
-    /// Applies a <see cref="RowCommand.Restore"/>. Its content is the checksum (8) of a value that may be replaced, and
-    /// the row's value. If the row has another value, the answer is the checksum of that one.
-    /// </summary>
-    public static RowAnswer Restore(in SlotRows rows, in RowCommand command)
-    {
-        var reader = new ByteReader(command.Content);
-        var approved = reader.UInt64();
-        var value = reader.Rest();
-        if (reader.IsBroken)
-        {
-            return RowAnswer.Of(RowResult.Malformed);
-        }
-
-        if (rows.Get(command.Key.Span) is { } found && !value.Span.SequenceEqual(found))
-        {
-            var checksum = new byte[sizeof(ulong)];
-            BinaryPrimitives.WriteUInt64LittleEndian(checksum, XxHash64.HashToUInt64(found) | 1);
-            if (BinaryPrimitives.ReadUInt64LittleEndian(checksum) != approved)
-            {
-                return RowAnswer.Of(RowResult.NoMatch, checksum);
-            }
-        }
-
-        rows.Put(command.Key.Span, value.ToArray());
-        return RowAnswer.Of(RowResult.Done);
-    }
 
     /// <inheritdoc/>
     public override async Task<bool> IsEmptyAsync(CancellationToken cancellationToken) =>
