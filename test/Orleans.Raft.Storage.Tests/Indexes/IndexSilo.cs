@@ -29,7 +29,7 @@ internal sealed class IndexSilo(SplitModel model, params RaftIndex[] declared) :
 
     /// <summary>The number of a group's rows that belong to indexes.</summary>
     public static int RowsIn(ModelGroup group) =>
-        group.Rows.Count(static row => IndexRowKeys.SlotOf(row.Key) is not null);
+        group.Rows.Count(static row => IndexRowKeys.RowKinds.Any(kind => kind.Tag == row.Key[0]));
 
     public async Task WriteAsync(int key, string text)
     {
