@@ -285,7 +285,10 @@ public sealed class IndexBuildTests : IDisposable
             _model[0].Apply(write.Encode());
             Assert.Equal(
                 rows,
-                _model[0].Rows.Count(static row => IndexRowKeys.SlotOf(row.Key) >= 0 || RecordRow.IsRecord(row.Key))
+                _model[0]
+                    .Rows.Count(static row =>
+                        row.Key[0] == StoredTags.StateRows.IndexEntry || RecordRow.IsRecord(row.Key)
+                    )
             );
             Assert.Equal(await _plain.ListAsync(), await _knowing.QueryAsync());
             Assert.Equal(0, Assert.Single(await _knowing.Management.ListAsync()).PendingStates);

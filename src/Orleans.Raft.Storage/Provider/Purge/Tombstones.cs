@@ -56,12 +56,9 @@ internal sealed class Tombstones(StoredGroupConstants constants, IRowLayout layo
     public static bool IsOfFirstPass(PurgeStep step) => step.Pass?.Cursor is [Records, ..];
 
     /// <summary>A command for a state without a record must name the fence.</summary>
-    public GrainAnswer? Check(in StateWrite write) =>
+    public WriteRefusal? Check(in StateWrite write) =>
         !write.HasRecord && FenceOf(write.Rows, write.Command.Key.Span) is var fence && fence != write.Command.Fence
-            ? write.Answer(GrainResult.Fenced) with
-            {
-                Fence = fence,
-            }
+            ? new(GrainResult.Fenced, fence)
             : null;
 
     public void Commit(ref StateWrite write)

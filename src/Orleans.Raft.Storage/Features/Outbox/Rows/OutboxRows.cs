@@ -243,7 +243,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, WriteDecider writes
         // The retry of a write must know which write has made the record.
         public bool NeedsRecord => sent.Lost.Count > 0;
 
-        public GrainAnswer? Check(in StateWrite write)
+        public WriteRefusal? Check(in StateWrite write)
         {
             // A lost write that has made the stored record has added its events already (docs/safety/events.md#outbox-retries).
             var writer = write.Stored?.Operation;
@@ -268,7 +268,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, WriteDecider writes
                 }
             }
 
-            return write.Answer(GrainResult.OutboxFull);
+            return new(GrainResult.OutboxFull);
         }
 
         public void Commit(ref StateWrite write)

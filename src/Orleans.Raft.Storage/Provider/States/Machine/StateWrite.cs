@@ -8,10 +8,14 @@ internal ref struct StateWrite(
     IScannedRows rows,
     CommandPosition position,
     GroupConstants facts,
-    in GrainCommand command
+    in GrainCommand command,
+    in GrainRecord? stored
 )
 {
     public readonly ref readonly GrainCommand Command = ref command;
+
+    /// <summary>The state's record. Null also if a hint has spared reading it (docs/safety/commands.md#hints).</summary>
+    public readonly ref readonly GrainRecord? Stored = ref stored;
 
     public readonly IScannedRows Rows => rows;
 
@@ -28,9 +32,6 @@ internal ref struct StateWrite(
     /// <summary>Whether the state has a record, which may be that of a clear.</summary>
     public bool HasRecord { get; init; }
 
-    /// <summary>That record. Null also if a hint has spared reading it (docs/safety/commands.md#hints).</summary>
-    public GrainRecord? Stored { get; init; }
-
     /// <summary>The index keys of that record, which a hint has too.</summary>
     public ReadOnlyMemory<byte> FormerIndexKeys { get; init; }
 
@@ -39,7 +40,4 @@ internal ref struct StateWrite(
 
     /// <summary>Whether a record stays. A state that is moving keeps that of its clear, or it would be copied again.</summary>
     public readonly bool LeavesRecord => Command.Kind is not GrainCommandKind.Delete || IsMoving;
-
-    /// <summary>An answer without a record.</summary>
-    public readonly GrainAnswer Answer(GrainResult result) => new(result, facts.Groups, null);
 }

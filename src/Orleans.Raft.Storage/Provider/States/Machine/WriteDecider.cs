@@ -41,32 +41,35 @@ internal sealed class WriteDecider(
         var hint = isMoving || extension is { NeedsRecord: true } ? default : rows.HintFor(key);
         var row = hint.IsNone ? rows.Get(key) : null;
         GrainRecord? stored = row is null ? null : RecordRow.Decode(row);
-        var write = new StateWrite(rows, position, facts, in command)
+        var write = new StateWrite(rows, position, facts, in command, in stored)
         {
             IsMoving = isMoving,
             HasRecord = row is not null || hint.HasRow,
-            Stored = stored,
             FormerIndexKeys = stored?.IndexKeys ?? hint.Excerpt,
         };
-        return Check(write, isHinted: !hint.IsNone, extension)
-            ?? Commit(ref write, key, row?.Length ?? hint.RowBytes, extension);
+        if (Check(write, isHinted: !hint.IsNone, extension) is var (result, fence))
+        {
+            return new(result, facts.Groups, result is GrainResult.Conflict ? stored : null) { Fence = fence };
+        }
+
+        return Commit(ref write, key, row?.Length ?? hint.RowBytes, extension);
     }
 
-    private GrainAnswer? Check(in StateWrite write, bool isHinted, IWriteCheck? extension)
+    private WriteRefusal? Check(in StateWrite write, bool isHinted, IWriteCheck? extension)
     {
         if (write.IsMoving && !gate.Admits(write))
         {
-            return write.Answer(GrainResult.Moved);
+            return new(GrainResult.Moved);
         }
 
         if (!isHinted && !write.Command.Precondition.Holds(write.Stored))
         {
-            return write.Answer(GrainResult.Conflict) with { Record = write.Stored };
+            return new(GrainResult.Conflict);
         }
 
         if (!isHinted && write.Command.Base?.Fits(write.Stored) is false)
         {
-            return write.Answer(GrainResult.NoBase);
+            return new(GrainResult.NoBase);
         }
 
         foreach (var check in checks)
@@ -93,7 +96,7 @@ internal sealed class WriteDecider(
         if (!write.LeavesRecord)
         {
             write.Rows.Delete(key, formerBytes);
-            return write.Answer(GrainResult.Cleared);
+            return new GrainAnswer(GrainResult.Cleared, write.Facts.Groups, null);
         }
 
         var record = new GrainRecord(

@@ -15,11 +15,14 @@ internal interface IStateGate
     bool TryFind(GenerationRows rows, ReadOnlyMemory<byte> key, out GrainRecord? record);
 }
 
+/// <summary>Why a write is refused, and the <see cref="GrainAnswer.Fence"/> that its sender is told.</summary>
+internal readonly record struct WriteRefusal(GrainResult Result, ulong Fence = 0);
+
 /// <summary>A feature's condition for a write whose ETag matches.</summary>
 internal interface IWriteCheck
 {
-    /// <summary>The answer that refuses the write; null if it may commit. A later check may still refuse it.</summary>
-    GrainAnswer? Check(in StateWrite write);
+    /// <summary>Null if the write may commit, although a later check may still refuse it.</summary>
+    WriteRefusal? Check(in StateWrite write);
 }
 
 /// <summary>A feature's rows that change atomically with a state.</summary>
