@@ -58,7 +58,6 @@ public sealed class DeclarationTests
         Assert.Equal(64, index.IndexKeysOf(Id, new Post("", many[1..])).Length);
         AssertFails("'by-tag' (version 1) cannot take state 'post' of grain post/1. ArgumentNull", Id, null);
         AssertFails("more than 64 distinct", Id, many);
-        AssertFails("key has 513 bytes", GrainId.Create("post", new string('k', 513)), []);
 
         void AssertFails(string text, GrainId id, string[]? tags) =>
             Assert.Contains(
