@@ -86,7 +86,6 @@ internal static class ProviderHost
             {
                 "whole" => AreWholeAsync(host.Services),
                 "votes" => Task.FromResult(Votes(host.Services)),
-                "introduced" => Task.FromResult(IsIntroduced(host.Services)),
                 "backup" => BackUpAsync(host.Services, words[2], words[4]),
                 "level" => Task.FromResult($"done {Nothing} {Level(host.Services)}"),
                 "configure" => Task.FromResult(Configure(reloaded, words[2])),
@@ -218,13 +217,6 @@ internal static class ProviderHost
     private static string Votes(IServiceProvider services) =>
         $"{(services.GetRequiredService<ClusteringNode>().Voter is { HasLeader: true } ? "done" : "failed")} {Nothing} "
         + Nothing;
-
-    // True once the cluster has accepted this start, of the silo's store and of its voter's.
-    private static string IsIntroduced(IServiceProvider services) =>
-        services.GetRequiredService<LocalRaft>().Opened.Progress.IsSettled
-        && services.GetRequiredService<ClusteringNode>().Voter is Voter { Announcing.IsCompleted: true }
-            ? $"done {Nothing} {Nothing}"
-            : $"failed {Nothing} {Nothing}";
 
     private static int Level(IServiceProvider services) =>
         ((IFamilyCatalog)services.GetRequiredService<IRaftGroupFactory>()).FeatureLevel;

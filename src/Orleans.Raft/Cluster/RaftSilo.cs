@@ -80,7 +80,7 @@ internal sealed partial class RaftSilo
             settings.Logger
         );
 
-        Control = new ControlGroup(groups, finder, progress, settings.Errors);
+        Control = new ControlGroup(settings, groups, finder, progress);
         Record = new SiloRecord(settings.Silo, store);
         Roster = new SiloRoster(settings, Record, Catalog, members, Peers);
         Survey = new ReplicaSurvey(settings, Catalog, groups, Roster, members, Peers);
@@ -160,6 +160,9 @@ internal sealed partial class RaftSilo
 
     /// <summary>Describes and finishes an upgrade.</summary>
     public HeldUpgradeFinisher Upgrade => new(_settings, Control, Peers);
+
+    /// <summary>Finds silos of releases that this one can't run beside.</summary>
+    public LevelFloor Floor => new(_settings, Record, Catalog, Control, _members, Peers, Progress);
 
     /// <summary>Deletes families that no silo registers.</summary>
     public FamilyDrops Drops => new(_settings, Control, _members, Peers);
@@ -456,6 +459,8 @@ internal sealed partial class RaftSilo
             _settings,
             Record,
             Catalog,
+            Groups,
+            Floor,
             Introduction,
             _restored,
             _highWaterMarks,

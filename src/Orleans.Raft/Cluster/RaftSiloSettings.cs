@@ -20,6 +20,12 @@ internal sealed record RaftSiloSettings
     /// <summary>The feature level that the silo announces. A simulated silo of an earlier release has a lower one.</summary>
     public int FeatureLevel { get; init; } = FeatureLevels.Known;
 
+    /// <summary>The level that its binaries know. Voters announce less, because their group needs no more.</summary>
+    public int KnownLevel => HasFixedSilos ? FeatureLevels.Known : FeatureLevel;
+
+    /// <summary>The level to which it raises a catalog before it serves (<see cref="LevelFloor"/>).</summary>
+    public int FloorLevel => Math.Min(FeatureLevels.Floor, FeatureLevel);
+
     /// <summary>The silo announces no higher level than the cluster has (<see cref="HeldUpgradeFinisher"/>).</summary>
     public bool HoldsUpgrade { get; init; }
 

@@ -278,6 +278,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
 
         await RefuseAsync(await Opened.Join.FindDuplicateAsync());
         await RefuseAsync(await Opened.Join.FindOtherProtocolAsync());
+        await RefuseAsync(await Opened.Floor.FindOlderSilosAsync());
         await Opened.CheckLoneCopyAsync();
         Opened.Start();
     }
@@ -287,12 +288,13 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     {
         await RefuseAsync(await Opened.Join.FindDuplicateAsync());
 
-        // Both at once, since each waits for silos that do not answer.
+        // All at once, since each waits for silos that do not answer.
         var found = await Task.WhenAll(
             Opened.Join.FindOtherClusterAsync(),
+            Opened.Floor.FindOlderSilosAsync(),
             Opened.AwaitRecoveriesAsync(cancellationToken)
         );
-        await RefuseAsync(found[0] ?? found[1]);
+        await RefuseAsync(found[0] ?? found[1] ?? found[2]);
     }
 
     /// <summary>From now on the silo requests leadership, and renews a directory that is damaged.</summary>

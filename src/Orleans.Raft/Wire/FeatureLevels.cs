@@ -104,26 +104,25 @@ internal static class FeatureLevels
     /// <summary>The catalog records the groups that continue without their data, and silos refuse their requests.</summary>
     public const int EmptiedGroups = 17;
 
+    /// <summary>The control group takes <see cref="CatalogStep.RaiseLevel"/>, at any level of its catalog.</summary>
+    public const int RaisedLevels = 17;
+
     /// <summary>The highest that these binaries know.</summary>
     public const int Known = SecuredPorts;
 
-    /// <summary>The lowest level at which an upgrade can be held.</summary>
-    public const int OldestHeld = OversizedLanes;
+    /// <summary>
+    /// The lowest level at which these binaries serve: that of releases 0.5.0 and 0.6.0. Formats up to it are written
+    /// without asking (docs/safety/commands.md#floor).
+    /// </summary>
+    public const int Floor = 16;
 
     /// <summary>
     /// What the voters of the membership table announce. No later level concerns their group, so it needs no holding.
     /// </summary>
     public const int OfVoters = OversizedLanes;
 
-    /// <summary>The features that wait for <see cref="Known"/>, from <see cref="OldestHeld"/> on.</summary>
-    public static string NewerThan(int level) =>
-        (level < Moves ? "moving states from or to another provider, long values in indexes, dropping groups, " : "")
-        + (
-            level < Packing
-                ? "packing large states, purging cleared states, watching the other storage of a move, "
-                : ""
-        )
-        + "closing the silo port and the clustering port to plain connections";
+    /// <summary>The features that wait for <see cref="Known"/>.</summary>
+    public const string AboveFloor = "closing the silo port and the clustering port to plain connections";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

@@ -78,17 +78,10 @@ public sealed class PlacementAdviceTests
             // The fourth silo of this cluster never starts with this release.
             using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(180));
             await Task.WhenAll(hosts.Select(host => host.StartAsync(limit.Token)));
-            await Until.AsyncTrue(
-                () => RunAsync("autopilot plan"),
-                static run =>
-                    run.Output.Contains(
-                        $"until s4 have started with this release. {Remedies.UpgradeUnfinished().Clause}",
-                        StringComparison.Ordinal
-                    )
-            );
+            var groups = hosts[0].Services.GetRequiredService<LocalRaft>().Groups;
+            await Until.TrueAsync(() => groups.FeatureLevel == FeatureLevels.Floor);
             var removal = await RunAsync("silo remove s4 --yes");
             Assert.True(removal.Code == 0, $"{removal}");
-            var groups = hosts[0].Services.GetRequiredService<LocalRaft>().Groups;
             await Until.AsyncTrue(
                 () => Task.FromResult(groups.FeatureLevel),
                 static level => level == FeatureLevels.Known

@@ -38,9 +38,6 @@ internal sealed class HistoryScene : IAsyncDisposable
 
     public int Seed { get; } = Setting("ORLEANS_RAFT_CHAOS_SEED", Random.Shared.Next());
 
-    /// <summary>Unless this is set, no silo may be taken for a restored copy, however it has ended before.</summary>
-    public bool MayRestoreCopies { get; init; }
-
     /// <summary>The founders, through which the clients work.</summary>
     public ProviderSilo[] Silos { get; }
 
@@ -137,7 +134,7 @@ internal sealed class HistoryScene : IAsyncDisposable
     /// <summary>The same for a founder that does not run.</summary>
     public async Task ReturnAsync(ProviderSilo silo, string build)
     {
-        (silo.Assembly, silo.IsTooOld) = (build, false);
+        silo.Assembly = build;
         await silo.StartAsync();
         await IsDoneAsync(silo, "votes");
         await IsDoneAsync(silo, "whole");
@@ -203,8 +200,7 @@ internal sealed class HistoryScene : IAsyncDisposable
     {
         Log.AssertLinearizable(_output, Seed);
         Assert.True(
-            MayRestoreCopies
-                || !_all.Any(static silo => silo.Output.Contains("restored from a copy", StringComparison.Ordinal)),
+            !_all.Any(static silo => silo.Output.Contains("restored from a copy", StringComparison.Ordinal)),
             "A silo was taken for a restored copy."
         );
     }

@@ -33,12 +33,6 @@ internal sealed class ProviderSilo(RigSilo silo, string command) : IStorageTarge
     /// <summary>What its next process runs.</summary>
     public string Assembly { get; set; } = SiloPrograms.Clustering;
 
-    /// <summary>
-    /// Its process is of a release that cannot unpack the cluster's large states. Its error for such a read then counts
-    /// as "failed", and becomes the answer's text.
-    /// </summary>
-    public bool IsTooOld { get; set; }
-
     /// <summary>The test starts it again whenever it has ended, so no end fails the test.</summary>
     public bool IsSupervised { get; init; }
 
@@ -84,7 +78,7 @@ internal sealed class ProviderSilo(RigSilo silo, string command) : IStorageTarge
     public async Task<ProviderAnswer> DoAsync(string verb, string key, string? etag, string? text)
     {
         TestWatch.ThrowIfSiloEnded();
-        var (id, mayRefuse) = (Interlocked.Increment(ref _last), IsTooOld && verb == "read");
+        var id = Interlocked.Increment(ref _last);
         var answer = new TaskCompletionSource<ProviderAnswer>(TaskCreationOptions.RunContinuationsAsynchronously);
         await _writing.WaitAsync();
         try
@@ -105,10 +99,7 @@ internal sealed class ProviderSilo(RigSilo silo, string command) : IStorageTarge
             _writing.Release();
         }
 
-        var given = await answer.Task.WaitAsync(StartLimit);
-        return mayRefuse && given.Outcome.StartsWith("RaftException:State_'large'", StringComparison.Ordinal)
-            ? new ProviderAnswer("failed", etag, given.Outcome)
-            : given;
+        return await answer.Task.WaitAsync(StartLimit);
     }
 
     /// <summary>SIGKILL; whatever was asked and not answered is lost.</summary>

@@ -37,7 +37,7 @@ public sealed class EarlierReleaseTests : IDisposable
         Assert.Equal(96, expected.Count);
         Assert.Equal(20, expected.Count(line => line[2] == "-"));
 
-        await RunAsync(async hosts =>
+        await RunAsync(withoutOne: ReadAsync, use: async hosts =>
         {
             var voters = await hosts[0]
                 .Services.GetRequiredService<IRaftClusteringManagement>()
@@ -78,6 +78,16 @@ public sealed class EarlierReleaseTests : IDisposable
             Assert.Equal("one", (await StorageCaller.DoAsync(later, "read", "k01/a", null, null)).Text);
             Assert.Equal("other", (await StorageCaller.DoAsync(later, "read", "k01/b", null, null)).Text);
         });
+
+        async Task ReadAsync(IHost[] hosts)
+        {
+            foreach (var (number, line) in expected.Index())
+            {
+                var storage = hosts[number % hosts.Length].Services.GetRequiredKeyedService<IGrainStorage>(line[0]);
+                var read = await StorageCaller.DoAsync(storage, "read", line[1], null, null);
+                Assert.Equal(("done", line[2]), (read.Outcome, read.Text ?? "-"));
+            }
+        }
     }
 
     // Families of the earlier release keep their rule, and one that is created now has all states of a grain in a group.
@@ -104,7 +114,7 @@ public sealed class EarlierReleaseTests : IDisposable
         return groups.Count;
     }
 
-    private async Task RunAsync(Func<IHost[], Task> use)
+    private async Task RunAsync(Func<IHost[], Task> use, Func<IHost[], Task>? withoutOne = null)
     {
         // Ports are others each time, as on other machines.
         var voters = GoldenHost.FreeVoters();
@@ -116,7 +126,7 @@ public sealed class EarlierReleaseTests : IDisposable
             )
             .ToArray();
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(120));
-        await Task.WhenAll(hosts.Select(host => host.StartAsync(limit.Token)));
+        await Upgrade.GoldenStart.RunAsync(hosts, withoutOne, limit.Token);
         await GoldenHost.WaitUntilWholeAsync(hosts[0]);
         await use(hosts);
         await Task.WhenAll(hosts.Select(host => host.StopAsync(limit.Token)));

@@ -1,6 +1,7 @@
 using Orleans.Raft.Cluster.Tests.Backups;
 using Orleans.Raft.Cluster.Tests.Clustering;
 using Orleans.Raft.Cluster.Tests.History;
+using Orleans.Raft.Wire;
 using Xunit.Abstractions;
 
 namespace Orleans.Raft.Cluster.Tests.Upgrade;
@@ -40,11 +41,46 @@ internal static class ApplicationSilos
         string? assembly = null
     )
     {
+        await using var rig = new SiloRig(output.WriteLine);
+        var silos = Prepare(rig, directory, names, options, settings, assembly);
+        await Task.WhenAll(silos.Select(static silo => silo.StartAsync()));
+        await use(silos[0]);
+    }
+
+    /// <summary>Opens the three silos of golden data, first without the last one, and then with it.</summary>
+    public static async Task OpenGoldenAsync(
+        ITestOutputHelper output,
+        string directory,
+        Func<ProviderSilo, Task> withoutOne,
+        Func<ProviderSilo, Task> withAll,
+        string options = "",
+        Dictionary<string, string>? settings = null
+    )
+    {
+        await using var rig = new SiloRig(output.WriteLine);
+        var silos = Prepare(rig, directory, ["s1", "s2", "s3"], options, settings, null);
+        await Task.WhenAll(silos[..2].Select(static silo => silo.StartAsync()));
+        await withoutOne(silos[0]);
+        await AnswersAsync(silos[0], "level", "-", $"{FeatureLevels.Floor}");
+        await silos[2].StartAsync();
+        await AnswersAsync(silos[2], "level", "-", $"{FeatureLevels.Known}");
+        await withAll(silos[2]);
+    }
+
+    /// <summary>Silos that are not started yet, each in the folder of its name.</summary>
+    public static ProviderSilo[] Prepare(
+        SiloRig rig,
+        string directory,
+        string[] names,
+        string options,
+        Dictionary<string, string>? settings,
+        string? assembly
+    )
+    {
         // A new silo starts beside the data of other names only if its folder exists.
         Array.ForEach(names, name => Directory.CreateDirectory(Path.Combine(directory, name)));
 
         // The ports differ from those in the data, as on other machines.
-        await using var rig = new SiloRig(output.WriteLine);
         var silos = names
             .Select(name => rig.ArgumentsOf(name, voters: names) with { Data = Path.Combine(directory, name) })
             .Select(arguments => new ProviderSilo(rig, arguments)
@@ -52,13 +88,12 @@ internal static class ApplicationSilos
                 Assembly = assembly ?? SiloPrograms.Application,
                 Options = options,
             })
-            .ToList();
+            .ToArray();
         foreach (var (name, value) in settings ?? [])
         {
-            silos.ForEach(silo => silo.Variables[name] = value);
+            Array.ForEach(silos, silo => silo.Variables[name] = value);
         }
 
-        await Task.WhenAll(silos.Select(static silo => silo.StartAsync()));
-        await use(silos[0]);
+        return silos;
     }
 }

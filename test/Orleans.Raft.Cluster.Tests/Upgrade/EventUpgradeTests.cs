@@ -1,6 +1,8 @@
 using System.IO.Compression;
+using System.Text.RegularExpressions;
 using ClusteringSilo;
 using Orleans.Raft.Cluster.Tests.Backups;
+using Orleans.Raft.Cluster.Tests.Clustering;
 using Orleans.Raft.Cluster.Tests.History;
 using Orleans.Raft.Wire;
 using Xunit;
@@ -18,34 +20,38 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
 {
     [SkippableFact]
     [Trait("Suite", "Nightly")]
-    public async Task No_event_is_lost_or_repeated_while_silos_are_upgraded_under_load_and_one_goes_back_midway()
+    public async Task This_build_refuses_to_start_beside_the_release_and_continues_its_events_after_a_full_stop()
     {
-        var release = Release.FirstWithEvents;
-        var (old, current) = (await release.BuildApplicationAsync(), SiloPrograms.Application);
-        await using var cluster = new HistoryScene(output, build: old);
-        var silos = cluster.Silos;
-        await cluster.RunAsync(stateClients: 1, reminderClients: 1, async () =>
-        {
-            await AnswersAsync(silos[0], "level", "-", $"{release.FeatureLevel}");
-            var load = new ApplicationLoad(silos, "send", "c0", "c1", "c2", "c3");
-            await load.DuringAsync(async () =>
-            {
-                // More events than a queue takes, so that it also deletes some in each step.
-                const int Events = 20;
-                await load.AdvancesAsync(Events);
-                foreach (var (silo, build) in new[] { (0, current), (1, current), (0, old), (2, current) })
-                {
-                    await cluster.RestartAsync(silos[silo], build);
-                    await load.AdvancesAsync(Events);
-                    Assert.Equal(release.FeatureLevel, await HistoryScene.LevelAsync(silos[silo]));
-                }
+        var (old, current) = (await Release.TooOld.BuildApplicationAsync(), SiloPrograms.Application);
+        using var data = new TemporaryDirectory();
+        await using var rig = new SiloRig(output.WriteLine);
+        var silos = Prepare(rig, data.Path, ["s1", "s2", "s3"], "", null, old);
+        await Task.WhenAll(silos.Select(static silo => silo.StartAsync()));
+        await ContinuesAsync(silos[0], "chain", 1);
 
-                await cluster.RestartAsync(silos[0], current);
-                await Assert.AllAsync(silos, static silo => AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}"));
-                await load.AdvancesAsync(Events);
-            });
-            await Assert.AllAsync(load.Counts, chain => ContinuesAsync(silos[0], chain.Key, chain.Count + 1));
-        });
+        await silos[0].StopAsync();
+        silos[0].Assembly = current;
+        await Assert.ThrowsAsync<InvalidOperationException>(() => silos[0].StartAsync());
+        Assert.Matches("runs on s2, s3.*Stop all silos", await silos[0].ReadToEndAsync());
+
+        // The attempt has changed nothing that the release needs.
+        silos[0].Assembly = old;
+        await silos[0].StartAsync();
+        await ContinuesAsync(silos[0], "chain", 2);
+        await AnswersAsync(silos[0], "level", "-", $"{Release.TooOld.FeatureLevel}");
+
+        await Task.WhenAll(silos.Select(static silo => silo.StopAsync()));
+        silos[0].Assembly = silos[1].Assembly = current;
+        await Task.WhenAll(silos[..2].Select(static silo => silo.StartAsync()));
+        await ContinuesAsync(silos[0], "chain", 3);
+
+        await silos[2].StartAsync();
+        await Until.TrueAsync(() => Regex.IsMatch(silos[2].Log, "newer format|[Uu]pgrade th(is|e) silo"));
+        await silos[2].StopAsync();
+        silos[2].Assembly = current;
+        await silos[2].StartAsync();
+        await ContinuesAsync(silos[2], "chain", 4);
+        await AnswersAsync(silos[2], "level", "-", $"{FeatureLevels.Known}");
     }
 
     [Fact]
@@ -58,12 +64,10 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
             .ToList();
         Assert.Equal(31, expected.Count);
 
-        await RunAsync(output, data.Path, ["s1", "s2", "s3"], async silo =>
-        {
-            // The catalog, the subscriptions and two queues, and three families that have one split each.
-            await AnswersAsync(silo, "whole", "-", "11");
-            await AssertExpectedAsync(silo);
-        });
+        // The catalog, the subscriptions and two queues, and three families that have one split each.
+        await OpenGoldenAsync(output, data.Path, AssertExpectedAsync, static silo =>
+            AnswersAsync(silo, "whole", "-", "11")
+        );
         await RunAsync(output, data.Path, ["restored"], async silo =>
         {
             await AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}");

@@ -3,7 +3,6 @@ using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Wire;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Upgrade;
@@ -36,25 +35,11 @@ public sealed class GoldenClusterTests : IDisposable
         var existing = expected.Where(static record => record.Text != Nothing).ToList();
         Assert.Equal((144, 114), (expected.Count, existing.Count));
 
-        await RunAsync(async hosts =>
+        await RunAsync(withoutOne: ReadAsync, use: async hosts =>
         {
             await AssertMembersAsync(hosts[3]);
             await SplitAsync(hosts[2]);
-            foreach (var (number, record) in expected.Index())
-            {
-                var read = await GoldenCluster.DoAsync(
-                    hosts[number % 4],
-                    record.Family,
-                    "read",
-                    record.Key,
-                    null,
-                    null
-                );
-                Assert.Equal(
-                    ("done", record.Text, record.ETag),
-                    (read.Outcome, read.Text ?? Nothing, read.ETag ?? Nothing)
-                );
-            }
+            await ReadAsync(hosts);
 
             // The release's ETags still apply.
             foreach (var (number, record) in existing.Index())
@@ -91,6 +76,19 @@ public sealed class GoldenClusterTests : IDisposable
                 Assert.Equal(("done", record.Text), (read.Outcome, read.Text ?? Nothing));
             }
         });
+
+        async Task ReadAsync(IHost[] hosts)
+        {
+            foreach (var (number, record) in expected.Index())
+            {
+                var host = hosts[number % hosts.Length];
+                var read = await GoldenCluster.DoAsync(host, record.Family, "read", record.Key, null, null);
+                Assert.Equal(
+                    ("done", record.Text, record.ETag),
+                    (read.Outcome, read.Text ?? Nothing, read.ETag ?? Nothing)
+                );
+            }
+        }
     }
 
     private static async Task AssertMembersAsync(IHost host)
@@ -111,10 +109,6 @@ public sealed class GoldenClusterTests : IDisposable
     {
         var management = host.Services.GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0);
         var groups = host.Services.GetRequiredService<LocalRaft>().Groups;
-        await Until.AsyncTrue(
-            () => Task.FromResult(groups.FeatureLevel),
-            static level => level >= FeatureLevels.Splits
-        );
         var families = (await management.GetGroupsAsync()).Select(static group => group.Name).Distinct();
         await Task.WhenAll(
             families
@@ -143,7 +137,7 @@ public sealed class GoldenClusterTests : IDisposable
         );
     }
 
-    private async Task RunAsync(Func<IHost[], Task> use)
+    private async Task RunAsync(Func<IHost[], Task> use, Func<IHost[], Task>? withoutOne = null)
     {
         // The ports differ from those in the data, as on other machines.
         var voters = GoldenHost.FreeVoters();
@@ -151,7 +145,7 @@ public sealed class GoldenClusterTests : IDisposable
         try
         {
             using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(180));
-            await Task.WhenAll(hosts.Select(host => host.StartAsync(limit.Token)));
+            await GoldenStart.RunAsync(hosts, withoutOne, limit.Token);
             await GoldenHost.WaitUntilWholeAsync(hosts[0]);
             await use(hosts);
             await Task.WhenAll(hosts.Select(host => host.StopAsync(limit.Token)));

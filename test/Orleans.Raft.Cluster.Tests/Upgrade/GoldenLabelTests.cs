@@ -28,7 +28,13 @@ public sealed class GoldenLabelTests(ITestOutputHelper output) : IDisposable
     {
         await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, file), _data.Path);
         var settings = new Dictionary<string, string> { ["RELEASE_SILO_FILES"] = Path.Combine(_data.Path, "files") };
-        await RunAsync(output, _data.Path, ["s1", "s2", "s3"], options: "labels", settings: settings, use: async silo =>
+        await OpenGoldenAsync(output, _data.Path, ReadAsync, FinishAsync, "labels", settings);
+
+        var backups = (await Sink.ListBackupsAsync()).ToDictionary(static one => one.Name);
+        Assert.Equal(backups["first"].Cluster, backups["third"].Origin?.Cluster);
+        Assert.Equal(backups["second"].Origin, backups["third"].Origin);
+
+        async Task ReadAsync(ProviderSilo silo)
         {
             var cleared = (await File.ReadAllLinesAsync(Path.Combine(_data.Path, "expected.tsv"))).Single().Split('\t');
             await AnswersAsync(silo, cleared[0], cleared[1], cleared[2] + "+none");
@@ -36,14 +42,14 @@ public sealed class GoldenLabelTests(ITestOutputHelper output) : IDisposable
 
             await AnswersAsync(silo, "progress", "-", "Moving/0/0");
             await AnswersAsync(silo, "texts", "files", "new,new,_,old,_,old");
+        }
+
+        async Task FinishAsync(ProviderSilo silo)
+        {
             await AnswersAsync(silo, "move", "finish", "finish");
             await AnswersAsync(silo, "texts", "moving", "new,new,_,old,_,old");
             await AnswersAsync(silo, "backup", "third", $"{Sink}");
-        });
-
-        var backups = (await Sink.ListBackupsAsync()).ToDictionary(static one => one.Name);
-        Assert.Equal(backups["first"].Cluster, backups["third"].Origin?.Cluster);
-        Assert.Equal(backups["second"].Origin, backups["third"].Origin);
+        }
     }
 
     [Theory]

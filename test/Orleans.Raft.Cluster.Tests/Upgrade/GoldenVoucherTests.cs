@@ -26,7 +26,13 @@ public sealed class GoldenVoucherTests(ITestOutputHelper output) : IDisposable
     public async Task The_directories_of_a_release_have_its_index_entries_deadlines_and_dead_letters(string file)
     {
         await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, file), _data.Path);
-        await RunAsync(output, _data.Path, ["s1", "s2", "s3"], AssertVouchersAsync, "vouchers");
+        await OpenGoldenAsync(
+            output,
+            _data.Path,
+            AssertVouchersAsync,
+            static silo => AnswersAsync(silo, "vouchers", "a", "16/8/16/0"),
+            "vouchers"
+        );
     }
 
     [Theory]

@@ -1,5 +1,7 @@
+using System.IO.Compression;
 using ClusteringSilo;
 using Orleans.Raft.Cluster.Tests.Backups;
+using Orleans.Raft.Cluster.Tests.Clustering;
 using Orleans.Raft.Cluster.Tests.History;
 using Orleans.Raft.Wire;
 using Xunit;
@@ -18,51 +20,9 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
 {
     [SkippableFact]
-    public Task Nothing_is_lost_in_a_rolling_upgrade_and_the_chain_of_increments_that_spans_it_is_restored() =>
-        UpgradeFromAsync(Release.Latest);
-
-    [SkippableFact]
-    [Trait("Suite", "Nightly")]
-    public Task Nothing_is_lost_in_a_rolling_upgrade_from_the_last_release_without_patches() =>
-        UpgradeFromAsync(Release.FirstWithMoves);
-
-    [SkippableFact]
-    [Trait("Suite", "Nightly")]
-    public Task Nothing_is_lost_in_a_rolling_upgrade_from_the_oldest_release_that_can_be_held() =>
-        UpgradeFromAsync(Release.FirstWithIndexes);
-
-    [SkippableFact]
-    [Trait("Suite", "Nightly")]
-    public async Task A_move_that_the_release_has_begun_continues_through_a_held_upgrade_and_its_rollback()
+    public async Task Nothing_is_lost_in_a_rolling_upgrade_and_the_chain_of_increments_that_spans_it_is_restored()
     {
-        var old = await Release.FirstWithMoves.BuildApplicationAsync();
-        using var files = new TemporaryDirectory();
-        await using var cluster = new HistoryScene(output, "labels", old);
-        var silos = cluster.Silos;
-        foreach (var silo in silos)
-        {
-            (silo.Variables["RELEASE_SILO_FILES"], silo.Variables["RELEASE_SILO_HOLD"]) = (files.Path, "true");
-        }
-
-        await cluster.RunAsync(stateClients: 1, reminderClients: 1, async () =>
-        {
-            await AnswersAsync(silos[0], "put", "moving:0", "before");
-            await AnswersAsync(silos[0], "move", "start", "start");
-            foreach (var (step, silo) in silos.Concat(silos).Index())
-            {
-                await cluster.RestartAsync(silo, step < silos.Length ? SiloPrograms.Application : old);
-                await AnswersAsync(silo, "put", $"moving:{step}", step == 0 ? "_" : $"{step}");
-                await AnswersAsync(silo, "put", $"labels:{step}", "red");
-                await AnswersAsync(silos[0], "find", "RED", $"{step + 1}");
-            }
-
-            await AnswersAsync(silos[0], "move", "back", "back");
-            await AnswersAsync(silos[0], "texts", "files", "_,1,2,3,4,5");
-        });
-    }
-
-    private async Task UpgradeFromAsync(Release release)
-    {
+        var release = Release.Latest;
         var (old, current) = (await release.BuildApplicationAsync(), SiloPrograms.Application);
         using var data = new TemporaryDirectory();
         var sink = new RaftBackupDirectory(Path.Combine(data.Path, "backups"));
@@ -121,6 +81,31 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
                 static answer => answer is { Outcome: "done", Text: not null }
             );
         });
+    }
+
+    [SkippableFact]
+    public async Task A_cluster_that_the_release_holds_below_the_floor_is_upgraded_by_a_rolling_restart()
+    {
+        var old = await Release.Latest.BuildApplicationAsync();
+        using var data = new TemporaryDirectory();
+        await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, "vouchers-0.3.0.zip"), data.Path);
+        var hold = new Dictionary<string, string> { ["RELEASE_SILO_HOLD"] = "true" };
+        await using var rig = new SiloRig(output.WriteLine);
+        var silos = Prepare(rig, data.Path, ["s1", "s2", "s3"], "vouchers", hold, old);
+        await Task.WhenAll(silos.Select(static silo => silo.StartAsync()));
+        await AnswersAsync(silos[0], "vouchers", "a", "15/15/12/3");
+        await AnswersAsync(silos[0], "level", "-", "12");
+
+        // The first silo goes back, too.
+        foreach (var (issued, build) in new[] { (16, SiloPrograms.Application), (17, old) })
+        {
+            await silos[0].StopAsync();
+            silos[0].Assembly = build;
+            await silos[0].StartAsync();
+            await AnswersAsync(silos[0], "issue", "a", $"{issued}");
+            await Assert.AllAsync(silos, static silo => AnswersAsync(silo, "level", "-", $"{FeatureLevels.Floor}"));
+            await AnswersAsync(silos[1], "indexes", "-", $"{15 + issued}/{15 + issued}/0");
+        }
     }
 
     private static async Task<(int Sent, int Issued, int Edited, string Held)> UpgradeUnderLoadAsync(
@@ -182,7 +167,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
         var version = (await silo.DoAsync("version", "-", null, null)).Text;
         Assert.Equal(runsThisBuild, Version.Parse(version!) == typeof(IRaftBackups).Assembly.GetName().Version);
         await AnswersAsync(silo, "level", "-", $"{release.FeatureLevel}");
-        await AnswersAsync(silo, "patches", "-", release.HasPatches ? "some" : "none");
+        await AnswersAsync(silo, "patches", "-", "some");
     }
 
     private static async Task HasVouchersAsync(ProviderSilo silo, int count)

@@ -1,6 +1,5 @@
 using System.Formats.Tar;
 using System.Security.Cryptography;
-using Orleans.Raft.Wire;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Upgrade;
@@ -10,31 +9,17 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 /// <param name="FeatureLevel">The highest level that it knows.</param>
 internal sealed record Release(string Commit, int FeatureLevel)
 {
-    /// <summary>The oldest release whose silos run beside those of this build.</summary>
-    public static Release FirstRolling { get; } = new("0c3bbdcc53908cd96818648a31b0b0da92d09e4b", FeatureLevel: 5);
-
-    /// <summary>Release 0.2.0, the first with streams, the outbox, journals and splits.</summary>
-    public static Release FirstWithEvents { get; } = new("2d4a6584449898de5550de67acc1ca85591e2dfd", FeatureLevel: 8);
-
-    /// <summary>Release 0.3.0, the first with indexes, expiry, dead letters and increments.</summary>
-    public static Release FirstWithIndexes { get; } = new("cc98086f142cc2318d472402a16de842aa5c9172", FeatureLevel: 12);
-
-    /// <summary>Release 0.4.0, the first with moves, long values in indexes, and lineages.</summary>
-    public static Release FirstWithMoves { get; } = new("d59c540e30501b62da0409ee2728f9da16506d42", FeatureLevel: 13);
+    /// <summary>Release 0.2.0, beside which this build does not start.</summary>
+    public static Release TooOld { get; } = new("2d4a6584449898de5550de67acc1ca85591e2dfd", FeatureLevel: 8);
 
     /// <summary>Release 0.6.0, the last whose secret encrypts nothing.</summary>
     public static Release Latest { get; } = new("b679f127dc20470cb8d89cdc078f3b577f4a0ab3", FeatureLevel: 16);
 
-    /// <summary>Whether a cluster at its feature level stores large states as patches.</summary>
-    public bool HasPatches => FeatureLevel >= FeatureLevels.Packing;
-
     /// <summary>
-    /// Returns the path of the release's silo, for <c>ProviderSilo.Assembly</c>. It is built once, and kept in the
-    /// folder <c>orleans-raft-releases</c> of the temporary directory.
+    /// Builds this working copy's <c>test/ReleaseSilo</c> against the release, and returns its path for
+    /// <c>ProviderSilo.Assembly</c>. It is built once, and kept in the folder <c>orleans-raft-releases</c> of the temporary
+    /// directory.
     /// </summary>
-    public Task<string> BuildAsync() => BuildAsync(SiloBuild.Clustering, []);
-
-    /// <summary>The same for this working copy's <c>test/ReleaseSilo</c>, built against the release.</summary>
     public Task<string> BuildApplicationAsync() =>
         BuildAsync(
             "ReleaseSilo",
@@ -80,9 +65,6 @@ internal sealed record Release(string Commit, int FeatureLevel)
                 File.Copy(file, copy, overwrite: true);
             }
 
-            // The silos of a test must agree, and this build's have no secret.
-            var host = Path.Combine(building, "test/ClusteringSilo/SiloHost.cs");
-            await File.WriteAllTextAsync(host, (await File.ReadAllTextAsync(host)).Replace("\"secret\"", "\"\""));
             await SiloBuild.BuildAsync(building, program);
             if (!File.Exists(SiloBuild.AssemblyIn(folder, program)))
             {

@@ -16,7 +16,7 @@ public sealed class UpgradeToolTests
     [Fact]
     public async Task A_held_cluster_is_healthy_and_one_confirmed_command_finishes_its_upgrade()
     {
-        var level = FeatureLevels.OldestHeld;
+        var level = FeatureLevels.Floor;
         await using var scene = new AdminScene(silos: 1, founders: 1, groups: 1, (orleans, _) =>
             orleans
                 .AddRaft(raft => raft.HoldUpgrade = level == FeatureLevels.Known)
@@ -34,7 +34,7 @@ public sealed class UpgradeToolTests
 
         await scene.ExpectAsync("status --wait 60", 0, "run 'orleans-raft upgrade finish'");
         await scene.ExpectAsync("upgrade finish", 1, "no silo can go back", input: "no");
-        Assert.Equal(FeatureLevels.OldestHeld, LevelNow());
+        Assert.Equal(FeatureLevels.Floor, LevelNow());
         await scene.ExpectAsync("upgrade finish", 0, "The upgrade is finished.", input: "yes");
         await Until.TrueAsync(() => LevelNow() == FeatureLevels.Known);
         await scene.ExpectAsync("upgrade finish --yes", 0, "There is no upgrade to finish.");

@@ -83,9 +83,13 @@ internal sealed class SimSilo : ILocalSiloDetails, ISiloLifecycle
         }
         catch (Exception exception) when (exception is OrleansConfigurationException or InvalidDataException)
         {
+            Refusal = exception.Message;
             Machine.Restart(this, exception.Message);
         }
     }
+
+    /// <summary>Why its start has failed; null if it has not.</summary>
+    public string? Refusal { get; private set; }
 
     public async Task StopAsync()
     {

@@ -81,11 +81,7 @@ internal sealed record Mix
     public bool HasIncrements => Has(Work.ScheduledBackups | Work.Increments);
 
     /// <summary>The feed uses the bank's queues, which must have room for each state and be of this release.</summary>
-    public bool HasChangeFeed =>
-        Has(Work.ChangeFeed | Work.Bank)
-        && !Has(Work.LargeValues)
-        && !HasTinyReserves
-        && FirstLevel == FeatureLevels.Known;
+    public bool HasChangeFeed => Has(Work.ChangeFeed | Work.Bank) && !Has(Work.LargeValues) && !HasTinyReserves;
 
     /// <summary>What a scenario adds to the configuration, at each start of a silo.</summary>
     public Action<ISiloBuilder>? ConfigureMore { get; init; }
@@ -109,9 +105,7 @@ internal sealed record Mix
             Factor = random.OneOf(1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5),
             Groups = random.OneOf(1, 2, 3, 5),
             Queues = random.OneOf(1, 1, 2, 3),
-            FirstLevel = faults.HasFlag(Fault.Upgrade)
-                ? random.Next(FeatureLevels.Autopilot, FeatureLevels.Known)
-                : FeatureLevels.Known,
+            FirstLevel = faults.HasFlag(Fault.Upgrade) ? FeatureLevels.Floor : FeatureLevels.Known,
             Work = Enum.GetValues<Work>()
                 .Where(one =>
                     random.Percent(one is Work.Bank or Work.ChangeFeed or Work.Listings or Work.Increments ? 60 : 25)

@@ -13,18 +13,18 @@ internal static class MoveMistakeScenarios
 {
     private const string Name = MovingWorkload.Name;
 
-    /// <summary>The seed chooses the direction, the feature level, the damage, and whether grains go on writing.</summary>
+    /// <summary>The seed chooses the direction, the release that began the move, the damage, and whether grains go on writing.</summary>
     [Scenario(Seeds = 6)]
     public static async Task MovesEndWithoutLoss(World world)
     {
         var random = world.Random;
-        var mix = new Mix { FirstLevel = random.Percent(25) ? FeatureLevels.Moves : FeatureLevels.Known };
-        using var moving = new MovingCluster(world, mix, random.Percent(50))
+        var isWatched = !random.Percent(25);
+        using var moving = new MovingCluster(world, new Mix(), random.Percent(50))
         {
             IsOutward = random.Percent(30),
             Unlisted = random.OneOf<string?>("", "g1", null, null, null),
         };
-        var (move, grains) = await StartAsync(moving);
+        var (move, grains) = await StartAsync(moving, isWatched);
         var damage = random.OneOf(moving.Other.TakeSnapshot(), moving.Other.BeginExpiry(), () =>
             moving.Other.Overwrite(grains[0].Id, "foreign")
         );
@@ -131,20 +131,30 @@ internal static class MoveMistakeScenarios
         await ReadAsync(twins);
     }
 
-    /// <summary>A move at the level of 0.4.0 has copied states under guessed keys.</summary>
+    /// <summary>A move of release 0.4.0 has copied states under guessed keys.</summary>
     [Scenario(Seeds = 1)]
     public static async Task MovesReplaceGuessedKeys(World world)
     {
-        using var moving = new MovingCluster(
-            world,
-            new Mix { FirstLevel = FeatureLevels.Moves },
-            otherDeletesOnClear: false
-        );
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false);
         moving.Other.Fold = AsNumber;
         await Health.AwaitAsync(moving.Cluster);
         OnlyWriter[] padded = [new(moving.Cluster, "007"), new(moving.Cluster, "008"), new(moving.Cluster, "009")];
         await Task.WhenAll(padded.Select(static grain => grain.WriteAsync()));
-        var (move, _) = await StartAsync(moving);
+        var (move, _) = await StartAsync(moving, isWatched: false);
+        await moving.Cluster.CallAsync(async silo =>
+        {
+            var own = MoveHost.Find(silo.Services, SiloServices.Storage)!.Move;
+            foreach (var guess in (string[])["7", "8", "9"])
+            {
+                await own.Transfer.CopyListedAsync(
+                    new(GrainId.Create(Name, guess), Name),
+                    StateClass.Of<Note>(),
+                    default
+                );
+            }
+
+            return await own.UpdateAsync(static now => now with { Skipped = 0 }, default);
+        });
         await RefusedAsync("Give a rule", move.FinishAsync(allowUnlisted: true));
 
         // The grain 9 exists too, so its record is no phantom.
@@ -269,18 +279,12 @@ internal static class MoveMistakeScenarios
             );
     }
 
-    /// <summary>
-    /// A move begins at the level of 0.4.0, where a former leader's mirror needs no claim, and ends after the upgrade.
-    /// </summary>
+    /// <summary>A move that release 0.4.0 has begun, in which a former leader's mirror needs no claim.</summary>
     [Scenario(Seeds = 1)]
     public static async Task MovesOutlastSlowMirrorsAndUpgrades(World world)
     {
-        using var moving = new MovingCluster(
-            world,
-            new Mix { FirstLevel = FeatureLevels.Moves },
-            otherDeletesOnClear: false
-        );
-        var (_, grains) = await StartAsync(moving);
+        using var moving = new MovingCluster(world, new Mix(), otherDeletesOnClear: false);
+        var (_, grains) = await StartAsync(moving, isWatched: false);
         await grains[0].WriteAsync();
         moving.Other.NextReadDelay = Seconds(10);
         var slow = moving.Cluster.CallAsync(silo =>
@@ -290,11 +294,6 @@ internal static class MoveMistakeScenarios
         );
         await world.WaitAsync(Seconds(2));
         await Task.WhenAll(grains[0].WriteAsync(), slow);
-
-        foreach (var machine in moving.Cluster.Machines)
-        {
-            machine.FeatureLevel = FeatureLevels.Known;
-        }
 
         await moving.DeployAsync(isOutward: false, staysHealthy: false);
         await Health.AwaitAsync(moving.Cluster);
@@ -343,16 +342,35 @@ internal static class MoveMistakeScenarios
     private static GrainId AsNumber(GrainId grain) =>
         GrainId.Create(grain.Type, $"{grain.Key}".TrimStart('0').Replace('A', 'a').Replace('B', 'b'));
 
-    private static async Task<(IRaftMoveManagement Move, OnlyWriter[] Grains)> StartAsync(MovingCluster moving)
+    private static async Task<(IRaftMoveManagement Move, OnlyWriter[] Grains)> StartAsync(
+        MovingCluster moving,
+        bool isWatched = true
+    )
     {
         await Health.AwaitAsync(moving.Cluster);
         var grains = Enumerable.Range(0, 12).Select(number => new OnlyWriter(moving.Cluster, $"g{number}")).ToArray();
         await Task.WhenAll(grains.Select(static grain => grain.WriteAsync()));
         var move = await moving.AnyAsync();
-        await move.StartAsync();
+        await (isWatched ? move.StartAsync() : BeginUnwatchedAsync(moving));
         await moving.CatchUpAsync();
         return (move, grains);
     }
+
+    // Stores the beginning of a move as release 0.4.0 did.
+    private static Task BeginUnwatchedAsync(MovingCluster moving) =>
+        moving.Cluster.CallAsync(async silo =>
+        {
+            var move = MoveHost.Find(silo.Services, SiloServices.Storage)!.Move;
+            var phase = moving.IsOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting;
+            var begun = move.MetadataStore.BeginMove(move.Provider, phase, epoch: 1, moving.IsOutward);
+            await move.UpdateAsync(now => now.Epoch == 0 ? begun : now, default);
+            while (move.State.Phase is not RaftMovePhase.Moving)
+            {
+                await moving.Cluster.World.WaitAsync(Millis(100));
+            }
+
+            return begun;
+        });
 
     private static async Task RehearseAsync(MovingCluster moving, string problem, Action cause)
     {

@@ -96,14 +96,11 @@ internal static class PlacementScenarios
         silos.Cluster.Machines.ForEach(static machine => machine.FeatureLevel = FeatureLevels.Autopilot - 1);
         await silos.StartAsync(0, 1, 2);
         await silos.BecomeWholeAsync();
-        foreach (var silo in (int[])[0, 1, 2])
-        {
-            await silos.StopAsync(silo);
-            silos.Cluster.Machines[silo].FeatureLevel = FeatureLevels.Known;
-            await silos.StartAsync(silo);
-        }
+        await silos.StopAsync(0, 1, 2);
+        silos.Cluster.Machines.ForEach(static machine => machine.FeatureLevel = FeatureLevels.Known);
+        await silos.StartAsync(0, 1, 2);
 
-        await silos.UntilAsync(() => silos.Cluster.Catalog!.FeatureLevel == FeatureLevels.Known);
+        await silos.UntilAsync(() => silos.Cluster.Catalog!.FeatureLevel >= FeatureLevels.Floor);
         await silos.BecomeWholeAsync();
         Assert.Equal(RaftAutopilotMode.Advise, (await silos.Management(0).GetPlanAsync()).Mode);
     }

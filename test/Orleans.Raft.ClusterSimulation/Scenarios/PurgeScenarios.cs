@@ -26,11 +26,10 @@ internal static class PurgeScenarios
         ).RunAsync();
 
     [Scenario(Seeds = 1)]
-    public static async Task PurgesWaitForTheLevelAndKeepETags(World world)
+    public static async Task PurgesKeepETags(World world)
     {
         world.LimitDivisor = 128;
         using var silos = new Scene(world, 3, Configure);
-        silos.Cluster.Machines[2].FeatureLevel = FeatureLevels.Purges - 1;
         await silos.StartAsync(0, 1, 2);
         await silos.BecomeWholeAsync(SiloServices.Storage);
         var written = await silos.WriteAllAsync(0, 30, "old");
@@ -38,12 +37,8 @@ internal static class PurgeScenarios
         await silos.ClearAsync(0, 10, clearer);
         await Task.WhenAll(Enumerable.Range(11, 19).Select(key => silos.ClearAsync(0, key)));
         var reader = await silos.ReadAsync(1, 11);
-        await world.WaitAsync(5 * Retention);
-        Assert.Equal(3 * 20, CountTombstones(silos.Cluster));
-
         await SplitAsync(silos);
         await silos.StopAsync(2);
-        silos.Cluster.Machines[2].FeatureLevel = FeatureLevels.Known;
         await silos.StartAsync(2);
         await PurgeAsync(silos.Cluster);
         await silos.AssertHasAsync(0, 10, "old");

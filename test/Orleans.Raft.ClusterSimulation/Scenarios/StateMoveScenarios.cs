@@ -35,7 +35,7 @@ internal static class StateMoveScenarios
             CutsMembership = true,
             SplitPageBytes = random.OneOf(512, 4 << 20),
             RequestTimeout = Seconds(3),
-            FirstLevel = random.OneOf(FeatureLevels.Moves, FeatureLevels.Known, FeatureLevels.Known),
+            FirstLevel = random.OneOf(FeatureLevels.Floor, FeatureLevels.Known, FeatureLevels.Known),
         };
         using var moving = new MovingCluster(world, mix, otherDeletesOnClear: random.Percent(50))
         {

@@ -16,7 +16,10 @@ internal static class CatalogChanges
     /// <param name="index">Index of the change's entry.</param>
     public static string? TryApply(ref Catalog catalog, CatalogChange change, long index)
     {
-        if (catalog.FeatureLevel < change.Steps.Select(static step => step.Level).Append(FeatureLevels.Holders).Max())
+        if (
+            catalog.FeatureLevel
+            < change.Steps.Select(static step => step.Level).DefaultIfEmpty(FeatureLevels.Holders).Max()
+        )
         {
             return "some silos run older binaries; upgrade them first";
         }
@@ -78,6 +81,9 @@ internal static class CatalogChanges
                 return TryRecover(ref catalog, recover);
             case CatalogStep.SetControlFactor set:
                 catalog = catalog with { ControlFactor = set.Factor };
+                return null;
+            case CatalogStep.RaiseLevel raise:
+                catalog = catalog with { FeatureLevel = Math.Max(catalog.FeatureLevel, raise.To) };
                 return null;
             default:
                 return TryApplyPlanned(ref catalog, step);

@@ -11,6 +11,8 @@ namespace Orleans.Raft.Cluster;
 /// <param name="settings">The silo.</param>
 /// <param name="record">Its record.</param>
 /// <param name="catalog">What is decided.</param>
+/// <param name="groups">The silo's groups, for which callers wait.</param>
+/// <param name="floor">Raises the level of an old cluster.</param>
 /// <param name="introduction">Introduces the silo's store.</param>
 /// <param name="restored">Replaces the replicas of a restored directory.</param>
 /// <param name="highWaterMarks">Saves what the silo has seen of other silos' logs.</param>
@@ -24,6 +26,8 @@ internal sealed partial class CatalogFollower(
     RaftSiloSettings settings,
     SiloRecord record,
     CatalogView catalog,
+    GroupRegistry groups,
+    LevelFloor floor,
     StoreRegistration introduction,
     RestoredCopyRecovery restored,
     HighWaterMarkKeeper highWaterMarks,
@@ -58,6 +62,7 @@ internal sealed partial class CatalogFollower(
 
     private async Task RunOnceAsync(CancellationToken stopping)
     {
+        AdmitRequests();
         await restored.RecordAsync();
         await highWaterMarks.SaveAsync();
 
@@ -95,18 +100,29 @@ internal sealed partial class CatalogFollower(
         }
 
         _roundsWithoutCatalog = 0;
+        AdmitRequests();
         introduction.Check(known);
         var live = await keeper.FollowAsync(known, stopping);
-        introduction.OnFollowed();
+        introduction.OnFollowed(known);
         splits?.Follow(live, stopping);
         await skipper.FollowAsync(live, stopping);
+        await floor.RaiseAsync(known, introduction.IsDone, stopping);
         await introduction.RunAsync(known, stopping);
-        if (introduction.IsDone)
+        if (introduction.IsDone && known.FeatureLevel >= settings.FloorLevel)
         {
             await introduction.ReadmitAsync(known, stopping);
             await restored.ReplaceAsync(known, stopping);
             await (upkeep?.RunAsync(known, stopping) ?? Task.CompletedTask);
             await creator.RunAsync(known, stopping);
+        }
+    }
+
+    private void AdmitRequests()
+    {
+        if (!progress.IsAtFloor && floor.IsReached)
+        {
+            progress.IsAtFloor = true;
+            groups.WakeCallers();
         }
     }
 

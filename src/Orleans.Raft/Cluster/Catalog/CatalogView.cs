@@ -135,7 +135,7 @@ internal sealed class CatalogView(
     public CatalogAnswer Answer(long knownVersion, bool takesDelta = false, bool wantsVersion = false)
     {
         // Read before the catalog, which must be at least as new as this says.
-        var answer = new CatalogAnswer { IsComplete = progress.HasCatalog, KnownLevel = FeatureLevels.Known };
+        var answer = new CatalogAnswer { IsComplete = progress.HasCatalog, KnownLevel = settings.KnownLevel };
         if (_isSuspect)
         {
             answer.IsComplete = false;

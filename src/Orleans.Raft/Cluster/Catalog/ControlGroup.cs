@@ -13,15 +13,15 @@ internal readonly record struct CatalogPlan<T>(T Result, ImmutableArray<CatalogS
 /// The group that holds the catalog, as the rest of the silo uses it. All of its commands may be repeated, so a command
 /// without an answer is simply proposed again later.
 /// </summary>
+/// <param name="settings">The silo.</param>
 /// <param name="groups">The silo's groups.</param>
 /// <param name="finder">Waits for the group.</param>
 /// <param name="progress">Receives the reason when the group does not answer.</param>
-/// <param name="errors">Makes the errors of operators' requests.</param>
 internal sealed class ControlGroup(
+    RaftSiloSettings settings,
     GroupRegistry groups,
     GroupFinder finder,
-    SiloJoinProgress progress,
-    IGroupErrors errors
+    SiloJoinProgress progress
 )
 {
     /// <summary>True while this silo knows a leader of the group.</summary>
@@ -97,23 +97,34 @@ internal sealed class ControlGroup(
             }
         } while (!deadline.HasPassed);
 
-        throw errors.Busy($"{whyBusy} Nothing was changed.");
+        throw settings.Errors.Busy($"{whyBusy} Nothing was changed.");
     }
 
-    /// <summary>The catalog as decided by now.</summary>
+    /// <summary>The catalog as decided by now. Waits while it is below the floor, as it is briefly in a new cluster.</summary>
     public async Task<Catalog> ReadAsync(CancellationToken cancellationToken)
     {
         var group = await finder.FindAsync(CatalogGroups.MetaId, cancellationToken);
-        var catalog = MetaCodec.ReadCatalog(await group.Client.ReadAsync(default, cancellationToken));
-        ThrowIfRefused(FeatureLevels.WhyTooNew(catalog.FeatureLevel));
-        return catalog;
+        var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
+        do
+        {
+            var catalog = MetaCodec.ReadCatalog(await group.Client.ReadAsync(default, cancellationToken));
+            ThrowIfRefused(FeatureLevels.WhyTooNew(catalog.FeatureLevel));
+            if (catalog.FeatureLevel >= settings.FloorLevel)
+            {
+                return catalog;
+            }
+        } while (await deadline.TryPauseAsync(settings.TickInterval, cancellationToken));
+
+        throw settings.Errors.Unavailable(
+            $"The cluster is not ready: {progress.OlderSilos ?? "not all its silos have started"}. Nothing was changed."
+        );
     }
 
     private void ThrowIfRefused(string? refusal)
     {
         if (refusal is not null)
         {
-            throw errors.Refused(refusal + ". Nothing was changed.");
+            throw settings.Errors.Refused(refusal + ". Nothing was changed.");
         }
     }
 

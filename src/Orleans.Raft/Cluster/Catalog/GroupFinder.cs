@@ -39,10 +39,13 @@ internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry group
     public bool TryGet(string name, [NotNullWhen(true)] out CatalogFamily? family) =>
         _created.TryGetValue(name, out family);
 
-    /// <summary>Finds a group.</summary>
+    /// <summary>Finds a group. Only the control group is used below the floor (<see cref="LevelFloor"/>).</summary>
     public Task<GroupRuntime> FindAsync(RaftGroupId id, CancellationToken cancellationToken) =>
         WaitAsync(
-            () => groups.TryFind(id, out var group) ? group : ThrowIfNever(id),
+            () =>
+                !groups.TryFind(id, out var group) ? ThrowIfNever(id)
+                : progress.IsAtFloor || id == CatalogGroups.MetaId ? group
+                : null,
             id.Name,
             id.ToString(),
             cancellationToken
@@ -71,7 +74,8 @@ internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry group
         }
 
         string Describe() =>
-            $"{what}: not there in time. Nothing was done. The silo {settings.Silo} waits: {progress.WaitsFor}.";
+            $"{what}: not there in time. Nothing was done. The silo {settings.Silo} waits: "
+            + $"{progress.OlderSilos ?? progress.WaitsFor}.";
     }
 
     // A burst at the start takes the processors from the work that creates and opens the groups.

@@ -15,7 +15,7 @@ internal sealed record UpgradeState(int Level, int Target, string[] Older, strin
     /// <summary>What waits, and for what.</summary>
     public string Message =>
         $"The cluster keeps feature level {Level} of {Target}, so the silos can still go back to the previous release. "
-        + (Level >= FeatureLevels.OldestHeld ? $"These features wait: {FeatureLevels.NewerThan(Level)}. " : "")
+        + $"These features wait: {FeatureLevels.AboveFloor}. "
         + (CanFinish ? "To enable them for good, run 'orleans-raft upgrade finish'." : $"{Obstacle}.");
 
     /// <summary>Why the upgrade can't be finished.</summary>
@@ -39,10 +39,10 @@ internal sealed record UpgradeState(int Level, int Target, string[] Older, strin
 /// <param name="peers">Asks the silos.</param>
 internal sealed class HeldUpgradeFinisher(RaftSiloSettings settings, ControlGroup control, PeerClient peers)
 {
-    /// <summary>Null if the cluster has this release's level, or is only being founded.</summary>
+    /// <summary>Null if the cluster has this release's level, or is still on its way to the floor.</summary>
     public async Task<UpgradeState?> ReadAsync(Catalog? catalog)
     {
-        if (catalog is not { FeatureLevel: > 0 and < FeatureLevels.Known })
+        if (catalog is not { FeatureLevel: >= FeatureLevels.Floor and < FeatureLevels.Known })
         {
             return null;
         }

@@ -35,7 +35,7 @@ internal sealed class SiloJoinProgress
     /// <summary>The last entry of each group of which the silo has data, although it does not register its family.</summary>
     public ImmutableDictionary<RaftGroupId, EntryId> IdleGroups { get; set; } = [];
 
-    /// <summary>The silo has introduced itself and has made every replica that the catalog gives it.</summary>
+    /// <summary>The silo has introduced itself to a catalog at the floor, and has made all its replicas.</summary>
     public bool IsSettled { get; set; }
 
     /// <summary>
@@ -44,10 +44,16 @@ internal sealed class SiloJoinProgress
     /// </summary>
     public bool HasCatalog { get; set; }
 
+    /// <summary>Requests may go to the groups, since no silo below the floor takes part (<see cref="LevelFloor"/>).</summary>
+    public bool IsAtFloor { get; set; }
+
+    /// <summary>What keeps the cluster's level from being raised to the floor; null if nothing is known to.</summary>
+    public string? OlderSilos { get; set; }
+
     /// <summary>
     /// What keeps the silo from being ready; null if nothing does. A silo that lost its directory knows the catalog
     /// long before it has replicas again. If it counted as ready, a rolling restart would stop the next silo, and
     /// groups would lose their majority.
     /// </summary>
-    public string? Waiting => Refusal ?? Failure ?? Restoring ?? (IsSettled ? null : WaitsFor);
+    public string? Waiting => Refusal ?? Failure ?? Restoring ?? (IsSettled ? null : OlderSilos ?? WaitsFor);
 }

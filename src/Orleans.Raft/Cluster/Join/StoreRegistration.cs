@@ -69,7 +69,7 @@ internal sealed partial class StoreRegistration(
             return;
         }
 
-        if (await ChooseLevelAsync(stopping) is not { } level)
+        if (await ChooseLevelAsync(known, stopping) is not { } level)
         {
             return;
         }
@@ -171,9 +171,10 @@ internal sealed partial class StoreRegistration(
 
     /// <summary>
     /// Called when the replicas that the local catalog gives this silo have been created. The silo is settled once that
-    /// catalog contains its introduction.
+    /// catalog contains its introduction, and is at the floor.
     /// </summary>
-    public void OnFollowed() => progress.IsSettled |= _hasSeenItself;
+    public void OnFollowed(Catalog known) =>
+        progress.IsSettled |= _hasSeenItself && known.FeatureLevel >= settings.FloorLevel;
 
     // Until a local catalog has shown the introduction, another store in it may be the predecessor or a successor. The
     // current catalog tells which.
@@ -193,30 +194,27 @@ internal sealed partial class StoreRegistration(
     }
 
     // Null while the silo has to wait.
-    private async Task<int?> ChooseLevelAsync(CancellationToken stopping)
+    private async Task<int?> ChooseLevelAsync(Catalog known, CancellationToken stopping)
     {
-        if (!settings.HoldsUpgrade || record.Value.Genesis.FeatureLevel >= settings.FeatureLevel)
+        var founded = record.Value.Genesis.FeatureLevel;
+        var isRaised = Math.Max(founded, known.FeatureLevel) >= settings.FloorLevel;
+        if (founded >= settings.FeatureLevel || (isRaised && !settings.HoldsUpgrade))
         {
             return settings.FeatureLevel;
         }
 
         // After a start the local catalog may be very old.
-        if (await control.TryReadAsync(stopping) is not { } current)
+        if (
+            await control.TryReadAsync(stopping) is not { } current
+            || (current.FeatureLevel < settings.FloorLevel && LevelFloor.TakesFinishUpgrade(current))
+        )
         {
             return null;
         }
 
-        var level = Math.Max(current.FeatureLevel, record.Value.Genesis.FeatureLevel);
-        if (level < FeatureLevels.OldestHeld)
-        {
-            Wait(
-                $"RaftOptions.HoldUpgrade is set, and a cluster of feature level {level} can't be held. Upgrade all "
-                    + "silos to release 0.3.0 first, or remove the option"
-            );
-            return null;
-        }
-
-        return level;
+        return settings.HoldsUpgrade
+            ? Math.Max(settings.FloorLevel, Math.Max(current.FeatureLevel, founded))
+            : settings.FeatureLevel;
     }
 
     private bool IsOther(SiloBinding? binding) =>

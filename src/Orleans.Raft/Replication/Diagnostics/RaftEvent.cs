@@ -159,6 +159,12 @@ internal enum RaftEvent
     /// <summary>An entry, or the cluster, is in a format that only newer binaries know.</summary>
     NeedsUpgrade = 181056,
 
+    /// <summary>The cluster's feature level is below the floor, and can't be raised yet.</summary>
+    WaitsForFloor = 181077,
+
+    /// <summary>The silo has raised the cluster's feature level to the floor.</summary>
+    RaisedToFloor = 181078,
+
     /// <summary>A command on which a state machine throws was passed over.</summary>
     CommandPassedOver = 181063,
 

@@ -84,10 +84,14 @@ internal sealed class GroupRegistry
             }
         }
 
+        WakeCallers();
+    }
+
+    /// <summary>Lets the callers in <see cref="WaitAsync"/> search again.</summary>
+    public void WakeCallers() =>
         Interlocked
             .Exchange(ref _grown, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))
             .TrySetResult();
-    }
 
     /// <summary>Forgets groups that were dropped. They have no replicas, so their slots stop ticking them.</summary>
     public void Remove(IEnumerable<RaftGroupId> ids)

@@ -21,8 +21,11 @@ internal static class CommandCodec
     /// <summary>The same for an entry with <see cref="CatalogStep.FinishUpgrade"/>, which no feature level precedes.</summary>
     public const int FinishedUpgradeFormat = 3;
 
+    /// <summary>The same for <see cref="CatalogStep.RaiseLevel"/>.</summary>
+    public const int RaisedLevelFormat = 4;
+
     /// <summary>The highest format that this code reads.</summary>
-    public const int Format = FinishedUpgradeFormat;
+    public const int Format = RaisedLevelFormat;
 
     private const int FormatField = 1;
     private const int CommandsField = 2;

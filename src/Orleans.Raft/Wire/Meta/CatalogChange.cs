@@ -99,6 +99,13 @@ internal abstract record CatalogStep
     /// <summary>Records that all silos in service know a level, although some have announced a lower one.</summary>
     internal sealed record FinishUpgrade(int Known) : CatalogStep;
 
+    /// <summary>Raises the level of a catalog that is too low for any other step.</summary>
+    internal sealed record RaiseLevel(int To) : CatalogStep
+    {
+        /// <inheritdoc/>
+        public override int Level => 0;
+    }
+
     /// <summary>Removes a family and all that the catalog knows of its groups.</summary>
     internal sealed record Drop(DroppedFamily Family) : CatalogStep
     {

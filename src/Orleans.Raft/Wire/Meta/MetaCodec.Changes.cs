@@ -24,10 +24,9 @@ internal static partial class MetaCodec
     {
         try
         {
-            return !IsChange(command) ? CommandCodec.FirstFormat
-                : ReadChange(command).Steps.OfType<CatalogStep.FinishUpgrade>().Any()
-                    ? CommandCodec.FinishedUpgradeFormat
-                : CommandCodec.CatalogChangesFormat;
+            return IsChange(command)
+                ? ReadChange(command).Steps.Select(FormatOf).Append(CommandCodec.CatalogChangesFormat).Max()
+                : CommandCodec.FirstFormat;
         }
         catch (WireFormatException)
         {
@@ -66,6 +65,14 @@ internal static partial class MetaCodec
     /// <summary>Reads a holder setting. One that only a later release knows counts as unknown.</summary>
     public static HolderSetting ToHolderSetting(uint read) =>
         read <= (uint)HolderSetting.Declines ? (HolderSetting)read : HolderSetting.Unknown;
+
+    private static int FormatOf(CatalogStep step) =>
+        step switch
+        {
+            CatalogStep.RaiseLevel => CommandCodec.RaisedLevelFormat,
+            CatalogStep.FinishUpgrade => CommandCodec.FinishedUpgradeFormat,
+            _ => CommandCodec.CatalogChangesFormat,
+        };
 
     private static Schema.CatalogStep ToSchema(CatalogStep step) =>
         step switch
@@ -125,6 +132,7 @@ internal static partial class MetaCodec
             CatalogStep.RecordEvent eventStep => new() { Event = ToSchema(eventStep.Event) },
             CatalogStep.Drop drop => new() { Drop = ToSchema(drop.Family) },
             CatalogStep.FinishUpgrade finish => new() { FinishUpgrade = (uint)finish.Known },
+            CatalogStep.RaiseLevel raise => new() { RaiseLevel = (uint)raise.To },
             _ => throw new UnreachableException(),
         };
 
@@ -172,6 +180,7 @@ internal static partial class MetaCodec
             Schema.CatalogStep.StepOneofCase.FinishUpgrade => new CatalogStep.FinishUpgrade(
                 read.FinishUpgrade.ToCount()
             ),
+            Schema.CatalogStep.StepOneofCase.RaiseLevel => new CatalogStep.RaiseLevel(read.RaiseLevel.ToCount()),
             Schema.CatalogStep.StepOneofCase.Drop => new CatalogStep.Drop(ToValue(read.Drop)),
             Schema.CatalogStep.StepOneofCase.None => throw SchemaBytes.Unexpected("a step", "none"),
         };
