@@ -301,11 +301,6 @@ internal sealed class TestSilos
                 return health.Describe();
             }
 
-            if (raft.Groups.FeatureLevel < FeatureLevels.Outbox)
-            {
-                return $"{silo.Name} is at feature level {raft.Groups.FeatureLevel}.";
-            }
-
             if (
                 services.GetServices<RaftGroupFamily>().FirstOrDefault(one => raft.Groups.Find(one.Name) is null) is
                 { } due

@@ -21,7 +21,7 @@ public sealed class WaitingRetryTests : IAsyncLifetime
         await _silo.PublishAsync("stuck", ["0"]);
         var (provider, stream) = (_silo.Queues(StreamSilo.Events), _silo.Stream("stuck").StreamId);
         var queue = provider.Found[0];
-        await Until.TrueAsync(() => queue.CanSetAside && queue.Local.ReadHead().Entries > 0, () => "No entry.");
+        await Until.TrueAsync(() => queue.Local.ReadHead().Entries > 0, () => "No entry.");
         var (failures, number) = (
             new FailingDeliveries(provider, queue, NullLogger.Instance),
             queue.Local.ReadHead().First

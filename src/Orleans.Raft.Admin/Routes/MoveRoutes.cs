@@ -9,6 +9,7 @@ namespace Orleans.Raft.Admin;
 internal sealed class MoveRoutes : IAdminRoutes
 {
     private const string GoesOn = "A switch that has begun is completed or undone. See 'orleans-raft move status'.";
+    private const string WillKeepCopies = "Raft will keep its copies until you discard them.";
     private const string KeepsCopies = " Raft keeps its copies until 'orleans-raft move discard'.";
     private const string EmptyListing = " Warning: no state was found. Check which database the listing reads.";
 
@@ -56,9 +57,6 @@ internal sealed class MoveRoutes : IAdminRoutes
     private static async Task<object?> DescribeAsync(AdminCall call, MoveHost host)
     {
         var status = await host.Management.GetStatusAsync(call.Aborted);
-        var copies = host.Move.MetadataStore.HasLevel(FeatureLevels.WatchedMoves)
-            ? "Raft will keep its copies until you discard them."
-            : "Raft's copies will be deleted, because the cluster's upgrade is not finished.";
         var maySee = call.Caller.Rights.HasFlag(AdminRights.States);
         return new
         {
@@ -81,8 +79,8 @@ internal sealed class MoveRoutes : IAdminRoutes
             Effects = new
             {
                 Start = StartEffect(status),
-                Back = BackEffect(status, copies),
-                Finish = FinishEffect(status, copies),
+                Back = BackEffect(status),
+                Finish = FinishEffect(status),
                 Repair = $"Each state that differs will be overwritten in '{status.OtherProvider}' with Raft's version."
                     + (
                         status.IsOutward
@@ -134,15 +132,15 @@ internal sealed class MoveRoutes : IAdminRoutes
                 + $"program may write to '{status.OtherProvider}' from now on. Backups will lack these states until the move ends."
                 + (status.HasCopies ? " The copies from the last move must be discarded first." : "");
 
-    private static string BackEffect(RaftMoveStatus status, string copies) =>
+    private static string BackEffect(RaftMoveStatus status) =>
         status.IsOutward ? $"Raft will keep the states, and '{status.OtherProvider}' will no longer follow."
         : status.Phase is RaftMovePhase.InOther
             ? $"'{status.OtherProvider}' will serve, even if another Raft cluster has taken its states over."
-        : $"Calls will wait until '{status.OtherProvider}' has all changes. It will then serve. {copies}";
+        : $"Calls will wait until '{status.OtherProvider}' has all changes. It will then serve. {WillKeepCopies}";
 
-    private static string FinishEffect(RaftMoveStatus status, string copies) =>
+    private static string FinishEffect(RaftMoveStatus status) =>
         status.IsOutward
-            ? $"Calls will wait until '{status.OtherProvider}' has all changes. It will then serve. {copies}"
+            ? $"Calls will wait until '{status.OtherProvider}' has all changes. It will then serve. {WillKeepCopies}"
             : $"Raft has {MessageText.Count(status.Copied, "listed state")}; {status.Absent} more were cleared or do not exist. "
                 + "States that grains have created since that listing are in Raft too. "
                 + $"Grains have read {MessageText.Count(status.Unlisted, "state")} that no listing had. Warning: states that were "

@@ -76,8 +76,7 @@ internal sealed class SiloRoutes : IAdminRoutes
         });
     }
 
-    // Replicas move only while their groups have a majority. A silo of release 0.1.0 must be taken out of service before
-    // its groups can be recovered, however.
+    // Replicas move only while their groups have a majority.
     private static async Task RequireMovableAsync(AdminCall call, SiloView silo)
     {
         var raft = call.Silo.Local.Opened;
@@ -86,7 +85,7 @@ internal sealed class SiloRoutes : IAdminRoutes
             .Where(group => group.Health is GroupHealth.Unavailable && group.On(silo.Name) is not null)
             .Select(group => group.Id)
             .ToArray();
-        if (lost.Length > 0 && call.Silo.Local.Management.CanRecoverGroups)
+        if (lost.Length > 0)
         {
             throw new AdminException(
                 409,

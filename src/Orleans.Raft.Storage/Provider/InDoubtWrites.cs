@@ -75,7 +75,7 @@ internal sealed class InDoubtWrites(GroupRouter router)
     {
         while (true)
         {
-            var command = router.RewriteOf(location, found);
+            var command = GroupRouter.RewriteOf(location, found);
             GrainAnswer answer;
             try
             {

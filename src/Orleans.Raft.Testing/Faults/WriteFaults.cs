@@ -108,7 +108,7 @@ internal sealed class WriteFaults(RaftFaults faults, TestSilos silos, IGrainCont
         var router = silos.RouterOf(write.Group.Id.Name);
         var location = await router.LocateAsync(write.Grain, write.StateName, cancellationToken);
         var found = await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken);
-        await router.ProposeAsync(location, router.RewriteOf(location, found), cancellationToken);
+        await router.ProposeAsync(location, GroupRouter.RewriteOf(location, found), cancellationToken);
     }
 
     // Through a silo that runs now, since the writer's may have been killed.

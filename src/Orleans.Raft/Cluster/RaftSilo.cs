@@ -621,8 +621,6 @@ internal sealed partial class RaftSilo
             MayLead = Successors.CanLead,
             IsAlive = Channels.IsAlive,
             OnEntriesLost = (group, replica, evidence) => _restored.OnEntriesLost(group, replica, evidence),
-            FeatureLevelOf = peer =>
-                Catalog.Current is { } catalog ? CatalogGroups.BindingOf(catalog, peer)?.FeatureLevel ?? 0 : 0,
             SleepAfterTicks = _settings.SleepAfterTicks,
             GivesHints = _settings.GivesHints,
             AnyLeadsFirst = _settings.AnyLeadsFirst,

@@ -3,13 +3,11 @@ namespace Orleans.Raft.Wire;
 /// <summary>
 /// What binaries can read, as one number. A format or a result that differs from what older binaries know gets the
 /// next number, is read from then on, and is written only where the catalog's level has come to it: when every silo in
-/// service reads it (docs/safety/commands.md#feature-levels).
+/// service reads it (docs/safety/commands.md#feature-levels, which lists them all). Levels below <see cref="Floor"/> are
+/// named here only if stored entries, catalogs or backups depend on them.
 /// </summary>
 internal static class FeatureLevels
 {
-    /// <summary>Format 1 of commands, channels, meta group and snapshots.</summary>
-    public const int First = 1;
-
     /// <summary>Groups pass over commands that the meta group names (docs/safety/commands.md#skipped-commands).</summary>
     public const int SkippedCommands = 2;
 
@@ -21,9 +19,6 @@ internal static class FeatureLevels
 
     /// <summary>The catalog distinguishes silos that were gone from those that were removed.</summary>
     public const int GoneSilos = 3;
-
-    /// <summary>Snapshots bring large rows in pieces.</summary>
-    public const int PiecesOfRows = 4;
 
     /// <summary>
     /// The catalog records how slots follow from grains (<see cref="SlotRule"/>), and commands of grain states have
@@ -52,51 +47,14 @@ internal static class FeatureLevels
     /// <summary>Groups split: the catalog lists splits, and groups take their commands.</summary>
     public const int Splits = 8;
 
-    /// <summary>Commands for grain states carry events, and queues take those events.</summary>
-    public const int Outbox = 8;
-
     /// <summary>The numbers of a queue jump to the clock in each term, so that no token is given out twice.</summary>
     public const int RisingTokens = 9;
-
-    /// <summary>A write that an outbox rejects stores the lanes that it has counted.</summary>
-    public const int CountedLanes = 9;
 
     /// <summary>Queues give back the room behind an event that cannot be delivered, and can skip or park it.</summary>
     public const int StuckEvents = 9;
 
-    /// <summary>Groups of grain states keep indexes: writes carry terms, and builders have commands of their own.</summary>
-    public const int Indexes = 10;
-
-    /// <summary>Groups record which rows change, and the catalog records a chain of increments.</summary>
-    public const int Increments = 11;
-
-    /// <summary>If a restore or a split leaves an outbox lane beyond its limits, they count from there.</summary>
-    public const int OversizedLanes = 12;
-
-    /// <summary>The catalog records a move of a provider's states from or to another provider.</summary>
-    public const int Moves = 13;
-
-    /// <summary>
-    /// Indexes take long strings. Queries read backwards, several ranges, and several groups of another silo.
-    /// </summary>
-    public const int LongValues = 13;
-
     /// <summary>The catalog drops a family of groups that no silo registers.</summary>
     public const int Drops = 13;
-
-    /// <summary>
-    /// During a move, groups know what the other storage must have. They keep their copies when that takes over.
-    /// </summary>
-    public const int WatchedMoves = 14;
-
-    /// <summary>Groups of grain states purge the records of cleared states, and commands name a fence.</summary>
-    public const int Purges = 15;
-
-    /// <summary>One command writes many grain states.</summary>
-    public const int Batches = 16;
-
-    /// <summary>Large grain states are compressed, or stored as a base and a patch.</summary>
-    public const int Packing = 16;
 
     /// <summary>Silos secure their ports with the cluster's secret, so those can stop accepting plain connections.</summary>
     public const int SecuredPorts = 17;
@@ -119,7 +77,7 @@ internal static class FeatureLevels
     /// <summary>
     /// What the voters of the membership table announce. No later level concerns their group, so it needs no holding.
     /// </summary>
-    public const int OfVoters = OversizedLanes;
+    public const int OfVoters = 12;
 
     /// <summary>The features that wait for <see cref="Known"/>.</summary>
     public const string AboveFloor = "closing the silo port and the clustering port to plain connections";

@@ -42,7 +42,7 @@ internal sealed class BackupSteps(IServiceProvider services) : IWorkerSteps
         // The silo has started without these, so its own schedule does not run.
         var interval = TimeSpan.FromHours(1);
         (Silo.Options.Interval, Silo.Options.IncrementInterval) = (TimeSpan.FromDays(1), interval);
-        await Silo.RequireLevelAsync(default);
+        await Silo.RequireCatalogAsync(default);
         var notes = await Silo.MetadataStore.ReadAsync(default);
         switch (step)
         {

@@ -46,8 +46,8 @@ internal sealed class NextRelease : IDisposable
         ),
         (
             "Orleans.Raft.Storage/Provider/States/GroupRouter.cs",
-            "var hasParts = _catalog",
-            "IsNext = _catalog.FeatureLevel >= FeatureLevels.Known; var hasParts = _catalog"
+            "return _family = ",
+            "IsNext = _catalog.FeatureLevel >= FeatureLevels.Known; return _family = "
         ),
         (
             "Orleans.Raft.Storage/Provider/States/GroupRouter.cs",

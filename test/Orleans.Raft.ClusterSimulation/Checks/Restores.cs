@@ -7,7 +7,7 @@ internal sealed class Restores
 {
     private readonly SimCluster _source;
     private readonly World _world;
-    private readonly Dictionary<string, (TimeSpan Time, int Level, SimProcess Writer)> _begun = [];
+    private readonly Dictionary<string, (TimeSpan Time, SimProcess Writer)> _begun = [];
 
     // The other processes that have deleted files of a backup.
     private readonly Dictionary<string, HashSet<SimProcess>> _deleters = [];
@@ -75,11 +75,10 @@ internal sealed class Restores
     }
 
     // A release of a lower level would restore queues that it cannot read (docs/safety/events.md#tokens).
-    private void CheckLevel(RaftBackup backup)
+    private static void CheckLevel(RaftBackup backup)
     {
         if (
-            _begun[backup.Name].Level >= FeatureLevels.RisingTokens
-            && backup.Parts.Any(static part =>
+            backup.Parts.Any(static part =>
                 part is { Records: > 0, FeatureLevel: < FeatureLevels.RisingTokens }
                 && part.Name.StartsWith(FamilySettings.Streams, StringComparison.Ordinal)
             )
@@ -123,10 +122,7 @@ internal sealed class Restores
     {
         if (file == BackupManifest.Incomplete)
         {
-            _begun.TryAdd(
-                backup,
-                (_world.Now, _source[_world.Running.Name].Silo!.Local.Opened.Catalog.FeatureLevel, _world.Running)
-            );
+            _begun.TryAdd(backup, (_world.Now, _world.Running));
         }
         else if (
             file == BackupManifest.Complete

@@ -21,33 +21,28 @@ internal static class LargeRestoreScenarios
     public static async Task A_restore_splits_first_and_writes_each_indexed_state_once(World world)
     {
         var files = await BackUpAsync(world);
-        foreach (var level in (int[])[FeatureLevels.Batches - 1, FeatureLevels.Known])
-        {
-            using var silos = await StartAsync(world, count: 1, level, maxGroupBytes: 64 << 10);
-            var written = 0;
-            silos.Cluster.Applied += (_, batch) =>
-                written += batch.Rows.Count(static row =>
-                    row.Key is [StoredTags.ReplicaRows.User, StoredTags.StateRows.Record, .. var key]
-                    && key.AsSpan(2).StartsWith("note"u8)
-                );
-            await silos.Service<IRaftBackups>(0).RestoreAsync(Backup, files);
-
-            var catalog = silos[0].Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage);
-            Assert.Equal(States, await silos[0].Process.CallAsync(() => catalog.Query(ByLength).CountAsync()));
-            await world.WaitAsync(Seconds(5));
-            Assert.Equal((4, States), (silos.Cluster.Catalog!.FamilyOf(SiloServices.Storage)!.Count, written));
-            var tags = await silos[0]
-                .Process.CallAsync(() =>
-                    catalog.ExportAsync().Select(static one => one.ETag).ToHashSetAsync().AsTask()
-                );
-            Assert.Equal(States, tags.Count);
-
-            // Only a batch gives versions such offsets.
-            var isBatched = tags.Any(static tag =>
-                Storage.Rows.RecordVersion.TryParse(tag, out var version) && version.Offset > States
+        using var silos = await StartAsync(world, count: 1, maxGroupBytes: 64 << 10);
+        var written = 0;
+        silos.Cluster.Applied += (_, batch) =>
+            written += batch.Rows.Count(static row =>
+                row.Key is [StoredTags.ReplicaRows.User, StoredTags.StateRows.Record, .. var key]
+                && key.AsSpan(2).StartsWith("note"u8)
             );
-            Assert.Equal(level >= FeatureLevels.Batches, isBatched);
-        }
+        await silos.Service<IRaftBackups>(0).RestoreAsync(Backup, files);
+
+        var catalog = silos[0].Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage);
+        Assert.Equal(States, await silos[0].Process.CallAsync(() => catalog.Query(ByLength).CountAsync()));
+        await world.WaitAsync(Seconds(5));
+        Assert.Equal((4, States), (silos.Cluster.Catalog!.FamilyOf(SiloServices.Storage)!.Count, written));
+        var tags = await silos[0]
+            .Process.CallAsync(() => catalog.ExportAsync().Select(static one => one.ETag).ToHashSetAsync().AsTask());
+        Assert.Equal(States, tags.Count);
+
+        // Only a batch gives versions such offsets.
+        var isBatched = tags.Any(static tag =>
+            Storage.Rows.RecordVersion.TryParse(tag, out var version) && version.Offset > States
+        );
+        Assert.True(isBatched);
     }
 
     [Scenario(Seeds = 1)]
@@ -174,12 +169,7 @@ internal static class LargeRestoreScenarios
         return source.Cluster.Sink;
     }
 
-    private static async Task<Scene> StartAsync(
-        World world,
-        int count,
-        int level = FeatureLevels.Known,
-        long maxGroupBytes = 1 << 30
-    )
+    private static async Task<Scene> StartAsync(World world, int count, long maxGroupBytes = 1 << 30)
     {
         var silos = new Scene(world, count, orleans => orleans
                 .AddRaft(raft =>
@@ -194,7 +184,6 @@ internal static class LargeRestoreScenarios
                     (options.Groups, options.ReplicationFactor) = (1, count);
                     options.Indexes.Add(ByLength);
                 }));
-        silos.Cluster.Machines[0].FeatureLevel = level;
         await silos.StartAsync([.. Enumerable.Range(0, count)]);
         await silos.BecomeWholeAsync(SiloServices.Storage);
         return silos;

@@ -361,8 +361,8 @@ internal static class MoveMistakeScenarios
         moving.Cluster.CallAsync(async silo =>
         {
             var move = MoveHost.Find(silo.Services, SiloServices.Storage)!.Move;
-            var phase = moving.IsOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting;
-            var begun = move.MetadataStore.BeginMove(move.Provider, phase, epoch: 1, moving.IsOutward);
+            var phase = move.Declared.IsOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting;
+            var begun = move.MetadataStore.BeginMove(move.Provider, phase, epoch: 1, move.Declared.IsOutward);
             await move.UpdateAsync(now => now.Epoch == 0 ? begun : now, default);
             while (move.State.Phase is not RaftMovePhase.Moving)
             {

@@ -51,8 +51,7 @@ internal sealed class ExpiringGrain(SimCluster cluster, GrainId id)
         Deactivate();
         var silo = await cluster.AnyAsync();
         var (activation, began) = (_activation = new Activation(silo), _world.Now);
-        var mustExpire =
-            silo.Local.Opened.Catalog.FeatureLevel >= FeatureLevels.Indexes && !cluster.Mix.Has(Fault.WrongClocks);
+        var mustExpire = !cluster.Mix.Has(Fault.WrongClocks);
         activation.Grains.Add(id);
         var reading = silo.Process.CallAsync(() =>
             activation.Storage.ReadStateAsync(StateName, id, activation.State, load.NextToken())

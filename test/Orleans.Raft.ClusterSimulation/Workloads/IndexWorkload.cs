@@ -31,14 +31,9 @@ internal sealed class IndexWorkload(SimCluster cluster, Load load, string round,
 
     public Task CheckRestoredAsync(SimCluster restored, Moment moment) => IndexAudit.RunAsync(restored);
 
-    // Below their feature level, long texts count as failures of the selector.
     private string NextText() =>
         _prefix
-        + (
-            cluster.Mix.FirstLevel >= FeatureLevels.LongValues && Random.Percent(20)
-                ? new string('a', ModelEntry.Ordered)
-                : ""
-        )
+        + (Random.Percent(20) ? new string('a', ModelEntry.Ordered) : "")
         + Random.OneOf("", "a", "ab", "A", "b");
 
     private Task FillAsync() =>

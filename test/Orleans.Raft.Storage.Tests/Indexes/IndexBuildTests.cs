@@ -296,20 +296,6 @@ public sealed class IndexBuildTests : IDisposable
     }
 
     [Fact]
-    public void Below_the_feature_level_writes_carry_no_terms_and_queries_ask_for_the_upgrade()
-    {
-        var model = new SplitModel(SplitModel.States, 1, seed: 1, SlotRule.State);
-        using var silo = new IndexSilo(model, ByText);
-        model.Order.Run(async () =>
-        {
-            await silo.WriteAsync(0, "early");
-            var error = await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => silo.QueryAsync());
-            Assert.Contains("Upgrade", error.Message, StringComparison.Ordinal);
-        });
-        Assert.Equal(GrainCommand.Format, Assert.Single(model[0].Log).Span[0]);
-    }
-
-    [Fact]
     public void A_token_that_is_damaged_or_of_another_query_is_refused() =>
         _model.Order.Run(async () =>
         {

@@ -150,57 +150,6 @@ public sealed class UnfittingStateTests : IDisposable
         });
 
     [Fact]
-    public void Below_the_level_of_long_values_none_is_stored_and_new_kinds_of_queries_work_or_are_refused() =>
-        _model.Order.Run(async () =>
-        {
-            _model.FeatureLevel = FeatureLevels.LongValues - 1;
-            await _plain.WriteAsync(0, Long);
-            var turns = new[] { _knowing.KeepBuilder(0), _knowing.KeepBuilder(1) };
-            await Task.WhenAll(turns.Select(static turn => turn()));
-            await _knowing.WriteAsync(1, "short");
-            var query = _knowing.Catalog.Query(ByText);
-
-            await AssertNeedsLevelAsync(() => _knowing.WriteAsync(2, Long));
-            await AssertNeedsLevelAsync(() => _knowing.WriteAsync(2, "smile \ud83d"));
-            await AssertNeedsLevelAsync(() => query.Reverse().ToPageAsync(1));
-            await AssertNeedsLevelAsync(() => query.In("a", "b").CountAsync());
-            Assert.Equal(1, (await _plain.Management.PreviewAsync(ByText)).WrongStates);
-            Assert.Equal(
-                GrainOf(0),
-                Assert.Single(Assert.Single(await _knowing.Management.ListAsync()).Failures).GrainId
-            );
-            Assert.Equal([GrainOf(0)], (await query.Where(static cart => cart.Text != "short").ToIdPageAsync(5)).Ids);
-            Assert.DoesNotContain(_model[0].Rows.Concat(_model[1].Rows), static row =>
-                row.Key.Length > IndexLimits.PlainIndexKeyBytes
-            );
-
-            _model.FeatureLevel = FeatureLevels.LongValues;
-            await Task.WhenAll(turns.Select(static turn => turn()));
-            await _knowing.WriteAsync(2, Long);
-            Assert.Equal(
-                [GrainOf(2), GrainOf(0)],
-                (await query.Equal(Long).SkipFailedStates().Reverse().ToIdPageAsync(5)).Ids
-            );
-
-            static async Task AssertNeedsLevelAsync(Func<Task> call) =>
-                Assert.Contains(
-                    "feature level 13",
-                    (await Assert.ThrowsAsync<RaftException>(call)).Message,
-                    StringComparison.Ordinal
-                );
-        });
-
-    [Fact]
-    public void A_reversed_query_has_bytes_beyond_those_that_earlier_releases_accept()
-    {
-        var plain = new IndexRead(IndexReadKind.Entries, 1, IndexRowKeys.All);
-        var reversed = (plain with { Flags = IndexReadFlags.Reversed }).Encode();
-
-        Assert.Equal(plain.Encode().Length + sizeof(int), reversed.Length);
-        Assert.True(IndexRead.TryDecode(reversed, out var read) && read.IsExtended);
-    }
-
-    [Fact]
     public void A_page_with_a_filter_examines_a_bounded_number_of_states() =>
         _model.Order.Run(async () =>
         {

@@ -44,7 +44,7 @@ internal sealed class CallOrders : IDisposable
         Fate.IsLostForNow,
     ];
 
-    private readonly FakeRaftGroups _groups = new() { Count = 1, FeatureLevel = FeatureLevels.Outbox };
+    private readonly FakeRaftGroups _groups = new() { Count = 1 };
     private readonly ServiceProvider _silo;
     private readonly CallMix _mix;
     private readonly CallKind[] _kinds;

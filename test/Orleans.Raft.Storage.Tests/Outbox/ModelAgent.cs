@@ -41,9 +41,12 @@ internal sealed class ModelAgent(LocalQueue rows, Func<StreamId, long, bool> try
     }
 
     /// <summary>Takes a checkpoint. Each of its commands is made when it is asked for.</summary>
+    /// <param name="mayUseRows">False for the single row of release 0.2.0.</param>
     public IEnumerable<(QueueCommandKind Kind, byte[] Content)> Checkpoint(bool mayUseRows = true)
     {
         var progress = _cache.TakeCheckpoint([], joinedAfter: 0);
-        return _cache.Position > 0 ? progress.TakeCommands(mayUseRows) : [];
+        return _cache.Position == 0 ? []
+            : mayUseRows || rows.ReadCheckpoint().Head is not null ? progress.TakeCommands()
+            : [(QueueCommandKind.Checkpoint, progress.ToWhole().Encode())];
     }
 }

@@ -18,7 +18,7 @@ namespace Orleans.Raft.Storage.Tests.Outbox;
 /// <summary>What becomes of added events when writes fail, conflict, end unknown or are never made.</summary>
 public sealed partial class OutboxWriteTests : IDisposable
 {
-    private readonly FakeRaftGroups _groups = new() { Count = 1, FeatureLevel = FeatureLevels.Outbox };
+    private readonly FakeRaftGroups _groups = new() { Count = 1 };
     private readonly ModelQueues _queues = new();
     private readonly List<ServiceProvider> _silos = [];
 
@@ -245,18 +245,6 @@ public sealed partial class OutboxWriteTests : IDisposable
         var error = await Assert.ThrowsAsync<RaftException>(grain.WriteAsync);
         Assert.Contains("MaxStateSize = 200", error.Message, StringComparison.Ordinal);
         Assert.Equal(0, _groups.Applied);
-    }
-
-    [Fact]
-    public async Task Below_the_feature_level_only_writes_with_events_are_refused()
-    {
-        using var silo = new FakeRaftGroups { FeatureLevel = FeatureLevels.Outbox - 1 }.Services(
-            configureServices: ModelGrain.Services(_queues)
-        );
-        var grain = new ModelGrain(silo, 0);
-        await grain.WriteAsync();
-        var error = await Assert.ThrowsAsync<RaftException>(() => grain.AddAndWriteAsync(1));
-        Assert.Contains("this release on all silos", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]

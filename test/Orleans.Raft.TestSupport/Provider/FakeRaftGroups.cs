@@ -47,7 +47,7 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
     public SlotRule SlotRule { get; init; }
 
     /// <inheritdoc/>
-    public int FeatureLevel { get; init; } = FeatureLevels.First;
+    public int FeatureLevel => FeatureLevels.Known;
 
     /// <summary>Whether nobody knows the number of groups.</summary>
     public bool CountFails { get; set; }

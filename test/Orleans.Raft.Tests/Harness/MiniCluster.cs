@@ -198,9 +198,6 @@ internal sealed class MiniCluster
     /// <summary>Commands that replicas pass over from their next start on, as their silos would have noted.</summary>
     public ImmutableArray<SkippedCommand> Skipped { get; set; } = [];
 
-    /// <summary>What a silo reads, as the catalog would say.</summary>
-    public Func<string, int> FeatureLevelOf { get; set; } = static _ => FeatureLevels.Known;
-
     /// <summary>Entries that a log keeps for members that lack them.</summary>
     public long MaxHeldEntries
     {
@@ -457,7 +454,6 @@ internal sealed class MiniCluster
             MaxHeldEntries = MaxHeldEntries,
             MaxAnswerBytes = MaxAnswerBytes,
             MaxFrameBytes = MaxFrameBytes,
-            FeatureLevelOf = silo => FeatureLevelOf(silo),
             Metrics = _metrics,
             SleepAfterTicks = _sleepAfterTicks,
             IsAlive = peer => !Silent.Contains(peer),

@@ -13,7 +13,6 @@ internal sealed class ObservedVoters
     /// <param name="isResting">Whether a silo is to get no vote for now.</param>
     public ObservedVoters(Catalog catalog, Observations seen, Func<SiloBinding, bool> isResting)
     {
-        FeatureLevel = catalog.FeatureLevel;
         Placement = catalog.PlacementOf(CatalogGroups.MetaId)!;
         All =
         [
@@ -31,9 +30,6 @@ internal sealed class ObservedVoters
             .Where(static report => report.Role == (int)RaftRole.Leader)
             .MaxBy(static report => report.Applied);
     }
-
-    /// <summary>The group's feature level.</summary>
-    public int FeatureLevel { get; }
 
     /// <summary>The group's replicas in the catalog.</summary>
     public GroupPlacement Placement { get; }

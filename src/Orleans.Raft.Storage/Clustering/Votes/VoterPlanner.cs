@@ -91,14 +91,6 @@ internal static class VoterPlanner
             return new();
         }
 
-        if (picture.FeatureLevel < FeatureLevels.Autopilot)
-        {
-            var older = picture.All.Where(static one =>
-                one.Binding is { IsRetired: false, FeatureLevel: < FeatureLevels.Autopilot }
-            );
-            return VoterPlan.Wait($"no vote moves by itself until {Name(older)} have started with this release");
-        }
-
         var plan = picture.IsMoving ? Redirect(picture, unchangedFor) : RepairOrFollow(picture);
         return picture.Settings.Mode is AutopilotMode.On
                 ? plan with

@@ -84,16 +84,12 @@ internal sealed class BackupContext(
                 + "'orleans-raft backup create --to DIRECTORY'."
         );
 
-    /// <summary>Waits for the feature level of backups, which a new cluster reaches within moments.</summary>
-    /// <exception cref="RaftException">The cluster does not have it.</exception>
-    public async Task<Catalog> RequireLevelAsync(CancellationToken cancellationToken) =>
-        await metadataStore.ReachesLevelAsync(FeatureLevels.Backups, cancellationToken) ? Catalog!
-        : Catalog is null
-            ? throw new RaftUnavailableException($"The silo {Name} has not joined its cluster yet. Try again.")
-        : throw new RaftException(
-            "Backups of the whole cluster need this release on all silos. Upgrade the others, or remove those that are "
-                + "gone. Until then, back up each provider with IRaftStorageCatalog.BackupAsync."
-        );
+    /// <summary>Waits for the catalog, which a new cluster has within moments.</summary>
+    /// <exception cref="RaftUnavailableException">The silo does not have it.</exception>
+    public async Task<Catalog> RequireCatalogAsync(CancellationToken cancellationToken) =>
+        await metadataStore.ReachesLevelAsync(FeatureLevels.Floor, cancellationToken)
+            ? Catalog!
+            : throw new RaftUnavailableException($"The silo {Name} has not joined its cluster yet. Try again.");
 
     /// <summary>Waits for a condition; false if it does not hold in time.</summary>
     public Task<bool> WaitAsync(Func<bool> condition, TimeSpan limit, CancellationToken cancellationToken) =>

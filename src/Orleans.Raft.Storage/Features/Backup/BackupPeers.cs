@@ -35,9 +35,6 @@ internal sealed class BackupPeers(BackupContext silo)
     private static readonly TimeSpan WorkTimeout = TimeSpan.FromSeconds(25);
     private static readonly TimeSpan ApplyLimit = TimeSpan.FromSeconds(5);
 
-    // Earlier releases have no increments, and don't know the requests about them.
-    private bool KnowChains => silo.Catalog?.FeatureLevel >= FeatureLevels.Increments;
-
     /// <summary>Asks all running silos.</summary>
     public Task<SiloReply<BackupAnswer>[]> AskAllAsync(BackupRequest request, TimeSpan? timeout = null) =>
         AskAllAsync(silo.Peers.Running, request, timeout);
@@ -219,7 +216,7 @@ internal sealed class BackupPeers(BackupContext silo)
         var traces = silo.Sink is { } sink
             ? await RestorePointSearchResult.ReadAllAsync(sink, time, isThorough, cancellationToken)
             : [];
-        var others = KnowChains ? silo.Peers.Running.Where(other => other != silo.Name) : [];
+        var others = silo.Peers.Running.Where(other => other != silo.Name);
         var request = new BackupRequest
         {
             Kind = Kind.At,
@@ -413,11 +410,6 @@ internal sealed class BackupPeers(BackupContext silo)
 
         public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
         {
-            if (!peers.KnowChains)
-            {
-                return [full];
-            }
-
             var answer = await peers.RequireAsync(other, new() { Kind = Kind.Names, Backup = full }, cancellationToken);
             return JsonSerializer.Deserialize<string[]>(answer.Data.Span)!;
         }

@@ -117,7 +117,7 @@ internal sealed class BackupRun(
 
     private async Task<RaftBackup> PlanAsync(string name, bool isScheduled, CancellationToken cancellationToken)
     {
-        var catalog = await silo.RequireLevelAsync(cancellationToken);
+        var catalog = await silo.RequireCatalogAsync(cancellationToken);
         RequireNoRestore(silo.MetadataStore.Known.Restore);
         RaftBackupPart[] parts = [.. silo.Families.Select(PartOf)];
         await RequireUnusedAsync(name, parts, cancellationToken);
@@ -373,10 +373,9 @@ internal sealed class BackupRun(
         }
 
         var (records, largest) = await producing;
-        var isBelow = silo.Catalog?.FeatureLevel < family.FeatureLevel;
         return part with
         {
-            FeatureLevel = records == 0 || isBelow ? 0 : family.FeatureLevel,
+            FeatureLevel = records == 0 ? 0 : family.FeatureLevel,
             IsElsewhere = _elsewhere.Contains(part.Name),
             Records = records,
             LargestRecord = largest,

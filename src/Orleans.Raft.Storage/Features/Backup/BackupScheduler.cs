@@ -7,9 +7,8 @@ internal sealed class BackupScheduler(BackupContext silo, BackupPeers peers) : L
 {
     protected override TimeSpan Interval => Silo.Options.Interval!.Value;
 
-    // Null if backups are to get no increments, or some silos don't know them yet.
-    private TimeSpan? IncrementInterval =>
-        Silo.Catalog?.FeatureLevel >= FeatureLevels.Increments ? Silo.Options.IncrementInterval : null;
+    // Null if backups are to get no increments.
+    private TimeSpan? IncrementInterval => Silo.Options.IncrementInterval;
 
     protected override BackupLease? LeaseOf(BackupMetadata metadata) => metadata.Lease;
 
@@ -119,7 +118,7 @@ internal sealed class BackupScheduler(BackupContext silo, BackupPeers peers) : L
         var failure = default(Exception);
         try
         {
-            var cluster = (await Silo.RequireLevelAsync(cancellationToken)).Cluster;
+            var cluster = (await Silo.RequireCatalogAsync(cancellationToken)).Cluster;
 
             // The current chain may get another restore point after the listing, and end before the metadata is read.
             var extended = Silo.MetadataStore.Known.Chain?.Last?.Base;

@@ -62,7 +62,7 @@ internal abstract class LeasedScheduler(BackupContext silo, BackupPeers peers)
         var last = LeaseOf(known);
         _seen = last == _seen.Lease ? _seen : (last, silo.Time.GetTimestamp());
         if (
-            silo.Catalog is not { FeatureLevel: >= FeatureLevels.Backups }
+            !silo.MetadataStore.HasCatalog
             || silo.MetadataStore.WhyClosed is not null
             || !IsDue(known, now)
             || (last?.Ended > now && MustWaitBehind(last, now - LastRestorePointOf(known)))

@@ -59,7 +59,7 @@ internal sealed class RestoreRun(
     )
     {
         EmptiedGroups.EnterRestore();
-        await silo.RequireLevelAsync(cancellationToken);
+        await silo.RequireCatalogAsync(cancellationToken);
         var begun = await silo.Features.ReadCatalogAsync(cancellationToken);
         var emptied = EmptiedGroups.Of(begun);
         if (emptied is not [] && silo.MetadataStore.WhyClosed is null)

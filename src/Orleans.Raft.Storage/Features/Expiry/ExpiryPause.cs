@@ -9,10 +9,6 @@ namespace Orleans.Raft.Storage.Expiry;
 /// </summary>
 internal sealed class ExpiryPause(IFeatureHost raft, ClusterMetadataStore metadataStore, ExpiryPeers peers)
 {
-    // A new cluster reaches its feature level just after its start.
-    private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan LevelPause = TimeSpan.FromMilliseconds(50);
-
     // A silo that was down during a restore or a pause starts with an older catalog. One that runs is told.
     private volatile bool _isCurrent;
 
@@ -22,14 +18,11 @@ internal sealed class ExpiryPause(IFeatureHost raft, ClusterMetadataStore metada
     /// <summary>Whether the pause is from <see cref="PauseAsync"/>, and not only from a restore.</summary>
     public bool IsRequested => raft.IsOpen && metadataStore.Known.ExpiryPause is not null;
 
-    /// <summary>Whether the cluster has reached the feature level of expiry.</summary>
-    public bool IsSupported => raft.IsOpen && raft.Catalog?.FeatureLevel >= FeatureLevels.Indexes;
-
     /// <summary>Whether states may be deleted now.</summary>
     /// <exception cref="RaftException">The catalog could not be read.</exception>
     public async ValueTask<bool> AllowsDeletionAsync(CancellationToken cancellationToken)
     {
-        if (!_isCurrent && IsSupported)
+        if (!_isCurrent && raft.IsOpen)
         {
             await metadataStore.ReadAsync(cancellationToken);
             _isCurrent = true;
@@ -45,18 +38,8 @@ internal sealed class ExpiryPause(IFeatureHost raft, ClusterMetadataStore metada
     /// <summary>Pauses expiry, and returns when all running silos know.</summary>
     /// <param name="reason">Completes the sentence "Expiry is paused, because".</param>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="RaftException">Some silos run an earlier release.</exception>
     public async Task PauseAsync(string reason, CancellationToken cancellationToken)
     {
-        // An earlier release would drop the pause when it next changes the metadata of its backups.
-        if (!await Deadline.After(LevelLimit, raft.Time).UntilAsync(() => IsSupported, LevelPause, cancellationToken))
-        {
-            throw new RaftException(
-                "Expiry can only be paused when all silos run this release, and nothing expires until then. Upgrade the "
-                    + "others, or remove those that are gone."
-            );
-        }
-
         await metadataStore.ChangeAsync(
             metadata => metadata with { ExpiryPause = metadata.ExpiryPause ?? reason },
             cancellationToken
@@ -81,8 +64,7 @@ internal sealed class ExpiryPause(IFeatureHost raft, ClusterMetadataStore metada
     {
         try
         {
-            // Below the level, no silo deletes states, and some may not know the request.
-            await (IsSupported ? peers.FollowAsync().WaitAsync(cancellationToken) : Task.CompletedTask);
+            await peers.FollowAsync().WaitAsync(cancellationToken);
         }
         catch (RaftUnavailableException exception)
         {

@@ -79,7 +79,7 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, IFeatureH
     {
         var pause = context.Pause.Reason;
         var sweeps = new Dictionary<(Replica, LocalIndex), GroupExpirySweep>();
-        foreach (var replica in pause is null && context.Pause.IsSupported ? raft.Leaders : [])
+        foreach (var replica in pause is null ? raft.Leaders : [])
         {
             var provider = Array.Find(Providers, one => one.Provider == replica.Group.Name);
             foreach (var expiry in provider?.All ?? [])

@@ -82,12 +82,7 @@ internal sealed class StateExpiry(
         var state = await records.ToRecordAsync(group, record, RaftReadOptions.Linearizable, cancellationToken);
         try
         {
-            // Release 0.3.0 keeps a state whose time is not UTC, and a rollback to it could not undo the deletion.
-            return
-                expiry.Declared.IndexKeysOf(state!) is [var indexKey]
-                && (router.TakesLongIndexKeys || !expiry.Declared.HasNewValues(state))
-                ? DeadlineOf(expiry, indexKey)
-                : null;
+            return expiry.Declared.IndexKeysOf(state!) is [var indexKey] ? DeadlineOf(expiry, indexKey) : null;
         }
         catch (RaftException)
         {
@@ -147,11 +142,6 @@ internal sealed class StateExpiry(
         CancellationToken cancellationToken
     )
     {
-        if (services.Pause is { IsSupported: false })
-        {
-            return false;
-        }
-
         // The stored index key spares most reads a second deserialization. Only the selector can say that a state is overdue.
         if (StateIndexKeys.Find(record.IndexKeys, expiry.Id) is { IsPending: false } indexKeys)
         {

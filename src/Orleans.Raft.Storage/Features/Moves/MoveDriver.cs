@@ -184,7 +184,7 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
             cancellationToken
         );
         // On the way out the pass only looks, and the finish repeats it. The operator needs the commands that follow it.
-        if (moveState.IsOutward && move.MetadataStore.HasLevel(FeatureLevels.WatchedMoves))
+        if (moveState.IsOutward)
         {
             skipped = pass.Report.Failed;
         }
@@ -203,10 +203,10 @@ internal sealed partial class MoveDriver(ProviderMove move, MovePeers peers)
             Skipped = skipped,
         };
 
-        // The finish asks about these keys. Below this level it may run on a silo that would leave them behind.
+        // The finish asks about these keys.
         async Task<StateMoveOutcome> CopyExactAsync(RaftStateId id, StateClass type, CancellationToken token)
         {
-            if (move.MetadataStore.HasLevel(FeatureLevels.WatchedMoves) && await probe.IsGuessAsync(id, type, token))
+            if (await probe.IsGuessAsync(id, type, token))
             {
                 Interlocked.Increment(ref skipped);
                 return StateMoveOutcome.Uncounted;

@@ -91,7 +91,6 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         CancellationToken cancellationToken = default
     )
     {
-        await (move.Declared.IsOutward ? RequireLevelAsync(cancellationToken) : Task.CompletedTask);
         var began = move.Time.GetTimestamp();
         var report = await RecheckAsync(
             move.State,
@@ -125,7 +124,6 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         var moveState = await move.ReadMoveStateAsync(cancellationToken);
         if (force && move.Declared.IsOutward && moveState.Phase is RaftMovePhase.InRaft)
         {
-            await RequireLevelAsync(cancellationToken);
             return await new MoveCheck(move, moveState, progress).RepairUnknownAsync(force, cancellationToken);
         }
 
@@ -145,7 +143,6 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         CancellationToken cancellationToken = default
     )
     {
-        await RequireLevelAsync(cancellationToken);
         var moveState = await move.ReadMoveStateAsync(cancellationToken);
         move.MetadataStore.RequireOpen();
         return moveState.Phase is RaftMovePhase.Moving or RaftMovePhase.InRaft
@@ -156,7 +153,6 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     /// <inheritdoc/>
     public async Task StartAsync(CancellationToken cancellationToken = default)
     {
-        await RequireLevelAsync(cancellationToken);
         var moveState = await AwaitSwitchAsync(cancellationToken);
         if (moveState.Phase is RaftMovePhase.Moving)
         {
@@ -251,7 +247,6 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     {
         ArgumentNullException.ThrowIfNull(ending);
         ArgumentOutOfRangeException.ThrowIfNegative(ending.AcceptedLosses);
-        await RequireLevelAsync(cancellationToken);
         var moveState = await AwaitSwitchAsync(cancellationToken);
         var report = new RaftMoveReport();
         var isOutward = moveState.Phase is RaftMovePhase.Moving ? moveState.IsOutward : move.Declared.IsOutward;
@@ -333,16 +328,6 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         return report;
     }
 
-    private async Task RequireLevelAsync(CancellationToken cancellationToken)
-    {
-        if (!await move.MetadataStore.ReachesLevelAsync(FeatureLevels.Moves, cancellationToken))
-        {
-            throw Refused(
-                $"A move needs feature level {FeatureLevels.Moves}. Run this release on all silos, and finish the upgrade."
-            );
-        }
-    }
-
     private RaftException NotMoving() => Refused($"No move of '{move.Provider}' is under way.");
 
     private MoveState RequireComparable(MoveState moveState) =>
@@ -363,7 +348,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             move.Declared.IsOutward
         ) with
         {
-            IsWatched = move.MetadataStore.HasLevel(FeatureLevels.WatchedMoves),
+            IsWatched = true,
         };
 
     private async Task TakeOverAsync(MoveState moveState, MoveState begun, CancellationToken cancellationToken)
@@ -494,7 +479,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
                 now.Epoch == moveState.Epoch
                     ? now.Then(next) with
                     {
-                        KeepsCopies = move.MetadataStore.HasLevel(FeatureLevels.WatchedMoves),
+                        KeepsCopies = true,
                         Setback = now.Setback == moveState.Setback ? null : now.Setback,
                     }
                     : now,

@@ -184,7 +184,7 @@ internal sealed class ProviderMove
     {
         if (
             !_host.IsOpen
-            || !MetadataStore.HasLevel(FeatureLevels.WatchedMoves)
+            || !MetadataStore.HasCatalog
             || MetadataStore.WhyClosed is not null
             || Family is not { } family
         )

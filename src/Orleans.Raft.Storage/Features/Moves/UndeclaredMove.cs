@@ -39,7 +39,7 @@ internal sealed class UndeclaredMove(string provider, IServiceProvider services)
         var moveState = (await metadataStore.ReadAsync(cancellationToken)).MoveOf(provider);
         if (moveState is not { IsAbandoned: true })
         {
-            if (await WhyNotAsync(metadataStore, moveState) is { } reason)
+            if (await WhyNotAsync(moveState) is { } reason)
             {
                 throw MoveManagement.Refused(reason);
             }
@@ -67,7 +67,7 @@ internal sealed class UndeclaredMove(string provider, IServiceProvider services)
         }
     }
 
-    private async Task<string?> WhyNotAsync(ClusterMetadataStore metadataStore, MoveState? moveState) =>
+    private async Task<string?> WhyNotAsync(MoveState? moveState) =>
         moveState switch
         {
             null or { Phase: RaftMovePhase.InRaft } => $"No other storage has the states of '{provider}'.",
@@ -75,8 +75,6 @@ internal sealed class UndeclaredMove(string provider, IServiceProvider services)
                 "Raft keeps copies of the states. Declare the move again, and resume it or discard them.",
             not { Phase: RaftMovePhase.InOther, IsSettled: true } =>
                 "The move is under way. Declare it again, and finish it or go back.",
-            _ when !metadataStore.HasLevel(FeatureLevels.WatchedMoves) =>
-                $"This needs feature level {FeatureLevels.WatchedMoves}. Finish the upgrade of the cluster.",
             _ => (await new MovePeers(provider, services.GetRequiredService<IFeatureHost>().Peers).AskAsync())
                 .Where(static one => !one.IsUndeclared)
                 .Select(static one =>

@@ -69,7 +69,7 @@ internal sealed class StateRewriter(
                 location,
                 router.Pack(command) with
                 {
-                    KeepsIndexKeys = router.TakesIndexKeys,
+                    KeepsIndexKeys = true,
                 },
                 cancellationToken
             );

@@ -128,13 +128,6 @@ internal sealed partial class MovingReminderTable(
 
     private async Task CopyAsync(MoveState? moveState, RaftMovePhase goal, CancellationToken cancellationToken)
     {
-        if (!await metadataStore.ReachesLevelAsync(MoveState.Level, cancellationToken))
-        {
-            throw new RaftException(
-                $"A move needs feature level {MoveState.Level}. Finish the upgrade of the cluster."
-            );
-        }
-
         // A copy in the other direction has never ended, so the target is still the one that has all reminders.
         if (moveState?.Phase == (IsOutward ? RaftMovePhase.Starting : RaftMovePhase.Returning))
         {

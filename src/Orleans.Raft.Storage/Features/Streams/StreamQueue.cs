@@ -12,14 +12,12 @@ internal sealed class StreamQueue
     private readonly RowFamily _family;
     private readonly IFeatureHost _raft;
     private readonly QueueLimits _limits;
-    private readonly Func<int> _featureLevel;
 
-    public StreamQueue(RowFamily family, IFeatureHost raft, int index, QueueLimits limits, Func<int> featureLevel)
+    public StreamQueue(RowFamily family, IFeatureHost raft, int index, QueueLimits limits)
     {
         _family = family;
         _raft = raft;
         _limits = limits;
-        _featureLevel = featureLevel;
         Id = new RaftGroupId(family.Name, index);
         Keys = QueueKeys.Of(index, limits.Queues);
         Local = new LocalQueue(Keys, () => Replica?.Rows);
@@ -40,9 +38,6 @@ internal sealed class StreamQueue
 
     /// <summary>Set by the <see cref="QueueMonitor"/> while this silo leads the queue and that makes no progress.</summary>
     public StalledQueue? Stall { get; set; }
-
-    /// <summary>Whether all silos know the commands that hold, skip and park events.</summary>
-    public bool CanSetAside => _featureLevel() >= FeatureLevels.StuckEvents;
 
     /// <summary>Lets the group decide a command. False if its condition does not hold.</summary>
     /// <exception cref="OutcomeUnknownException">It may have been applied.</exception>
@@ -118,15 +113,12 @@ internal sealed class StreamQueue
     private async ValueTask<bool> ProposeAsync(QueueCommand command, CancellationToken cancellationToken)
     {
         await _family.RequireOpenAsync(cancellationToken);
-        if (
-            command.Kind is QueueCommandKind.Append or QueueCommandKind.Relay
-            && _featureLevel() >= FeatureLevels.RisingTokens
-        )
+        if (command.Kind is QueueCommandKind.Append or QueueCommandKind.Relay)
         {
             command = command with { Argument = QueueCommand.WithGaps };
         }
 
-        command = command with { Limits = command.Limits with { MayHold = CanSetAside } };
+        command = command with { Limits = command.Limits with { MayHold = true } };
 
         // Checkpoints and expiry make room for the events that wait in line.
         var skipsLine =

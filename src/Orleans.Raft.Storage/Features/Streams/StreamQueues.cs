@@ -51,12 +51,7 @@ internal sealed class StreamQueues(
             var groups = (await family.OwnersAsync(cancellationToken)).Family;
             var count = groups.Groups.Length;
             var limits = new QueueLimits((ushort)count, options.MaxQueueBytes, options.DropUndeliveredEvents);
-            _queues =
-            [
-                .. Enumerable
-                    .Range(0, count)
-                    .Select(index => new StreamQueue(family, raft, index, limits, () => groups.Catalog.FeatureLevel)),
-            ];
+            _queues = [.. Enumerable.Range(0, count).Select(index => new StreamQueue(family, raft, index, limits))];
         }
 
         return _queues;

@@ -15,7 +15,7 @@ internal sealed class RestoredIndexes(IndexGroups groups, LocalIndexes indexes, 
     public async Task DefineAsync(CancellationToken cancellationToken)
     {
         var parts = (await groups.OwnersAsync(cancellationToken)).PartsOf(SlotMap.All);
-        foreach (var index in groups.KnowLongValues ? indexes.All : [])
+        foreach (var index in indexes.All)
         {
             foreach (var some in parts.Chunk(Parallelism))
             {
@@ -39,7 +39,7 @@ internal sealed class RestoredIndexes(IndexGroups groups, LocalIndexes indexes, 
         var now = default(IndexKeyList?);
         foreach (var record in records)
         {
-            var own = (groups.KnowLongValues ? indexes.Of(record.GrainId.Type, record.StateName) : null) ?? [];
+            var own = indexes.Of(record.GrainId.Type, record.StateName) ?? [];
             var indexKeys = IndexKeysOf(own, record);
             if (Array.Find(own, static index => index.Stored.IsOfWriteTime) is { } timed)
             {

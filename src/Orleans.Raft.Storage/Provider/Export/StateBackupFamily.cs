@@ -78,7 +78,7 @@ internal sealed class StateBackupFamily(
             static _ => Task.CompletedTask,
             cancellationToken
         );
-        if (!TakesBatches(owners!) || part.Bytes >= part.Records * StateBatches.MaxStateBytes)
+        if (!TakesBatches || part.Bytes >= part.Records * StateBatches.MaxStateBytes)
         {
             return null;
         }
@@ -178,7 +178,7 @@ internal sealed class StateBackupFamily(
             cancellationToken
         );
 
-        if (TakesBatches(owners))
+        if (TakesBatches)
         {
             var import = new StateImport(router, options.MaxStateSize, RaftImportMode.RestoreCleared)
             {
@@ -196,8 +196,7 @@ internal sealed class StateBackupFamily(
     }
 
     // A backing storage takes one call for each state, so batches would only time out before it.
-    private bool TakesBatches(SlotOwners owners) =>
-        owners.Family.Catalog.FeatureLevel >= FeatureLevels.Batches && options.BackingStorageName is null;
+    private bool TakesBatches => options.BackingStorageName is null;
 
     private async Task<ImportOutcome> AddAsync(
         RestoredState restored,

@@ -70,7 +70,7 @@ internal static class RaftGrainStorageFactory
         var outbox = new ProviderOutbox(name, options, services);
         var seams = new ProviderSeams(
             new OutboxAttachments(outbox, router),
-            new IndexAnnotator(services.GetRequiredKeyedService<LocalIndexes>(name), router, serializers),
+            new IndexAnnotator(services.GetRequiredKeyedService<LocalIndexes>(name), serializers),
             new StatePacker(name, router, services.GetRequiredService<BaseCache>(), meter),
             ExpiryOf(services, name, options),
             services.GetService<IWriteInterceptor>()

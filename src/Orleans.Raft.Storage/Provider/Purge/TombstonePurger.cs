@@ -74,7 +74,7 @@ internal sealed partial class TombstonePurger(
 
     private async Task PurgeAsync(TimeSpan retention, CancellationToken stopping)
     {
-        if (!raft.IsOpen || !(raft.Catalog?.FeatureLevel >= FeatureLevels.Purges))
+        if (!raft.IsOpen)
         {
             return;
         }
@@ -149,7 +149,7 @@ internal sealed partial class TombstonePurger(
             var operation = OperationId.RewriteOf(found.Version, default);
             await Router.ProposeAsync(
                 location,
-                Router.RewriteOf(location, found) with
+                GroupRouter.RewriteOf(location, found) with
                 {
                     Operation = operation,
                 },

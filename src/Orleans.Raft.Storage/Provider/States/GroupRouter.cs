@@ -8,10 +8,9 @@ namespace Orleans.Raft.Storage.States;
 
 /// <summary>Where a grain state lives.</summary>
 /// <param name="Slot">Its slot.</param>
-/// <param name="Groups">The provider's first number of groups; 0 if commands omit it (<see cref="GrainCommand"/>).</param>
 /// <param name="Key">Its key within the group.</param>
 /// <param name="Group">The group that owns the slot.</param>
-internal readonly record struct StateLocation(ushort Slot, ushort Groups, byte[] Key, IRaftGroup Group);
+internal readonly record struct StateLocation(ushort Slot, byte[] Key, IRaftGroup Group);
 
 /// <summary>
 /// Finds the group of a grain state. The provider's family is read from the catalog once, and is the same on every
@@ -31,18 +30,8 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     /// <summary>Counts the calls of grains; null if nothing does.</summary>
     public HotStateTracker? Busy { get; init; }
 
-    /// <summary>Whether all replicas know the parts of a command that concern indexes.</summary>
-    public bool TakesIndexKeys => _catalog.FeatureLevel >= FeatureLevels.Indexes;
-
-    /// <summary>Whether all silos know the index keys of long values.</summary>
-    public bool TakesLongIndexKeys => _catalog.FeatureLevel >= FeatureLevels.LongValues;
-
-    /// <summary>How writes are packed now: as configured, once all silos can read that.</summary>
-    public RaftStatePacking Packing
-    {
-        get => _catalog.FeatureLevel >= FeatureLevels.Packing ? field : RaftStatePacking.None;
-        init;
-    }
+    /// <summary>How writes are packed.</summary>
+    public RaftStatePacking Packing { get; init; }
 
     /// <summary>Compresses a plain write, if that is allowed and worth it. Its operation then has another serializer id.</summary>
     public GrainCommand Pack(in GrainCommand plain) =>
@@ -68,7 +57,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         var key = RecordKey.Create(grainId, stateName);
         var family = _family ?? await AskAsync(cancellationToken);
         var slot = GrainSlot.Of(family.Rule, serviceId, providerName, grainId, stateName);
-        return new StateLocation(slot, family.NamedGroups, key, family.Owners[slot]);
+        return new StateLocation(slot, key, family.Owners[slot]);
     }
 
     /// <summary>The slot of a state.</summary>
@@ -109,7 +98,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         CancellationToken cancellationToken
     )
     {
-        var query = GrainQuery.Get(location.Slot, location.Groups, location.Key).Encode();
+        var query = GrainQuery.Get(location.Slot, groups: 0, location.Key).Encode();
         for (SlotOwnerWait? wait = null; ; )
         {
             var bytes = await location.Group.ReadAsync(query, options, cancellationToken);
@@ -126,7 +115,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     }
 
     /// <summary>The command that gives a record a new version and the same content. An absent one becomes a tombstone.</summary>
-    public GrainCommand RewriteOf(StateLocation location, GrainRecord? found) =>
+    public static GrainCommand RewriteOf(StateLocation location, GrainRecord? found) =>
         new(
             found is { Exists: true } ? GrainCommandKind.Write : GrainCommandKind.Clear,
             location,
@@ -136,7 +125,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
             found?.Payload ?? default
         )
         {
-            KeepsIndexKeys = TakesIndexKeys,
+            KeepsIndexKeys = true,
         };
 
     /// <summary>Proposes a command to the group that owns its slot by now.</summary>
@@ -213,14 +202,11 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     private async Task<Family> AskAsync(CancellationToken cancellationToken)
     {
         var found = await GroupFamily.FindAsync(_catalog, providerName, cancellationToken);
-        var hasParts = _catalog.FeatureLevel >= FeatureLevels.SlotsOfGrains;
-        var namedGroups = (ushort)(hasParts ? 0 : found.Groups.Length);
-        return _family = new Family(new SlotOwners(found), found.Rule, namedGroups);
+        return _family = new Family(new SlotOwners(found), found.Rule);
     }
 
     /// <summary>The provider's groups.</summary>
     /// <param name="Owners">The owner of each slot, as last known.</param>
     /// <param name="Rule">How slots follow from grains.</param>
-    /// <param name="NamedGroups">The number of groups that commands carry; 0 if they omit it.</param>
-    private sealed record Family(SlotOwners Owners, SlotRule Rule, ushort NamedGroups);
+    private sealed record Family(SlotOwners Owners, SlotRule Rule);
 }

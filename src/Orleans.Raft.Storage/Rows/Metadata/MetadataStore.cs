@@ -68,9 +68,10 @@ internal abstract class MetadataStore<TMetadata>(IFeatureHost raft, bool waitsFo
         level <= FeatureLevels.Known
         && await Deadline
             .After(LevelLimit, raft.Time)
-            .UntilAsync(() => HasLevel(level), PollInterval, cancellationToken);
+            .UntilAsync(() => raft.Catalog?.FeatureLevel >= level, PollInterval, cancellationToken);
 
-    public bool HasLevel(int level) => raft.Catalog?.FeatureLevel >= level;
+    /// <summary>False until this silo has a catalog of a cluster that serves.</summary>
+    public bool HasCatalog => raft.Catalog?.FeatureLevel >= FeatureLevels.Floor;
 
     /// <summary>The first state of a family's move.</summary>
     /// <exception cref="RaftUnavailableException">The family's groups do not exist yet.</exception>

@@ -16,9 +16,6 @@ internal sealed record MoveState(
     bool IsOutward
 ) : MetadataObject
 {
-    /// <summary>The feature level from which the catalog may have such a state.</summary>
-    public const int Level = Wire.FeatureLevels.Moves;
-
     public static MoveState InOther { get; } = new(RaftMovePhase.InOther, 0, 0, false) { IsSettled = true };
 
     public static MoveState InRaft { get; } = new(RaftMovePhase.InRaft, 0, 0, true) { IsSettled = true };
@@ -42,7 +39,7 @@ internal sealed record MoveState(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long Skipped { get; init; }
 
-    /// <summary>Whether the move began at <see cref="Wire.FeatureLevels.WatchedMoves"/>.</summary>
+    /// <summary>False in a move that began below feature level 14, as those of release 0.4.0 did.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsWatched { get; init; }
 

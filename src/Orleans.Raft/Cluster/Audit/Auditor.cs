@@ -114,7 +114,7 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
         if (
             !MayAudit
             || settings.Placement().Mode is AutopilotMode.Off
-            || silo.Catalog.Current is not { FeatureLevel: >= FeatureLevels.Audits } known
+            || silo.Catalog.Current is not { } known
             || !FindDue(known).Any()
             || await silo.Survey.ObserveAsync(stopping) is not var (catalog, seen)
             || new ObservedCluster(catalog, seen) is not { Settings.Mode: not AutopilotMode.Off } picture

@@ -168,7 +168,6 @@ internal sealed partial class DataDirectoryMonitor(
             !_isRenewalRecorded
             && !settings.HasFixedSilos
             && silo.Progress is { Renewal: { } renewal, IsSettled: true }
-            && silo.Catalog.FeatureLevel >= FeatureLevels.Audits
         )
         {
             var recorded = new PlanEvent(StepKind.Damage, renewal)

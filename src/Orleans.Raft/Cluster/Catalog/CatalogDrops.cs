@@ -74,9 +74,7 @@ internal static class CatalogDrops
         var silent = HoldersOf(catalog, family)
             .Where(silo => answers.GetValueOrDefault(silo) is not { IsRecorded: true })
             .Union(answers.Where(static one => one.Value is null).Select(static one => one.Key));
-        return catalog.FeatureLevel < FeatureLevels.Drops
-                ? "Groups can be dropped only when the upgrade of Orleans.Raft is finished. See 'orleans-raft status'"
-            : users.Order(StringComparer.Ordinal).ToArray() is [_, ..] registering
+        return users.Order(StringComparer.Ordinal).ToArray() is [_, ..] registering
                 ? $"{family.Name} is still registered on {MessageText.List(registering)}. First deploy a release without it"
             : silent.Order(StringComparer.Ordinal).ToArray() is [_, ..] unknown
                 ? $"It is unknown whether {family.Name} is registered on {MessageText.List(unknown)}. Start the silos that "

@@ -227,7 +227,7 @@ internal sealed class CatalogView(
                 return false;
             }
 
-            if (catalog.FeatureLevel > Math.Max(answer.KnownLevel, FeatureLevels.SlotsOfGrains))
+            if (catalog.FeatureLevel > answer.KnownLevel)
             {
                 // That silo has dropped the fields that it does not know (docs/safety/commands.md#catalog-changes).
                 progress.WaitsFor = $"the silo {name} must be upgraded, and its copy of the catalog is incomplete";

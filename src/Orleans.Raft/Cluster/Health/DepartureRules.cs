@@ -53,9 +53,6 @@ internal static class DepartureRules
             )
             .Select(static other => other.Report!.Facts.Vote.Name)
             .Concat(known.Voters.Where(runsWithoutRaft))
-            .Concat(
-                seen.Silos.Where(static other => IsOlderAndReady(other.Value.Report)).Select(static other => other.Key)
-            )
             .Except([own], StringComparer.OrdinalIgnoreCase)
             .ToArray();
 
@@ -194,9 +191,6 @@ internal static class DepartureRules
         int Count(IEnumerable<PlannedReplica> replicas) =>
             countConnected([.. replicas.Select(static one => one.Silo.Name)]);
     }
-
-    // Older binaries don't report on their voter, and a rolling upgrade must be able to go on.
-    private static bool IsOlderAndReady(SiloReport? report) => report is { Facts: null, Waits.Length: 0 };
 
     // The voters by the report of a working one if possible, and the silo's name among them.
     private static (VoteReport Known, string Own) FindVoters(Observations seen, string silo)

@@ -383,7 +383,7 @@ internal sealed record ReplicaFindings(
                 : "has no vote yet"
             ).Split('\n')[0];
 
-    // A silo with older binaries can't tell its holder setting. If its name may make it a holder, it is not reported.
+    // A silo that was lost with release 0.1.0 has no holder setting. If its name may make it a holder, it is not reported.
     private static ImmutableArray<string> FindNonHolders(Catalog catalog, GroupPlacement[] placements)
     {
         var kept = placements

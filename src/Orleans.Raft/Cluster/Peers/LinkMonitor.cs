@@ -174,7 +174,7 @@ internal sealed partial class LinkMonitor(
         );
         var found = Array.FindIndex(answers, static answer => answer is { HasClockTicks: true });
 
-        // A silo of release 0.2.0 refuses the request, which also shows that the link works.
+        // A refusal of the request also shows that the link works.
         var reply = SiloReplies.Of(peer, await direct, static answer => answer.HasClockTicks ? answer : null);
         Record(
             peer,

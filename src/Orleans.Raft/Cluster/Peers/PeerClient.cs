@@ -43,7 +43,7 @@ internal sealed class PeerClient(
             : direct;
     }
 
-    /// <summary>Has a witness pass a request on. A witness of release 0.3.0 answers with a failure.</summary>
+    /// <summary>Has a witness pass a request on.</summary>
     public Task<PeerAnswer?> AskThroughAsync(string witness, string peer, PeerRequest request) =>
         AskDirectlyAsync(
             witness,

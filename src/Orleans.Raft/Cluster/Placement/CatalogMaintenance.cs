@@ -45,7 +45,7 @@ internal sealed partial class CatalogMaintenance(
         }
 
         var absent = roster.FindAbsent(known).Where(static silo => silo.IsLasting).Select(static silo => silo.Silo);
-        if (Declare(known).Where(step => step.Level <= known.FeatureLevel).ToArray() is [_, ..] declarations)
+        if (Declare(known).ToArray() is [_, ..] declarations)
         {
             await control.TryProposeAsync(new CatalogChange(null, [.. declarations]), stopping);
             return;
@@ -53,8 +53,7 @@ internal sealed partial class CatalogMaintenance(
 
         await RecordVotesAsync(known, stopping);
 
-        // During an upgrade the leader may run older binaries, so every upgraded silo takes part.
-        if (control.IsLeader || known.FeatureLevel < FeatureLevels.Holders)
+        if (control.IsLeader)
         {
             await RemoveAbsentAsync(known, absent, stopping);
         }
@@ -74,7 +73,7 @@ internal sealed partial class CatalogMaintenance(
     private async Task RecordVotesAsync(Catalog known, CancellationToken stopping)
     {
         _voteEvents.RemoveAll(eventStep => known.Events.Any(listed => listed.Time == eventStep.Event.Time));
-        if (_voteEvents.Count == 0 && known.FeatureLevel >= FeatureLevels.Autopilot && settings.Vote is { } vote)
+        if (_voteEvents.Count == 0 && settings.Vote is { } vote)
         {
             var now = settings.Time.GetUtcNow();
             _voteEvents.AddRange(

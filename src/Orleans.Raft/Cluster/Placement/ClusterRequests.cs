@@ -30,15 +30,10 @@ internal sealed partial class ClusterRequests(
     /// <summary>Takes a silo into service and makes it a holder. Returns how many replicas it will be given.</summary>
     public async Task<int> AdmitAsync(string silo, CancellationToken cancellationToken)
     {
-        var (catalog, request) = await StoreAsync(
+        var (_, request) = await StoreAsync(
             catalog => new() { Changes = ClusterPlanner.Admit(catalog, silo, FactorOf, settings.Errors), Admit = silo },
             cancellationToken
         );
-        if (catalog.FeatureLevel < FeatureLevels.Holders && Holders.Eligible(catalog).Contains(silo))
-        {
-            LogAddedUnnoted(settings.Logger, silo);
-        }
-
         return request.Changes.Length;
     }
 
@@ -59,11 +54,6 @@ internal sealed partial class ClusterRequests(
         }
 
         WarnOfOthers(catalog, request.Changes);
-        if (catalog.FeatureLevel < FeatureLevels.Holders)
-        {
-            await RelieveRetiredAsync(silo, request.Changes, cancellationToken);
-        }
-
         return request.Changes.Length;
     }
 
@@ -168,17 +158,7 @@ internal sealed partial class ClusterRequests(
         {
             var catalog = await roster.WithHolderSettingsAsync(decided);
             var request = plan(catalog);
-            if (catalog.FeatureLevel < FeatureLevels.Holders)
-            {
-                // Until all silos know commands that name a version, a request is stored unconditionally.
-                await control.ProposeAsync(request, cancellationToken);
-                return new((catalog, request));
-            }
-
-            var steps = StepsOf(request)
-                .Concat(RecordsOf(catalog, request))
-                .Where(step => step.Level <= catalog.FeatureLevel);
-            return new((catalog, request), [.. steps]);
+            return new((catalog, request), [.. StepsOf(request), .. RecordsOf(catalog, request)]);
         }
     }
 
@@ -266,55 +246,6 @@ internal sealed partial class ClusterRequests(
             (report.StoppedEntry, report.StoppedOffset) == (request.Index, request.Offset);
     }
 
-    // Without versions in commands, silos that are removed at the same time may have been given each other's replicas.
-    // The last request detects that, and moves those replicas on.
-    private async Task RelieveRetiredAsync(
-        string silo,
-        ImmutableArray<PlacementChange> changes,
-        CancellationToken cancellationToken
-    )
-    {
-        var successors = changes.SelectMany(change => change.Add).Append(silo).ToHashSet(StringComparer.Ordinal);
-        var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
-        while (
-            await control.ReadAsync(cancellationToken) is var catalog
-            && ClusterPlanner.FindRetiredSuccessor(catalog, successors) is { } retired
-        )
-        {
-            // Refused while the other removal makes the same change, or while an earlier move is under way.
-            var refusal = await TryRelieveAsync(catalog, retired, successors, cancellationToken);
-            if (!await deadline.TryPauseAsync(settings.TickInterval, cancellationToken))
-            {
-                throw settings.Errors.Busy(
-                    $"{silo} is out of service. {retired}, which was taken out of service at the same time, is still to "
-                        + $"keep some replicas: call RemoveSiloAsync for it once more, or run "
-                        + $"'orleans-raft silo drain {retired}'. {refusal}"
-                );
-            }
-        }
-    }
-
-    // Returns null on success, else the reason for the failure.
-    private async Task<string?> TryRelieveAsync(
-        Catalog catalog,
-        string silo,
-        HashSet<string> successors,
-        CancellationToken cancellationToken
-    )
-    {
-        try
-        {
-            var changes = Retire(await roster.WithHolderSettingsAsync(catalog), silo);
-            successors.UnionWith(changes.SelectMany(change => change.Add));
-            await control.ProposeAsync(new MetaCommand.Move { Changes = changes }, cancellationToken);
-            return null;
-        }
-        catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
-        {
-            return exception.Message;
-        }
-    }
-
     private ImmutableArray<PlacementChange> Retire(Catalog catalog, string silo) =>
         ClusterPlanner.Retire(catalog, silo, members.IsActive, settings.Errors);
 
@@ -334,13 +265,4 @@ internal sealed partial class ClusterRequests(
             + "'orleans-raft silo drain' or call RemoveSiloAsync for {Silo} before you shut it down permanently."
     )]
     private static partial void LogPlacedOnOther(ILogger logger, string silo, int replicas);
-
-    [LoggerMessage(
-        EventId = (int)RaftEvent.AddedUnnoted,
-        Level = LogLevel.Warning,
-        Message = "{Silo} gets its replicas, but can't be recorded as a holder while some silos run an older release. "
-            + "Run 'orleans-raft silo add' or call AddSiloAsync for it again after the upgrade, or set "
-            + "RaftOptions.HoldsReplicas = true on it."
-    )]
-    private static partial void LogAddedUnnoted(ILogger logger, string silo);
 }

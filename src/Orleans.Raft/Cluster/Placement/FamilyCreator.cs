@@ -66,25 +66,7 @@ internal sealed partial class FamilyCreator(
             return reason;
         }
 
-        if (catalog.FeatureLevel >= FeatureLevels.Holders)
-        {
-            await control.TryProposeAsync(
-                new CatalogChange(catalog.Version, [new CatalogStep.Create(planned)]),
-                stopping
-            );
-            return null;
-        }
-
-        // The older command names no silos, so one that introduces itself first would get replicas. In a new cluster
-        // the level rises as soon as the last founder has introduced itself, which avoids that command.
-        var starting = catalog.Silos.FirstOrDefault(silo => silo.OpenCounter == 0 && answers.ContainsKey(silo.Silo));
-        if ((starting?.Silo ?? await roster.FindNewcomerAsync(catalog, static _ => true)) is { } newcomer)
-        {
-            return $"{newcomer} has not introduced itself yet";
-        }
-
-        var unplaced = planned with { ReplicationFactor = family.ReplicationFactor, Silos = [] };
-        await control.TryProposeAsync(new MetaCommand.Create(unplaced), stopping);
+        await control.TryProposeAsync(new CatalogChange(catalog.Version, [new CatalogStep.Create(planned)]), stopping);
         return null;
     }
 

@@ -100,7 +100,7 @@ internal sealed class SiloRoster(
 
     /// <summary>
     /// The catalog with the holder settings of running silos that it does not record yet: a silo declares its holder
-    /// setting a moment after its introduction, and during an upgrade only at the end. For planning; never stored.
+    /// setting a moment after its introduction. For planning; never stored.
     /// </summary>
     public async Task<Catalog> WithHolderSettingsAsync(Catalog known)
     {
@@ -109,7 +109,7 @@ internal sealed class SiloRoster(
         );
         var claimed = WithHolderSettings(known, await AskAsync(asked));
 
-        // Older binaries can't tell their holder setting. Operators must be able to manage their silos all the same.
+        // A silo that was lost with release 0.1.0 has never declared a setting. Operators must be able to remove it.
         return claimed with
         {
             Silos =

@@ -45,7 +45,6 @@ internal static partial class ClusterPlanner
             silos.Length == 0 ? $"none of the holders {string.Join(", ", holders)} runs"
             : CatalogGroups.FindLeaderless(family, knows) is { IsEmpty: false } unaware
                 ? $"{string.Join(", ", unaware)} do not know them, or do not run"
-            : catalog.FeatureLevel < FeatureLevels.Holders ? WhyNotBeforeUpgrade(catalog, family)
             : null;
         return reason is null ? (family, null) : (null, reason);
     }
@@ -65,16 +64,4 @@ internal static partial class ClusterPlanner
                 .OrderBy(static silo => silo.Index)
                 .Select(static silo => silo.Item),
         ];
-
-    // The only command that all silos know spreads a family over all silos in service (docs/safety/history.md#holders).
-    private static string? WhyNotBeforeUpgrade(Catalog catalog, CatalogFamily family)
-    {
-        var others = CatalogGroups.Create(catalog, family).Silos.Except(family.Silos).ToArray();
-        var older = catalog.Silos.Where(static silo => !silo.IsRetired && silo.FeatureLevel < FeatureLevels.Holders);
-        return others.Length == 0
-            ? null
-            : $"they would get replicas on {string.Join(", ", others)}, which are not known to be holders, as long "
-                + $"as {string.Join(", ", older.Select(static silo => silo.Silo))} have not started with this "
-                + $"release. {Remedies.UpgradeUnfinished().Clause}";
-    }
 }

@@ -195,16 +195,6 @@ internal static partial class ClusterPlanner
                 placement => placement.Replicas.Select(replica => replica.Silo).ToArray()
             );
 
-    /// <summary>
-    /// One of the given silos that is out of service but has replicas that are not leaving; null if there is none.
-    /// </summary>
-    public static string? FindRetiredSuccessor(Catalog catalog, IReadOnlySet<string> silos) =>
-        CatalogGroups
-            .Placements(catalog)
-            .SelectMany(placement => placement.Staying())
-            .Select(replica => replica.Silo)
-            .FirstOrDefault(silo => silos.Contains(silo) && catalog.BindingOf(silo)!.IsRetired);
-
     private static void RequireWilling(SiloBinding? silo, IGroupErrors errors)
     {
         if (silo is { HolderSetting: HolderSetting.Declines })

@@ -12,18 +12,15 @@ internal static partial class ClusterPlanner
     /// one.
     /// </summary>
     public static bool IsForgotten(Catalog catalog, SiloBinding silo) =>
-        catalog.FeatureLevel >= FeatureLevels.Holders
-        && silo is { IsFounder: false, IsAdded: false, HolderSetting: not HolderSetting.Holds }
+        silo is { IsFounder: false, IsAdded: false, HolderSetting: not HolderSetting.Holds }
         && !IsUndeclaredRemoval(catalog, silo);
 
     /// <summary>
     /// Whether a silo that has left, has no replica and is not forgotten is taken out of service until it returns. That
-    /// keeps it from holding the feature level down, and older binaries from creating a family on it.
+    /// keeps it from holding the feature level down.
     /// </summary>
     public static bool IsSetAside(Catalog catalog, SiloBinding silo) =>
-        !silo.IsRetired
-        && !IsForgotten(catalog, silo)
-        && (catalog.FeatureLevel < FeatureLevels.Holders || silo.FeatureLevel < FeatureLevels.Known);
+        !silo.IsRetired && !IsForgotten(catalog, silo) && silo.FeatureLevel < FeatureLevels.Known;
 
     /// <summary>
     /// The steps that raise the control group to the largest factor of a family; none while a holder that is needed for
@@ -36,7 +33,7 @@ internal static partial class ClusterPlanner
 
         // Two replicas survive no more failures than one, and need both silos to run.
         var reached = Math.Max(catalog.ControlFactor, catalog.Silos.Count(static silo => silo.IsFounder));
-        if (catalog.FeatureLevel < FeatureLevels.Holders || factor <= Math.Max(reached, 2))
+        if (factor <= Math.Max(reached, 2))
         {
             return [];
         }

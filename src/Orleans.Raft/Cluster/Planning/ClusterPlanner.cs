@@ -62,22 +62,11 @@ internal static partial class ClusterPlanner
         ]);
     }
 
-    private static string? WhyNoSteps(ObservedCluster picture)
-    {
-        if (picture.Catalog.FeatureLevel < FeatureLevels.Autopilot)
-        {
-            var older = picture.Catalog.Silos.Where(static silo =>
-                !silo.IsRetired && silo.FeatureLevel < FeatureLevels.Autopilot
-            );
-            return $"nothing is planned until {string.Join(", ", older.Select(static silo => silo.Silo))} have started "
-                + $"with this release. {Remedies.UpgradeUnfinished().Clause}";
-        }
-
-        return picture.HasMajority
+    private static string? WhyNoSteps(ObservedCluster picture) =>
+        picture.HasMajority
             ? null
             : "nothing is planned, because no majority of the silos that have replicas answers. Start them, or repair "
                 + "the network";
-    }
 
     private static void RecordModes(PlanDraft draft)
     {

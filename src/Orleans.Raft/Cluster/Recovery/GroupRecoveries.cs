@@ -82,14 +82,6 @@ internal sealed partial class GroupRecoveries(
     private async Task<(Catalog, Dictionary<string, SiloReport>)> ObserveAsync(Catalog decided, RaftGroupId? group)
     {
         var catalog = await roster.WithHolderSettingsAsync(decided);
-        if (catalog.FeatureLevel < FeatureLevels.Holders)
-        {
-            throw Refused(
-                "Groups can be recovered only when all silos in service run this release. Upgrade them, and remove "
-                    + "those that are lost with 'orleans-raft silo remove SILO' or RemoveSiloAsync."
-            );
-        }
-
         var silos = CatalogGroups.Occupied(catalog).Union(Holders.Of(catalog));
         var reports = await peers.ReportAsync(
             silos.Where(silo => silo == settings.Silo || !members.IsGone(silo)),

@@ -17,8 +17,6 @@ internal sealed class FeatureHost(LocalRaft raft, SiloDirectory silos) : IFeatur
 
     public Catalog? Catalog => raft.Opened.Catalog.Current;
 
-    public int HighestSeenLevel => raft.Opened.Catalog.FeatureLevel;
-
     public bool LeadsControlGroup => raft.IsOpen && raft.Opened.Control.IsLeader;
 
     public RaftGroupFactory Groups => raft.Groups;

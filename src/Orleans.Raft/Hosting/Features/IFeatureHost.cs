@@ -33,9 +33,6 @@ internal interface IFeatureHost
     /// <summary>The newest catalog that this silo knows; null before it has one.</summary>
     Catalog? Catalog { get; }
 
-    /// <inheritdoc cref="CatalogView.FeatureLevel"/>
-    int HighestSeenLevel { get; }
-
     /// <summary>Whether this silo leads the control group, and so does the work that the cluster needs only once.</summary>
     bool LeadsControlGroup { get; }
 

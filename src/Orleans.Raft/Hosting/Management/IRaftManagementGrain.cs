@@ -128,8 +128,7 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// For each group that has no majority of running replicas: from which replica it would be recovered and what may be
     /// lost, or why it can't be recovered now. Changes nothing.
     /// </summary>
-    /// <exception cref="RaftException">The group <c>$meta/0</c> has no majority either; use <c>orleans-raft recover</c>.
-    /// Or some silos still run release 0.1.0.</exception>
+    /// <exception cref="RaftException">The group <c>$meta/0</c> has no majority either; use <c>orleans-raft recover</c>.</exception>
     [Alias("GetRecoveryPlans")]
     Task<ImmutableArray<RaftRecoveryPlan>> GetRecoveryPlansAsync();
 

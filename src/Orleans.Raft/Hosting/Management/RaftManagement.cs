@@ -24,9 +24,6 @@ internal sealed class RaftManagement(
     /// <summary>Plans and requests the recovery of groups that have lost their majority.</summary>
     public GroupRecoveries Recoveries { get; } = new(settings, raft.Control, raft.Roster, silos, raft.Peers);
 
-    /// <summary>False until the upgrade from release 0.1.0 is complete.</summary>
-    public bool CanRecoverGroups => raft.Catalog.Current?.FeatureLevel >= FeatureLevels.Holders;
-
     /// <summary>Shows the planner's work.</summary>
     public PlanReports Plans { get; } = new(settings, raft);
 

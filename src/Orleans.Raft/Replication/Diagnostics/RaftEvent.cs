@@ -210,9 +210,6 @@ internal enum RaftEvent
     /// <summary>The control group gets further replicas.</summary>
     ControlGroupGrows = 181074,
 
-    /// <summary>A silo was added before the catalog could record that.</summary>
-    AddedUnnoted = 181075,
-
     /// <summary>An operator has had a group recovered from one replica, or that replica has carried it out.</summary>
     GroupRecovered = 181076,
 

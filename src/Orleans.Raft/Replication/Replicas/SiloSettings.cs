@@ -76,9 +76,6 @@ internal sealed record SiloSettings
     /// <summary>Largest frame that a message between silos holds.</summary>
     public int MaxFrameBytes { get; init; } = int.MaxValue;
 
-    /// <summary>The feature level of a silo's binaries: what it reads.</summary>
-    public Func<string, int> FeatureLevelOf { get; init; } = static _ => FeatureLevels.First;
-
     /// <summary>
     /// After a start any replica of a group may campaign first, in turn; else the one that was created first, and the
     /// others only when it does not.

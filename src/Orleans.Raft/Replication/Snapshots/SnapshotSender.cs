@@ -202,8 +202,6 @@ internal sealed class SnapshotSender(ReplicaContext context)
             view,
             actual,
             new PartRetryPolicy(context.Settings.Node.ElectionTicks, context.Ticks),
-            cutsRows: context.Peers.TryFind(message.To, out var peer)
-                && context.Silo.FeatureLevelOf(peer.Silo) >= FeatureLevels.PiecesOfRows,
             turn
         )
         {

@@ -25,7 +25,6 @@ internal sealed class SnapshotTransfer : IDisposable
     private readonly IEnumerator<StateRow> _rows;
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly byte[] _message;
-    private readonly bool _cutsRows;
     private readonly TimeSpan _roundTrip;
     private bool _hasRow;
 
@@ -43,21 +42,13 @@ internal sealed class SnapshotTransfer : IDisposable
     /// <param name="view">The rows; disposed with the transfer.</param>
     /// <param name="message">The protocol message that the snapshot belongs to.</param>
     /// <param name="retryPolicy">When parts are sent again.</param>
-    /// <param name="cutsRows">False where the receiver reads no pieces: a large row is a part of its own then.</param>
     /// <param name="turn">Null unless its part 0 was a request for a turn.</param>
-    public SnapshotTransfer(
-        IStateView view,
-        Message message,
-        PartRetryPolicy retryPolicy,
-        bool cutsRows,
-        SnapshotPermit? turn = null
-    )
+    public SnapshotTransfer(IStateView view, Message message, PartRetryPolicy retryPolicy, SnapshotPermit? turn = null)
     {
         Id = turn?.Id ?? Platform.Current.NewGuid();
         Ticket = turn?.Ticket;
         _roundTrip = turn?.RoundTrip ?? TimeSpan.Zero;
         _view = view;
-        _cutsRows = cutsRows;
         RetryPolicy = retryPolicy;
         Position = view.Applied.Position;
         To = message.To;
@@ -201,7 +192,7 @@ internal sealed class SnapshotTransfer : IDisposable
 
             bytes += size;
             SnapshotInstall.Hash(_hash, row.Key, row.Value);
-            if (_cutsRows && size > partBytes)
+            if (size > partBytes)
             {
                 _rest = SnapshotCodec.EncodeRow(row.Key, row.Value);
             }

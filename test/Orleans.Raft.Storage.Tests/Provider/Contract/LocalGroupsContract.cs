@@ -61,6 +61,5 @@ public sealed class LocalGroupsJsonContract(ITestOutputHelper output) : LocalGro
 /// <summary>In a family as this release creates it.</summary>
 public sealed class LocalGroupsByGrainContract(ITestOutputHelper output) : LocalGroupsContract(output)
 {
-    private protected override FakeRaftGroups Groups { get; } =
-        new() { FeatureLevel = FeatureLevels.SlotsOfGrains, SlotRule = SlotRule.Grain };
+    private protected override FakeRaftGroups Groups { get; } = new() { SlotRule = SlotRule.Grain };
 }

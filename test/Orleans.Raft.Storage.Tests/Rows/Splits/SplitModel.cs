@@ -37,9 +37,6 @@ internal sealed class SplitModel(string name, int groups, int seed, SlotRule rul
         }
     }
 
-    /// <summary>The cluster's feature level.</summary>
-    public int FeatureLevel { get; set; } = FeatureLevels.Known;
-
     /// <summary>A group of which one replica does not answer; null for none.</summary>
     public int? Incomplete { get; set; }
 
@@ -153,7 +150,7 @@ internal sealed class SplitModel(string name, int groups, int seed, SlotRule rul
     {
         private CatalogFamily _known = model.Family;
 
-        public int FeatureLevel => model.Family.SlotRule is SlotRule.State ? FeatureLevels.First : model.FeatureLevel;
+        public int FeatureLevel => FeatureLevels.Known;
 
         public IRaftGroup GetGroup(string name, int index) => model[index];
 

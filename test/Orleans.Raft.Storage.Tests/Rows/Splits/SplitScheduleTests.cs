@@ -336,7 +336,7 @@ public sealed class SplitScheduleTests
     public void Both_groups_have_the_record_of_the_serializer_of_unmarked_states()
     {
         var model = new SplitModel(SplitModel.States, 1, seed: 1);
-        var place = new StateLocation(0, 0, FamilyMetadata.UnmarkedKey, model[0]);
+        var place = new StateLocation(0, FamilyMetadata.UnmarkedKey, model[0]);
         model[0].Apply(GrainCommand.Write(place, OperationIds.Next(), WritePrecondition.Absent, new byte[4]).Encode());
         model.Order.Run(() => model.DriveAsync(model.Plan(0)));
         Assert.All([0, 1], index => Assert.Single(model[index].Rows, static row => RecordRow.IsRecord(row.Key)));

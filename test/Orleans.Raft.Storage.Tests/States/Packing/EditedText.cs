@@ -23,7 +23,7 @@ internal sealed class EditedText
     /// <summary>A plain write of some bytes over a record, in a group that owns all slots.</summary>
     public static GrainCommand WriteOf(byte[] bytes, GrainRecord? stored = null) =>
         GrainCommand.Write(
-            new(0, 0, BackedReplica.Key(1), null!),
+            new(0, BackedReplica.Key(1), null!),
             OperationIds.Next(SerializerId.Binary),
             WritePrecondition.Of(stored),
             bytes

@@ -26,19 +26,12 @@ public sealed class PackedStateTests
         };
 
     [Theory]
-    [InlineData(RaftStatePacking.Patch, FeatureLevels.Packing, null, "patch")]
-    [InlineData(RaftStatePacking.Compress, FeatureLevels.Packing, null, "compressed")]
-    [InlineData(RaftStatePacking.None, FeatureLevels.Packing, null, "plain")]
-    [InlineData(RaftStatePacking.Patch, FeatureLevels.Packing - 1, null, "plain")]
-    [InlineData(RaftStatePacking.Patch, FeatureLevels.Packing, "redis", "plain")]
-    public void The_options_and_the_level_decide_how_an_edit_is_sent(
-        RaftStatePacking packing,
-        int level,
-        string? backing,
-        string form
-    )
+    [InlineData(RaftStatePacking.Patch, null, "patch")]
+    [InlineData(RaftStatePacking.Compress, null, "compressed")]
+    [InlineData(RaftStatePacking.None, null, "plain")]
+    [InlineData(RaftStatePacking.Patch, "redis", "plain")]
+    public void The_options_decide_how_an_edit_is_sent(RaftStatePacking packing, string? backing, string form)
     {
-        _model.FeatureLevel = level;
         using var first = new IndexSilo(_model);
         using var second = _model.NewSilo(options =>
             (options.Packing, options.BackingStorageName) = (packing, backing)
@@ -63,12 +56,9 @@ public sealed class PackedStateTests
         int copies
     )
     {
-        var router = new GroupRouter("service", "raft", new FakeRaftGroups { FeatureLevel = FeatureLevels.Packing })
-        {
-            Packing = packing,
-        };
+        var router = new GroupRouter("service", "raft", new FakeRaftGroups()) { Packing = packing };
         var packer = new StatePacker("raft", router, BaseCache.ForMemory(1 << 30), meter: null);
-        var location = new StateLocation(0, 0, [1], null!);
+        var location = new StateLocation(0, [1], null!);
         var plain = GrainCommand.Write(
             location,
             OperationIds.Next(Records.SerializerId.Binary),
@@ -161,7 +151,7 @@ public sealed class PackedStateTests
     [InlineData(true, true)]
     public async Task A_grain_writes_on_after_a_patch_with_an_unknown_outcome(bool isApplied, bool settles)
     {
-        var groups = new FakeRaftGroups { FeatureLevel = FeatureLevels.Known };
+        var groups = new FakeRaftGroups();
         await using var silo = groups.Services();
         var (storage, state) = (StorageOf(silo), new GrainState<Cart>());
         await EditAsync(storage, state);

@@ -77,9 +77,8 @@ public sealed class CatalogViewTests : IClusterMembers, IPeers
     }
 
     [Theory]
-    [InlineData(5, 0, true)]
-    [InlineData(6, 0, false)]
-    [InlineData(6, 6, true)]
+    [InlineData(FeatureLevels.Known, FeatureLevels.Floor, false)]
+    [InlineData(FeatureLevels.Floor, FeatureLevels.Floor, true)]
     [InlineData(FeatureLevels.Known + 1, FeatureLevels.Known + 1, false)]
     public async Task A_catalog_is_taken_only_if_both_silos_know_its_level(int level, int knownThere, bool isTaken)
     {

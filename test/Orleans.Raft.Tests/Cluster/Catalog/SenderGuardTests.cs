@@ -55,7 +55,10 @@ public sealed class SenderGuardTests
     public void A_directory_that_older_binaries_used_for_a_while_is_no_earlier_copy()
     {
         // They introduced it in opening 4 and did not note that in it.
-        var former = Catalog with { Silos = [Catalog.Silos[0] with { FeatureLevel = FeatureLevels.First }] };
+        var former = Catalog with
+        {
+            Silos = [Catalog.Silos[0] with { FeatureLevel = FeatureLevels.RecordedIntroductions - 1 }],
+        };
         Check(null, former, new ReplicaIncarnation(Store, 5, 1), Process, introduced: 3);
     }
 

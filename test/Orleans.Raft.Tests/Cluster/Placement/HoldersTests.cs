@@ -105,28 +105,11 @@ public sealed class HoldersTests
     }
 
     [Fact]
-    public void During_an_upgrade_a_new_family_waits_only_if_it_would_land_on_other_silos_and_says_why()
-    {
-        _scene = new CatalogScene(level: 5);
-        _scene.Start("db-0");
-        _scene.Start("db-1");
-        Assert.Equal(Founders, PlanFamily());
-        _scene.Start("web-a");
-        Assert.Contains(
-            "on web-a, which are not known to be holders, as long as db-2 have not",
-            PlanFamily(),
-            StringComparison.Ordinal
-        );
-        _scene.Start("db-2");
-        Assert.Equal(Founders, PlanFamily());
-    }
-
-    [Fact]
     public void The_removal_of_a_silo_that_is_gone_completes_an_upgrade()
     {
-        _scene = new CatalogScene(level: 5);
+        _scene = new CatalogScene(level: FeatureLevels.Floor);
         Array.ForEach(["db-0", "db-1", "web-a"], silo => _scene.Start(silo));
-        Assert.EndsWith(Remedies.UpgradeUnfinished().Clause, PlanFamily(), StringComparison.Ordinal);
+        Assert.Equal(FeatureLevels.Floor, _scene.Catalog.FeatureLevel);
 
         // The request of "silo remove".
         var changes = ClusterPlanner.Retire(_scene.Catalog, "db-2", static silo => silo != "db-2", RaftErrors.Instance);
@@ -276,18 +259,16 @@ public sealed class HoldersTests
     }
 
     [Fact]
-    public void A_worker_that_left_with_older_binaries_is_set_aside_so_that_the_level_rises_and_is_then_forgotten()
+    public void A_holder_that_left_with_older_binaries_is_set_aside_so_that_the_level_rises()
     {
-        _scene = new CatalogScene(level: 5);
-        _scene.Start("web-a", level: 5);
+        _scene = new CatalogScene(level: FeatureLevels.Floor);
+        _scene.Start("db-3", HolderSetting.Holds, FeatureLevels.Floor);
         Array.ForEach(Founders.Split(' '), silo => _scene.Start(silo));
-        Assert.Equal(5, _scene.Catalog.FeatureLevel);
-        Assert.False(ClusterPlanner.IsForgotten(_scene.Catalog, _scene["web-a"]));
-        Assert.True(ClusterPlanner.IsSetAside(_scene.Catalog, _scene["web-a"]));
+        Assert.Equal(FeatureLevels.Floor, _scene.Catalog.FeatureLevel);
+        Assert.True(ClusterPlanner.IsSetAside(_scene.Catalog, _scene["db-3"]));
 
-        _scene.Apply(new MetaCommand.Move { Retire = "web-a", IsGone = true });
+        _scene.Apply(new MetaCommand.Move { Retire = "db-3", IsGone = true });
         Assert.Equal(FeatureLevels.Known, _scene.Catalog.FeatureLevel);
-        Assert.True(ClusterPlanner.IsForgotten(_scene.Catalog, _scene["web-a"]));
     }
 
     // The family's silos, or why it waits.

@@ -614,21 +614,6 @@ public sealed class PlannerScheduleTests
     }
 
     [Fact]
-    public void A_silo_can_stop_while_the_other_voters_run_older_binaries()
-    {
-        var cluster = Resting(3);
-        cluster["s1"].Level = cluster["s2"].Level = FeatureLevels.Holders;
-        var seen = cluster.Observe();
-        seen["s0"].Report!.Facts.Vote = new()
-        {
-            Name = "s0",
-            Voters = { "s0", "s1", "s2" },
-            IsWorking = true,
-        };
-        Assert.Empty(DepartureRules.WhyNotStop(cluster.Catalog, seen, "s0", static _ => false));
-    }
-
-    [Fact]
     public void The_checks_count_the_voters_that_a_move_of_votes_will_leave_or_make()
     {
         var cluster = Resting(3);
@@ -786,16 +771,10 @@ public sealed class PlannerScheduleTests
     }
 
     [Fact]
-    public void Below_its_feature_level_the_planner_names_the_old_silos_and_its_steps_are_refused()
+    public void A_catalog_below_the_level_of_the_autopilot_refuses_its_steps()
     {
         var scene = new CatalogScene(level: FeatureLevels.Holders);
         scene.Start("db-0");
-        var plan = ClusterPlanner.Plan(scene.Catalog, Observations.None);
-        Assert.Contains(
-            "until db-1, db-2 have started",
-            Assert.Single(plan.Obstacles).Reason,
-            StringComparison.Ordinal
-        );
         Assert.NotNull(scene.Apply(new CatalogChange(null, [new CatalogStep.Locate("db-0", "a")])));
         Assert.Equal(
             AutopilotMode.Advise,

@@ -197,7 +197,6 @@ public sealed class SplitRuleTests
 
         Configure(4);
         var older = _cluster.Catalog with { FeatureLevel = FeatureLevels.Autopilot };
-        Assert.Empty(ClusterPlanner.Plan(older, _cluster.Leader.Seen).Steps);
         Assert.NotNull(CatalogChanges.TryApply(ref older, new(null, Request(0).Step!.Steps), older.Version + 1));
     }
 

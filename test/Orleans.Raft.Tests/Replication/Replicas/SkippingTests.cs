@@ -219,7 +219,7 @@ public sealed class SkippingTests
     [Fact]
     public void Nothing_is_passed_over_while_older_binaries_run_or_in_groups_that_are_not_there()
     {
-        Found(FeatureLevels.First);
+        Found(FeatureLevels.SkippedCommands - 1);
         Assert.Contains(
             "older binaries",
             Apply(new MetaCommand.Skip(new SkippedCommand(Group, 17, 0))),

@@ -99,39 +99,6 @@ public sealed class LargeRowTests
         AwaitSnapshot(cluster, absent, 6 - leader - absent);
     }
 
-    [Fact]
-    public void To_a_silo_with_older_binaries_rows_travel_whole_though_the_others_read_pieces()
-    {
-        var cluster = new MiniCluster(machine: _ => new RowsMachine(1, 1 << 20, 3 * PartBytes, 2))
-        {
-            Changes = AsOlderBinariesRead,
-        };
-        var absent = SnapshotTests.CutOffAndCompact(cluster, out var leader);
-        cluster.FeatureLevelOf = silo => FeatureLevels.PiecesOfRows - (silo == $"s{absent}" ? 1 : 0);
-        cluster.Passes = (_, _, _) => true;
-        AwaitSnapshot(cluster, absent, leader);
-    }
-
-    [Fact]
-    public void A_silo_that_is_sent_pieces_and_does_not_read_them_refuses_the_snapshot()
-    {
-        var cluster = new MiniCluster(machine: _ => new RowsMachine(1, 1 << 20, 2)) { Changes = AsOlderBinariesRead };
-        var absent = SnapshotTests.CutOffAndCompact(cluster, out var leader);
-        var isRefused = false;
-        cluster.Passes = (_, _, item) =>
-        {
-            isRefused |=
-                item.Kind == ChannelItemKind.SnapshotPartAnswer && SnapshotCodec.ReadAnswer(item.Body).IsRefused;
-            return true;
-        };
-        cluster.TickUntil(() => isRefused);
-        Assert.InRange(cluster.Ask(absent, node => node.Applied), 1, 29);
-
-        // With newer binaries it gets what it lacks.
-        cluster.Changes = item => item;
-        AwaitSnapshot(cluster, absent, leader);
-    }
-
     [Theory]
     [InlineData(0, 0)]
     [InlineData(2, 0)]
@@ -169,15 +136,6 @@ public sealed class LargeRowTests
                 ),
         ];
     }
-
-    // Fields that they don't know are skipped.
-    private static ChannelItem AsOlderBinariesRead(ChannelItem item) =>
-        item.Kind == ChannelItemKind.SnapshotPart
-            ? item with
-            {
-                Body = SnapshotCodec.Encode(SnapshotCodec.ReadPart(item.Body) with { Piece = default, Rest = 0 }),
-            }
-            : item;
 
     // Its tenth command writes rows of these sizes, and one whose key is large.
     private sealed class RowsMachine(params int[] sizes) : IStoredStateMachine

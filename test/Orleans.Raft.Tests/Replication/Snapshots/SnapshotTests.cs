@@ -150,8 +150,7 @@ public sealed class SnapshotTests
             new SnapshotTransfer(
                 view,
                 new Message { Type = MessageType.MsgSnap, To = new ReplicaId(2) },
-                new PartRetryPolicy(10, 0),
-                cutsRows: true
+                new PartRetryPolicy(10, 0)
             )
         );
         Assert.True(view.IsDisposed);
@@ -407,37 +406,6 @@ public sealed class SnapshotTests
         }
     }
 
-    [Fact]
-    public void A_snapshot_with_a_row_that_fits_no_message_is_given_up_and_keeps_the_log_no_longer()
-    {
-        // Whole, as it travels to a silo that does not read pieces.
-        var cluster = new MiniCluster(machine: _ => new LargeRowMachine())
-        {
-            FeatureLevelOf = _ => FeatureLevels.PiecesOfRows - 1,
-        };
-        CutOffAndCompact(cluster, out var leader);
-        var hasBegun = false;
-        cluster.Refuses = (_, _, frame) =>
-        {
-            hasBegun |= frame.Item.Kind == ChannelItemKind.SnapshotPart;
-            return false;
-        };
-        cluster.Passes = (_, _, _) => true;
-        cluster.TickUntil(() => hasBegun);
-        for (var i = 0; i < 20; i++)
-        {
-            cluster.Finish(cluster.AddAsync(leader, 1));
-        }
-
-        var replica = cluster.Silos[leader].Replica!;
-        cluster.TickUntil(() =>
-        {
-            replica.PostCompact();
-            cluster.Settle();
-            return replica.CompactableEntries <= 0;
-        });
-    }
-
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -534,7 +502,7 @@ public sealed class SnapshotTests
             Type = MessageType.MsgSnap,
             Snapshot = new(applied.Position, applied.ConfState, default),
         };
-        using var transfer = new SnapshotTransfer(store.OpenView(1), message, new(10, 0), cutsRows: true);
+        using var transfer = new SnapshotTransfer(store.OpenView(1), message, new(10, 0));
         var first = transfer.Part;
         for (var part = 0; part < 2; part++)
         {
@@ -545,49 +513,6 @@ public sealed class SnapshotTests
 
         Assert.Equal(isUsed, first.Array == transfer.Part.Array);
         Assert.Equal(2, SnapshotCodec.ReadPart(transfer.Part).Number);
-    }
-
-    [Fact]
-    public async Task Below_the_level_of_pieces_a_large_row_travels_alone_since_it_may_fit_no_message_with_others()
-    {
-        var store = new MemoryStateStore();
-        var batch = new StateBatch(store, 1)
-        {
-            Applied = new AppliedState(new EntryId(1, 5), ConfState.Of([new ReplicaId(1)])),
-        };
-        for (byte i = 0; i < 10; i++)
-        {
-            batch.Put([StateKeys.User, i], new byte[i == 5 ? 1 << 20 : 50_000]);
-        }
-
-        await store.WriteAsync(batch);
-        var message = new Message
-        {
-            Type = MessageType.MsgSnap,
-            From = new ReplicaId(1),
-            To = new ReplicaId(2),
-            Term = 1,
-            Snapshot = new Snapshot(new EntryId(1, 5), ConfState.Of([new ReplicaId(1)]), default),
-        };
-        using var transfer = new SnapshotTransfer(
-            store.OpenView(1),
-            message,
-            new PartRetryPolicy(10, 0),
-            cutsRows: false
-        );
-        var rows = new List<int>();
-        while (true)
-        {
-            rows.Add(SnapshotCodec.ReadPart(transfer.Part).Rows.Length);
-            if (transfer.IsLast)
-            {
-                break;
-            }
-
-            transfer.Next();
-        }
-
-        Assert.Equal([5, 1, 4], rows);
     }
 
     /// <summary>Cuts a follower off and its leader's log, after thirty more commands that add 1.</summary>
@@ -641,20 +566,6 @@ public sealed class SnapshotTests
         public ReadOnlyMemory<byte> Apply(IStateRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
         {
             rows.Put([2, (byte)position.Index], new byte[RowBytes]);
-            return _inner.Apply(rows, position, command);
-        }
-
-        public ReadOnlyMemory<byte> Query(IStateReader rows, ReadOnlyMemory<byte> query) => _inner.Query(rows, query);
-    }
-
-    // One of its rows fits no message between silos.
-    private sealed class LargeRowMachine : IStoredStateMachine
-    {
-        private readonly StoredSumMachine _inner = new();
-
-        public ReadOnlyMemory<byte> Apply(IStateRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
-        {
-            rows.Put([2], new byte[MiniCluster.MaxFrameBytes]);
             return _inner.Apply(rows, position, command);
         }
 

@@ -37,7 +37,7 @@ internal sealed class ChangeRecordSweeper(BackupContext silo, BackupPeers peers)
 
     private async Task RunOnceAsync(CancellationToken stopping)
     {
-        if (silo.Catalog is not { FeatureLevel: >= FeatureLevels.Increments })
+        if (!silo.MetadataStore.HasCatalog)
         {
             return;
         }

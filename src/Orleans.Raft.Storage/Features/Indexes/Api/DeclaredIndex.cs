@@ -49,13 +49,6 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
     /// <exception cref="RaftException">As for a state in memory, or the payload cannot be read.</exception>
     public byte[][] IndexKeysOf(RaftStateRecord record) => IndexKeysOf(record.GrainId, StateOf(record));
 
-    /// <summary>
-    /// Whether a state or record whose index keys could be computed has a value that needs the level of long values.
-    /// After a rollback, release 0.3.0 could not write that state.
-    /// </summary>
-    public bool HasNewValues(object? state) =>
-        (state is RaftStateRecord record ? StateOf(record) : state) is { } found && declaration.HasNewValues(found);
-
     /// <summary>Deserializes a stored state.</summary>
     /// <exception cref="RaftException">The payload cannot be read.</exception>
     public object? StateOf(RaftStateRecord record)

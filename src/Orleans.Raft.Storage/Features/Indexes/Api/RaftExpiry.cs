@@ -27,9 +27,6 @@ public sealed class RaftExpiry : RaftIndex
         _read = read;
     }
 
-    /// <summary>The application's selector, if that yields a <see cref="DateTime"/>.</summary>
-    internal Func<object, DateTime?>? PlainTime { get; set; }
-
     internal override TimeSpan? Lifetime => _span;
 
     internal override bool CountsFromLastWrite => _selector is null;
@@ -39,10 +36,8 @@ public sealed class RaftExpiry : RaftIndex
     public RaftExpiry Version(int version)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(version, 1);
-        return new(Target, version, Columns[0], _span, _selector, _read) { PlainTime = PlainTime };
+        return new(Target, version, Columns[0], _span, _selector, _read);
     }
-
-    internal override bool HasNewValues(object state) => IsNew(PlainTime?.Invoke(state));
 
     // A member that was never set has the default value, and must not make its state two thousand years overdue.
     internal override byte[][] IndexKeysOf(object state) =>

@@ -86,19 +86,6 @@ public abstract class RaftIndex
     /// <summary>Runs the selectors of an index, and returns the values of each entry. They share one array.</summary>
     internal virtual IEnumerable<object?[]> ValuesOf(object state) => [];
 
-    /// <summary>Whether the selectors yield a value on which release 0.3.0 fails, however short it is.</summary>
-    internal virtual bool HasNewValues(object state) => ValuesOf(state).Any(static values => values.Any(IsNew));
-
-    private protected static bool IsNew(object? value) =>
-        value switch
-        {
-            double.NaN or float.NaN => true,
-            DateTime time => time.Kind != DateTimeKind.Utc && time != DateTime.MinValue && time != DateTime.MaxValue,
-            char letter => char.IsSurrogate(letter),
-            string text => System.Text.Encoding.UTF8.GetString(System.Text.Encoding.UTF8.GetBytes(text)) != text,
-            _ => false,
-        };
-
     /// <summary>Reads a stored state as the type that the selectors take.</summary>
     internal abstract object? StateOf(RaftStateRecord record);
 }

@@ -94,13 +94,7 @@ public sealed class RaftIndexBuilder<TState>
     {
         // Without this overload the compiler would convert the time, in the time zone of each silo.
         ArgumentNullException.ThrowIfNull(selector);
-        var expiry = ExpireAfter(
-            span,
-            state => selector(state) is { } time ? ColumnValues.InstantOf(time) : null,
-            column
-        );
-        expiry.PlainTime = state => selector((TState)state);
-        return expiry;
+        return ExpireAfter(span, state => selector(state) is { } time ? ColumnValues.InstantOf(time) : null, column);
     }
 
     private RaftExpiry Expiry(TimeSpan span, TimeSpan least, Func<object, DateTimeOffset?>? selector, string? column)

@@ -120,7 +120,6 @@ internal sealed class BatchedPageReader(string provider, IFeatureHost raft)
     {
         var own = new List<int>();
         var others = new List<(string, int)>();
-        var mayAsk = raft.Groups.FeatureLevel >= FeatureLevels.LongValues;
         foreach (var (at, (id, _)) in groups.Index())
         {
             if (!raft.TryFind(id, out var group))
@@ -132,7 +131,7 @@ internal sealed class BatchedPageReader(string provider, IFeatureHost raft)
             {
                 own.Add(at);
             }
-            else if (mayAsk)
+            else
             {
                 others.AddRange(group.Members.Where(MayServe).Select(member => (member.Silo, at)).Distinct());
             }

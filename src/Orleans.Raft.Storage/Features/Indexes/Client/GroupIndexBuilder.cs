@@ -56,16 +56,13 @@ internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes
     private int _retries;
     private bool _hasDefined;
 
-    // Whether the last retry could take long values. States that have failed for one are retried when the level rises.
-    private bool _retriedLongValues;
-
     // Where the passes over the waiting and the failed states continue.
     private ReadOnlyMemory<byte> _waiting = Waiting.From;
     private ReadOnlyMemory<byte> _failed = Failed.From;
 
     public LocalIndex Index => index;
 
-    private bool IsRetryDue => _nextRetry is not { HasPassed: false } || _retriedLongValues != groups.KnowLongValues;
+    private bool IsRetryDue => _nextRetry is not { HasPassed: false };
 
     /// <summary>Looks for work, without waking the group.</summary>
     /// <param name="peek">Reads from a replica, which may lag.</param>
@@ -191,9 +188,6 @@ internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes
 
         if (IsRetryDue)
         {
-            _retriedLongValues = _failed.Span.SequenceEqual(Failed.From.Span)
-                ? groups.KnowLongValues
-                : _retriedLongValues;
             _nextRetry = null;
             (var retry, _failed) = await ResolveAsync(Failed with { From = _failed }, stopping);
             if (retry.HasMore)
@@ -253,10 +247,7 @@ internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes
                         IndexKeyList.Failed,
                         new RaftException($"Grain {IndexGroups.GrainOf(index.Stored, grainKey.Span)}: {damage}.")
                     )
-                : index.Evaluate(
-                    await groups.StateOfAsync(group.Id, index.Stored, grainKey, record, stopping),
-                    groups.KnowLongValues
-                );
+                : index.Evaluate(await groups.StateOfAsync(group.Id, index.Stored, grainKey, record, stopping));
             states.Add(new ComputedIndexKeys(grainKey, record.Version, indexKeys));
             bytes = bytes + states[^1].Size;
             first = first ?? failure;

@@ -94,11 +94,6 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
     // Visits run beside the rounds, so that a group without a majority holds up no other.
     private async Task RoundAsync(CancellationToken stopping)
     {
-        if (!groups.KnowIndexes)
-        {
-            return;
-        }
-
         try
         {
             foreach (var (group, _) in (await groups.OwnersAsync(stopping)).PartsOf(SlotMap.All))

@@ -10,26 +10,12 @@ namespace Orleans.Raft.Storage.Indexes;
 /// <param name="provider">The provider's name.</param>
 /// <param name="router">Finds its groups.</param>
 /// <param name="records">Turns what they store into states.</param>
-/// <param name="catalog">Knows the feature level.</param>
+/// <param name="catalog">Knows the time limit of requests.</param>
 internal sealed class IndexGroups(string provider, GroupRouter router, StateRecords records, IFamilyCatalog catalog)
 {
-    /// <summary>Why there are no indexes below their feature level.</summary>
-    public const string NeedsUpgrade =
-        "indexes need this release on all silos. Upgrade the others, or remove those that are gone";
-
-    /// <summary>The end of a sentence about something that needs <see cref="FeatureLevels.LongValues"/>.</summary>
-    public const string NeedsLongValues =
-        "needs feature level 13. Upgrade all silos, and run 'orleans-raft upgrade finish' if the upgrade is held";
-
     private const int Parallelism = 16;
 
     public string Provider => provider;
-
-    /// <summary>Whether all replicas know the commands and queries of indexes.</summary>
-    public bool KnowIndexes => catalog.FeatureLevel >= FeatureLevels.Indexes;
-
-    /// <summary>Whether all silos know long index keys, and queries that are reversed or have parts.</summary>
-    public bool KnowLongValues => catalog.FeatureLevel >= FeatureLevels.LongValues;
 
     /// <summary>How long a request may take, and the time by which that is measured.</summary>
     public (TimeSpan Timeout, TimeProvider Time) Budget => catalog.BudgetOf(provider);
@@ -119,10 +105,9 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
     /// <summary>The stored indexes of a name and version. There are several if the columns were changed without it.</summary>
     public async Task<StoredIndex[]> FindAsync(string name, int version, CancellationToken cancellationToken)
     {
-        await OwnersAsync(cancellationToken);
         return
         [
-            .. (KnowIndexes ? await ReadDefinitionsAsync(cancellationToken) : [])
+            .. (await ReadDefinitionsAsync(cancellationToken))
                 .SelectMany(static answer => answer.Page.Indexes)
                 .Where(index => index.Name == name && index.Version == version)
                 .DistinctBy(static index => index.Id),

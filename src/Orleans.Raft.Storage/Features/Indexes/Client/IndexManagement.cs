@@ -35,7 +35,7 @@ internal sealed class IndexManagement(
                     + "no selectors to verify it with."
             );
         var owners = await groups.OwnersAsync(cancellationToken);
-        var listing = groups.KnowIndexes ? ListingOf(owners, index) : throw NotReady(index, IndexGroups.NeedsUpgrade);
+        var listing = ListingOf(owners, index);
         var states = 0L;
         var wrong = 0L;
         var examples = new List<RaftIndexFinding>();
@@ -170,12 +170,12 @@ internal sealed class IndexManagement(
         return page.Index is null ? page : throw StillDeclared(index.Name, index.Version, "Another silo");
     }
 
-    private string? WhyNotWritable(LocalIndex[] all, RaftStateRecord state)
+    private static string? WhyNotWritable(LocalIndex[] all, RaftStateRecord state)
     {
         try
         {
-            var indexKeys = StateIndexKeys.Find(LocalIndexes.Compute(all, state.GrainId, state), all[0].Id) ?? default;
-            return groups.KnowLongValues ? null : all[0].WhyTooLong(state.GrainId, indexKeys)?.Message;
+            LocalIndexes.Compute(all, state.GrainId, state);
+            return null;
         }
         catch (RaftException failure)
         {

@@ -95,11 +95,7 @@ internal sealed partial class IndexMonitor(
             var led = raft.Leaders.Where(one =>
                 one.Group.Name == groups.Provider && (one.Group.Index == 0 || !indexes.All.IsEmpty)
             );
-            foreach (
-                var replica in groups.KnowIndexes
-                    ? led.OrderBy(static one => one.Group.Index)
-                    : Enumerable.Empty<Replica>()
-            )
+            foreach (var replica in led.OrderBy(static one => one.Group.Index))
             {
                 foreach (var index in (await PeekAsync(replica, new(IndexReadKind.Definitions), stopping)).Indexes)
                 {

@@ -15,15 +15,6 @@ internal sealed class IndexProgressReader(IndexGroups groups, LocalIndexes index
     public async Task<List<RaftIndexStatus>> ListAsync(CancellationToken cancellationToken)
     {
         var owners = await groups.OwnersAsync(cancellationToken);
-        if (!groups.KnowIndexes)
-        {
-            var count = owners.PartsOf(SlotMap.All).Count;
-            return
-            [
-                .. indexes.All.Select(one => StatusOf(one.Stored, count) with { Reason = IndexGroups.NeedsUpgrade }),
-            ];
-        }
-
         var answers = await groups.ReadDefinitionsAsync(cancellationToken);
         var all = indexes
             .All.Select(static local => local.Stored)
@@ -135,10 +126,7 @@ internal sealed class IndexProgressReader(IndexGroups groups, LocalIndexes index
                 record.Damage is { } damage ? $"The state can't be read: {damage}."
                 : LocalOf(index) is { } local
                     ? local
-                        .Evaluate(
-                            await groups.StateOfAsync(group.Id, index, grainKey, record, cancellationToken),
-                            groups.KnowLongValues
-                        )
+                        .Evaluate(await groups.StateOfAsync(group.Id, index, grainKey, record, cancellationToken))
                         .Failure?.Message
                 : "A selector has failed on it. A silo that declares the index can say why.";
             if (reason is not null)

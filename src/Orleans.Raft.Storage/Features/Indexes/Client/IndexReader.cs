@@ -196,17 +196,6 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                 ),
             };
 
-    private void RequireKnown(StoredIndex index, IndexRead read)
-    {
-        if (read.IsExtended && !groups.KnowLongValues)
-        {
-            throw new RaftException(
-                $"The query of index '{index.Name}' is reversed or asks for several values, which "
-                    + $"{IndexGroups.NeedsLongValues}."
-            );
-        }
-    }
-
     private async Task<T> WhenReadyAsync<T>(
         StoredIndex index,
         LocalIndex? local,
@@ -231,23 +220,19 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
         var deadline = (Deadline?)null;
         for (var pauses = 0; ; pauses++)
         {
-            var reason = IndexGroups.NeedsUpgrade;
+            string reason;
             try
             {
                 metadataStore?.RequireOpen();
-                if (groups.KnowIndexes)
-                {
-                    RequireKnown(index, read);
-                    var result = await attempt(
-                        new(groups, owners, index, local, read) { Silos = Silos, Builder = Builder }
-                    );
+                var result = await attempt(
+                    new(groups, owners, index, local, read) { Silos = Silos, Builder = Builder }
+                );
 
-                    // A restore may have begun during the query.
-                    metadataStore?.RequireOpen();
-                    _waits.TryRemove(index.Id, out _);
-                    Watch?.OnDone(index);
-                    return result;
-                }
+                // A restore may have begun during the query.
+                metadataStore?.RequireOpen();
+                _waits.TryRemove(index.Id, out _);
+                Watch?.OnDone(index);
+                return result;
             }
             catch (IndexIncompleteException incomplete)
             {

@@ -24,45 +24,17 @@ internal sealed class LocalIndex(DeclaredIndex declared)
     public ulong Id => Stored.Id;
 
     /// <summary>Runs the selectors on a stored state.</summary>
-    /// <param name="record">The state.</param>
-    /// <param name="takesLongValues">False if the index keys are to be stored below the feature level of long
-    /// values.</param>
     /// <returns>Its index keys, or <see cref="IndexKeyList.Failed"/> and the reason.</returns>
-    public (IndexKeyList IndexKeys, RaftException? Failure) Evaluate(
-        RaftStateRecord record,
-        bool takesLongValues = true
-    )
+    public (IndexKeyList IndexKeys, RaftException? Failure) Evaluate(RaftStateRecord record)
     {
         try
         {
-            var indexKeys = IndexKeyList.Of(declared.IndexKeysOf(record));
-            return !takesLongValues && WhyTooLong(record.GrainId, indexKeys) is { } failure
-                ? (IndexKeyList.Failed, failure)
-                : (indexKeys, null);
+            return (IndexKeyList.Of(declared.IndexKeysOf(record)), null);
         }
         catch (RaftException exception)
         {
             return (IndexKeyList.Failed, exception);
         }
-    }
-
-    /// <summary>Why a state's index keys can't be stored below the feature level of long values; null if they can.</summary>
-    public RaftException? WhyTooLong(GrainId grainId, IndexKeyList indexKeys)
-    {
-        foreach (var indexKey in indexKeys)
-        {
-            if (indexKey.Length > 1 + IndexLimits.PlainIndexKeyBytes)
-            {
-                return declared.Failed(
-                    grainId,
-                    $"The values of an entry exceed {IndexLimits.PlainIndexKeyBytes} bytes, which "
-                        + $"{IndexGroups.NeedsLongValues}.",
-                    cause: null
-                );
-            }
-        }
-
-        return null;
     }
 
     /// <inheritdoc/>
@@ -155,19 +127,6 @@ internal sealed class LocalIndexes
         }
 
         return indexKeys;
-    }
-
-    /// <summary>Refuses a write whose index keys need the feature level of long values.</summary>
-    /// <exception cref="RaftException">They do.</exception>
-    public static void RequireShort(LocalIndex[] indexes, GrainId grainId, ReadOnlyMemory<byte> indexKeys)
-    {
-        foreach (var index in indexes)
-        {
-            if (index.WhyTooLong(grainId, StateIndexKeys.Find(indexKeys, index.Id) ?? default) is { } failure)
-            {
-                throw NotWritten(failure);
-            }
-        }
     }
 
     /// <summary>Adds the index key of an index on the time of the write, if the state has one.</summary>

@@ -40,7 +40,7 @@ internal readonly record struct ComputedIndexKeys(
 }
 
 /// <summary>
-/// A command for an index, from <see cref="Wire.FeatureLevels.Indexes"/> on. Its answer is an <see cref="IndexPage"/>.
+/// A command for an index, from feature level 10 on. Its answer is an <see cref="IndexPage"/>.
 /// Little-endian: format byte, kind byte, index (8), body (4 + n), range (4 + n twice), and of each state the grain's key
 /// (4 + n), the version (20) and the index keys (4 + n).
 /// </summary>

@@ -39,7 +39,7 @@ internal enum IndexReadFlags : byte
     /// <summary>Whether each state has the entries that its record names.</summary>
     CheckEntries = 8,
 
-    /// <summary>The positions of entries are enough. Release 0.3.0 sends their records all the same.</summary>
+    /// <summary>The positions of entries are enough.</summary>
     PositionsOnly = 16,
 
     /// <summary>The positions come in descending order.</summary>
@@ -47,10 +47,10 @@ internal enum IndexReadFlags : byte
 }
 
 /// <summary>
-/// A query for the rows of an index, from <see cref="Wire.FeatureLevels.Indexes"/> on. Its answer is an
+/// A query for the rows of an index. Its answer is an
 /// <see cref="IndexPage"/>. Little-endian: format byte, kind byte, index (8), range (4 + n twice), most rows (4), most
-/// bytes (4), flags byte. From <see cref="Wire.FeatureLevels.LongValues"/> on, a query that is reversed or has parts
-/// continues with their number (4) and each of them (4 + n twice). Earlier releases refuse it for these bytes.
+/// bytes (4), flags byte. A query that is reversed or has parts
+/// continues with their number (4) and each of them (4 + n twice).
 /// </summary>
 /// <param name="Kind">What it reads.</param>
 /// <param name="Index">The index's id.</param>
@@ -83,7 +83,7 @@ internal readonly record struct IndexRead(
     /// </summary>
     public KeyRange[]? Parts { get; init; }
 
-    /// <summary>Whether it needs <see cref="Wire.FeatureLevels.LongValues"/>.</summary>
+    /// <summary>Whether it is encoded with its parts.</summary>
     public bool IsExtended => Parts is not null || Wants(IndexReadFlags.Reversed);
 
     /// <summary>The order in which it meets positions. An empty one stands for the beginning.</summary>

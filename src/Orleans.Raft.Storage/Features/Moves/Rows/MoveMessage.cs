@@ -47,7 +47,7 @@ internal enum MoveMessageKind : byte
 }
 
 /// <summary>
-/// A command or query of a move, from <see cref="Wire.FeatureLevels.Moves"/> on: tag, kind, slot (2), the gate that the
+/// A command or query of a move, from feature level 13 on: tag, kind, slot (2), the gate that the
 /// sender assumes, and a body.
 /// </summary>
 internal readonly record struct MoveMessage(MoveMessageKind Kind, ushort Slot, MoveGate Gate, ReadOnlyMemory<byte> Body)

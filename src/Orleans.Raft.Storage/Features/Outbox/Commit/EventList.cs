@@ -153,7 +153,6 @@ internal sealed class EventList(Action<OutboxCall, CallEventsOutcome> tell)
             return false;
         }
 
-        // Release 0.2.0 sends no outcomes, and they read as zeros.
         var outcomes = new ByteReader(moved.Command);
         isStale = outcomes.Byte() != 0;
         moved.Lost.ToList().ForEach(Lost.Add);

@@ -72,11 +72,6 @@ internal sealed class EventOperation(ProviderOutbox outbox, EventsOfWrite? taken
             await AddAsync(provider, changes, new PendingEvent(IsChange: true, changes, default).Encode());
         }
 
-        if (_events.Count > 0)
-        {
-            await outbox.RequireLevelAsync(cancellationToken);
-        }
-
         async ValueTask AddAsync(string provider, StreamId stream, ReadOnlyMemory<byte> encoded)
         {
             var queue = await outbox.QueuesOf(provider).QueueOfAsync(stream, cancellationToken);
@@ -96,11 +91,7 @@ internal sealed class EventOperation(ProviderOutbox outbox, EventsOfWrite? taken
 
         return _events.Count == 0
             ? command.Encode()
-            : new OutboxWrite(command.Encode(), MaxBytes, _lost, _events).Encode(
-                outbox.FeatureLevel >= FeatureLevels.CountedLanes
-                    ? OutboxMessageKind.CountingWrite
-                    : OutboxMessageKind.Write
-            );
+            : new OutboxWrite(command.Encode(), MaxBytes, _lost, _events).Encode(OutboxMessageKind.CountingWrite);
     }
 
     /// <summary>The exception for <see cref="GrainResult.OutboxFull"/>.</summary>

@@ -24,14 +24,8 @@ internal interface IEventQueues
 /// <summary>Finds the events that go with a provider's operations: those that the grain has added, and the change.</summary>
 internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServiceProvider services)
 {
-    // A new cluster reaches its feature level just after its start.
-    private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan LevelPause = TimeSpan.FromMilliseconds(50);
-
     /// <summary>Orleans' grains for subscriptions. Each new stream writes such a state, so its changes could feed themselves.</summary>
     public static readonly GrainType Subscriptions = GrainType.Create("pubsubrendezvous");
-
-    private readonly IFamilyCatalog _catalog = IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>());
 
     // Null until some activation has an outbox.
     private volatile IGrainContextAccessor? _contexts;
@@ -39,8 +33,6 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
     public string Name => name;
 
     public IOutboxOptions Options => options;
-
-    public int FeatureLevel => _catalog.FeatureLevel;
 
     /// <summary>The staged events of all states of an activation; null if it has no outbox.</summary>
     public static IEnumerable<StagedEvents>? AllOf(IGrainContext context) => context.GetComponent<Attached>()?.Values;
@@ -98,26 +90,6 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
             $"Events can commit with a state only on Raft streams, and this silo has no Raft stream provider '{provider}'. "
                 + $"Call AddRaftStreams(\"{provider}\") on every silo."
         );
-
-    /// <summary>Waits briefly until all replicas can read commands with events.</summary>
-    /// <exception cref="RaftException">Some can't.</exception>
-    public async ValueTask RequireLevelAsync(CancellationToken cancellationToken)
-    {
-        if (FeatureLevel >= FeatureLevels.Outbox)
-        {
-            return;
-        }
-
-        var (timeout, time) = _catalog.BudgetOf(name);
-        var deadline = Deadline.After(timeout < LevelLimit ? timeout : LevelLimit, time);
-        if (!await deadline.UntilAsync(() => FeatureLevel >= FeatureLevels.Outbox, LevelPause, cancellationToken))
-        {
-            throw new RaftException(
-                $"The outbox and the change feed of '{name}' need this release on all silos. Upgrade the others, or "
-                    + "remove those that are gone. Nothing was written."
-            );
-        }
-    }
 
     private StreamId? ChangeStreamOf(GrainId grain, string stateName) =>
         grain.Type == Subscriptions ? null

@@ -231,7 +231,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
         var options = _services.GetRequiredKeyedService<IOutboxOptions>(source.Id.Name);
         var head = await ReadHeadAsync(source.Id, lane);
         var limit = EventOperation.LimitOf(options, WriteOrigin.Delivery);
-        if (head.IsOversized(limit) && OutboxMessage.KnowsExcess(_raft.HighestSeenLevel))
+        if (head.IsOversized(limit))
         {
             await source.ProposeAsync(OutboxMessage.AcceptExcess(lane, limit).Encode(), cancellationToken);
             return false;

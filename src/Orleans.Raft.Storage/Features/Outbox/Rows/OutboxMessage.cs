@@ -25,19 +25,19 @@ internal enum OutboxMessageKind : byte
 
     /// <summary>
     /// A <see cref="Write"/> that stores the lanes which it has counted also if it is rejected, from
-    /// <see cref="Wire.FeatureLevels.CountedLanes"/> on.
+    /// feature level 9 on.
     /// </summary>
     CountingWrite = 7,
 
     /// <summary>
     /// A command that gives the lane in its key an <see cref="OutboxHead.Excess"/>, if it is oversized for the limit in
-    /// its body (8). From <see cref="Wire.FeatureLevels.OversizedLanes"/> on.
+    /// its body (8). From feature level 12 on.
     /// </summary>
     AcceptExcess = 8,
 }
 
 /// <summary>
-/// A command or query for a group's outbox, from <see cref="Wire.FeatureLevels.Outbox"/> on. Little-endian: format byte,
+/// A command or query for a group's outbox, from feature level 8 on. Little-endian: format byte,
 /// kind byte, key (4 + n), body. Commands get a <see cref="GrainAnswer"/>, and queries an <see cref="OutboxPage"/>.
 /// </summary>
 internal readonly record struct OutboxMessage(
@@ -54,9 +54,6 @@ internal readonly record struct OutboxMessage(
 
     /// <summary>Whether its body is an <see cref="OutboxWrite"/>.</summary>
     public bool IsWrite => Kind is OutboxMessageKind.Write or OutboxMessageKind.CountingWrite;
-
-    /// <summary>Whether the replicas of a cluster at this feature level take <see cref="AcceptExcess"/>.</summary>
-    public static bool KnowsExcess(int featureLevel) => featureLevel >= Wire.FeatureLevels.OversizedLanes;
 
     /// <summary>An <see cref="OutboxMessageKind.AcceptExcess"/>.</summary>
     public static OutboxMessage AcceptExcess(OutboxLane lane, long limit)

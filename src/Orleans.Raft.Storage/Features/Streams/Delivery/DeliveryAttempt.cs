@@ -302,7 +302,7 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
 
     private async Task<bool> TryParkAsync(DeliveryFailure failure, bool isLimited = true)
     {
-        if (!agent.Queue.CanSetAside || agent.Queue.Local.ReadEntry(Id.Number) is not { } entry)
+        if (agent.Queue.Local.ReadEntry(Id.Number) is not { } entry)
         {
             return false;
         }

@@ -57,20 +57,9 @@ internal sealed class DeliveryProgress(LocalQueue rows)
     /// The commands to propose, each after the one before it was applied. Only the first reads the rows, because a command
     /// is answered before its rows are visible.
     /// </summary>
-    /// <param name="mayUseRows">Whether all replicas know <see cref="CheckpointRows"/>.</param>
-    public IEnumerable<(QueueCommandKind Kind, byte[] Content)> TakeCommands(bool mayUseRows)
+    public IEnumerable<(QueueCommandKind Kind, byte[] Content)> TakeCommands()
     {
         var stored = rows.ReadCheckpoint();
-        if (stored.Head is null && !mayUseRows)
-        {
-            var whole = ToWhole().Encode();
-            if (CheckpointChange.RevisionAfter(whole) != stored.Revision)
-            {
-                yield return (QueueCommandKind.Checkpoint, whole);
-            }
-
-            yield break;
-        }
 
         // Another reader was ahead. This one would close streams whose undelivered entries it has yet to read.
         if (Position < stored.Position)

@@ -161,7 +161,7 @@ internal sealed partial class QueueReader(
         await earlier;
         try
         {
-            foreach (var (kind, content) in queue.IsLedHere ? progress.TakeCommands(queue.CanSetAside) : [])
+            foreach (var (kind, content) in queue.IsLedHere ? progress.TakeCommands() : [])
             {
                 if (!await queue.ProposeAsync(kind, 0, content, CancellationToken.None) || !queue.IsLedHere)
                 {
@@ -169,7 +169,7 @@ internal sealed partial class QueueReader(
                 }
             }
 
-            if (queue.IsLedHere && queue.CanSetAside && failures.TakeChange(progress) is { } failing)
+            if (queue.IsLedHere && failures.TakeChange(progress) is { } failing)
             {
                 await queue.ProposeAsync(QueueCommandKind.Failures, 0, failing, CancellationToken.None);
             }
@@ -194,9 +194,9 @@ internal sealed partial class QueueReader(
     {
         var head = queue.Local.ReadHead();
         var maxBytes = provider.Options.MaxQueueBytes;
-        if (head.HeldEntries == 0 && (head.First < head.Undelivered || !queue.CanSetAside))
+        if (head.HeldEntries == 0 && head.First < head.Undelivered)
         {
-            return head.First < head.Undelivered && IsDue(queue.Local.ReadEntry(head.First)?.Time);
+            return IsDue(queue.Local.ReadEntry(head.First)?.Time);
         }
 
         var checkpoint = queue.Local.ReadCheckpoint();

@@ -90,14 +90,8 @@ internal sealed partial class ImplicitSubscribers(StreamQueues provider, IServic
             : null;
 
     /// <summary>Ends all subscriptions of an absent class, and gives up the events that wait for it.</summary>
-    /// <exception cref="RaftException">The cluster's feature level is too low.</exception>
     public async Task DiscardAsync(GrainType type, SubscriberRecord record, CancellationToken cancellationToken)
     {
-        if (!await _store.ReachesLevelAsync(FeatureLevels.Backups, cancellationToken))
-        {
-            throw new RaftException("Nothing was changed. Finish the upgrade of all silos, and try again.");
-        }
-
         await _store.ChangeAsync(
             metadata =>
                 metadata.WithSubscribers(
@@ -139,12 +133,7 @@ internal sealed partial class ImplicitSubscribers(StreamQueues provider, IServic
 
     private async Task RecordAsync(CancellationToken cancellationToken)
     {
-        if (
-            !_isOff
-            && _store.HasLevel(FeatureLevels.Backups)
-            && _store.Known is var known
-            && !ReferenceEquals(Plan(known), known)
-        )
+        if (!_isOff && _store.HasCatalog && _store.Known is var known && !ReferenceEquals(Plan(known), known))
         {
             await _store.ChangeAsync(Plan, cancellationToken);
         }

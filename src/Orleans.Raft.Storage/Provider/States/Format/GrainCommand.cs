@@ -69,11 +69,11 @@ internal readonly record struct GrainCommand(
         ulong checksum = 0,
         ReadOnlyMemory<byte> payload = default
     )
-        : this(kind, at.Slot, at.Groups, operation, expectation, at.Key, checksum, payload) { }
+        : this(kind, at.Slot, Groups: 0, operation, expectation, at.Key, checksum, payload) { }
 
     /// <summary>
     /// The payload's <see cref="StateIndexKeys"/> in the indexes that the writer knows, from
-    /// <see cref="Wire.FeatureLevels.Indexes"/> on.
+    /// feature level 10 on.
     /// </summary>
     public ReadOnlyMemory<byte> IndexKeys { get; init; }
 
@@ -84,11 +84,11 @@ internal readonly record struct GrainCommand(
 
     /// <summary>
     /// The latest purge that the sender knows of (docs/safety/states.md#purges); 0 for none. Only a group can tell
-    /// it, so none is sent below <see cref="Wire.FeatureLevels.Purges"/>.
+    /// it, so none is sent below feature level 15.
     /// </summary>
     public ulong Fence { get; init; }
 
-    /// <summary>The base that a write sets or keeps, from <see cref="Wire.FeatureLevels.Packing"/> on.</summary>
+    /// <summary>The base that a write sets or keeps, from feature level 16 on.</summary>
     public PatchBasePart? Base { get; init; }
 
     /// <summary>XXH64 of a payload.</summary>

@@ -12,11 +12,6 @@ internal static class RebuildRule
     /// <summary>Adds the rule's steps.</summary>
     public static void Apply(PlanDraft draft)
     {
-        if (draft.Catalog.FeatureLevel < FeatureLevels.Audits)
-        {
-            return;
-        }
-
         foreach (var (group, left) in FindVacated(draft))
         {
             Refill(draft, group, left);

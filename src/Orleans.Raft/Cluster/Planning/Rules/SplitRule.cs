@@ -49,8 +49,7 @@ internal static class SplitRule
         if (
             picture.Catalog.FamilyOf(id.Name) is not { } family
             || (
-                picture.Catalog.FeatureLevel >= FeatureLevels.Splits
-                && group.Staying.Any(static silo => silo.Facts is not null)
+                group.Staying.Any(static silo => silo.Facts is not null)
                 && picture.Silos.All(silo => FactsOf(silo, family) is null)
             )
         )
@@ -61,7 +60,7 @@ internal static class SplitRule
         var slots = family.Slots()[id.Index];
         var refusal = family.IsSplitting(id.Index)
             ? "it is part of a split that is under way. Wait until that is complete"
-            : WhyNever(picture.Catalog, picture.Silos, family, slots);
+            : WhyNever(picture.Silos, family, slots);
         return (refusal ?? WhyNotNow(group, family)) is { } obstacle
             ? (null, obstacle, refusal is not null)
             : (StepOf(group, slots, family.Count, "an operator has asked for it", configured: 0), null, false);
@@ -118,7 +117,7 @@ internal static class SplitRule
                 continue;
             }
 
-            if ((WhyNever(draft.Catalog, draft.Silos, family, own) ?? WhyNotNow(group, family)) is { } obstacle)
+            if ((WhyNever(draft.Silos, family, own) ?? WhyNotNow(group, family)) is { } obstacle)
             {
                 draft.Hinder($"a split is due, because {reason}, but {obstacle}", group.Id);
             }
@@ -137,7 +136,7 @@ internal static class SplitRule
 
     // A family that has begun with one group for each holder keeps that up. Any other has had its number chosen.
     private static int CountFollowed(PlanDraft draft, CatalogFamily family) =>
-        family.Groups == family.Silos.Length && WhyNever(draft.Catalog, draft.Silos, family, SlotMap.All) is null
+        family.Groups == family.Silos.Length && WhyNever(draft.Silos, family, SlotMap.All) is null
             ? draft.Silos.Count(silo =>
                 silo is { IsHolder: true, IsSettled: true } && FactsOf(silo, family) is not null
             )
@@ -215,10 +214,8 @@ internal static class SplitRule
             !group.IsOn(silo) && silo.CanRun(group) && silo.Facts is { HasSpareProcessor: true };
     }
 
-    private static string? WhyNever(Catalog catalog, PlannedSilo[] silos, CatalogFamily family, SlotRange slots) =>
-        catalog.FeatureLevel < FeatureLevels.Splits
-            ? $"some silos run an older release. {Remedies.UpgradeUnfinished().Clause}"
-        : family is { Name: FamilySettings.Reminders, SlotRule: SlotRule.State }
+    private static string? WhyNever(PlannedSilo[] silos, CatalogFamily family, SlotRange slots) =>
+        family is { Name: FamilySettings.Reminders, SlotRule: SlotRule.State }
             ? "the reminders' groups were created by a release that did not place them by slots. To get more groups, "
                 + "back them up and restore them into a new cluster"
         : Array.Find(silos, silo => FactsOf(silo, family) is { Refusal.Length: > 0 }) is { } refusing
