@@ -18,7 +18,7 @@ internal static class GoldenEvents
     {
         Chain.IsHolding = true;
         var services = (await StartAsync(directory))[0].Services;
-        await UntilAsync(services, "level", "", "8");
+        await FoundedAsync(services);
         var expected = new List<string>();
 
         await WriteRoundAsync(services, 1, expected);

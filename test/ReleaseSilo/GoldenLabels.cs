@@ -48,7 +48,7 @@ internal static class GoldenLabels
         var hosts = await StartAsync(directory, orleans =>
             Labels.Add(orleans.ConfigureRaftBackups(options => options.Directory = backups), files: null)
         );
-        await UntilAsync(hosts[0].Services, "level", "", "13");
+        await FoundedAsync(hosts[0].Services);
         await use(hosts[0].Services);
         await Task.WhenAll(hosts.Select(static host => host.StopAsync()));
         hosts.ForEach(static host => host.Dispose());

@@ -157,7 +157,7 @@ internal sealed class GoldenPatches(string directory)
         );
         var host = builder.Build();
         await host.StartAsync();
-        await UntilAsync(host.Services, "level", "", "16");
+        await FoundedAsync(host.Services);
         return host;
     }
 

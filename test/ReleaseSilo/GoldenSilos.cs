@@ -27,6 +27,13 @@ internal static class GoldenSilos
         }
     }
 
+    /// <summary>Waits until a new cluster has the feature level of its release, which is above 5 from 0.2.0 on.</summary>
+    public static Task FoundedAsync(IServiceProvider services) =>
+        UntilAsync(async () =>
+            int.TryParse((await Application.DoAsync(services, "level", "", null, null)).Text, out var level)
+            && level > 5
+        );
+
     /// <summary>Splits the first group of each family, in a cluster that has had no split.</summary>
     public static async Task SplitAsync(IServiceProvider services, params string[] families)
     {

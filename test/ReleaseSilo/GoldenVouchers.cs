@@ -18,7 +18,7 @@ internal static class GoldenVouchers
     {
         var hosts = await StartAsync(directory, Vouchers.Add);
         var services = hosts[0].Services;
-        await UntilAsync(services, "level", "", "12");
+        await FoundedAsync(services);
         await services.GetRequiredService<IRaftExpiryManagement>().PauseAsync();
         await IssueAsync(services, first: 1);
         await UntilAsync(services, "write", "cleared", "1");

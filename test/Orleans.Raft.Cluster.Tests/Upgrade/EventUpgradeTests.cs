@@ -54,11 +54,21 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
         await AnswersAsync(silos[2], "level", "-", $"{FeatureLevels.Known}");
     }
 
-    [Fact]
-    public async Task The_directories_and_the_backup_of_the_release_have_all_states_tokens_journals_and_pending_events()
+    [SkippableFact]
+    [Trait("Suite", "Nightly")]
+    public Task The_directories_and_the_backup_of_the_latest_release_have_all_its_data() =>
+        The_directories_and_the_backup_of_a_release_have_all_states_tokens_journals_and_pending_events(
+            "events-0.6.0.zip"
+        );
+
+    [Theory]
+    [InlineData("events-0.2.0.zip")]
+    public async Task The_directories_and_the_backup_of_a_release_have_all_states_tokens_journals_and_pending_events(
+        string file
+    )
     {
         using var data = new TemporaryDirectory();
-        await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, "events-0.2.0.zip"), data.Path);
+        await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, file), data.Path);
         var expected = File.ReadLines(Path.Combine(data.Path, "expected.tsv"))
             .Select(static line => line.Split('\t'))
             .ToList();

@@ -15,6 +15,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 public sealed class GoldenLabelTests(ITestOutputHelper output) : IDisposable
 {
     private const string Release040 = "labels-0.4.0.zip";
+    private const string Release060 = "labels-0.6.0.zip";
 
     private readonly TemporaryDirectory _data = new();
 
@@ -37,7 +38,7 @@ public sealed class GoldenLabelTests(ITestOutputHelper output) : IDisposable
         async Task ReadAsync(ProviderSilo silo)
         {
             var cleared = (await File.ReadAllLinesAsync(Path.Combine(_data.Path, "expected.tsv"))).Single().Split('\t');
-            await AnswersAsync(silo, cleared[0], cleared[1], cleared[2] + "+none");
+            await AnswersAsync(silo, cleared[0], cleared[1], cleared[2].Replace("+none", "") + "+none");
             await AssertLabelsAsync(silo);
 
             await AnswersAsync(silo, "progress", "-", "Moving/0/0");
@@ -69,6 +70,16 @@ public sealed class GoldenLabelTests(ITestOutputHelper output) : IDisposable
             await AssertLabelsAsync(silo);
         });
     }
+
+    [SkippableFact]
+    [Trait("Suite", "Nightly")]
+    public Task The_directories_of_the_latest_release_finish_its_move() =>
+        The_directories_of_a_release_finish_its_move_and_keep_its_labels_and_lineage(Release060);
+
+    [SkippableFact]
+    [Trait("Suite", "Nightly")]
+    public Task The_lineage_of_the_latest_release_leads_to_its_backup() =>
+        The_lineage_of_a_release_leads_to_the_later_clusters_backup_which_is_restored(Release060);
 
     private static async Task AssertLabelsAsync(ProviderSilo silo)
     {

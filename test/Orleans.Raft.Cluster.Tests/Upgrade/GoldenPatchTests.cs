@@ -18,6 +18,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 public sealed class GoldenPatchTests : IAsyncLifetime
 {
     private const string Release050 = "patches-0.5.0.zip";
+    private const string Release060 = "patches-0.6.0.zip";
 
     // No purge is due, however old the data is.
     private static readonly TimeSpan Never = TimeSpan.FromDays(36_500);
@@ -43,6 +44,7 @@ public sealed class GoldenPatchTests : IAsyncLifetime
 
     [Theory]
     [InlineData(Release050)]
+    [InlineData(Release060)]
     public async Task The_patches_and_purges_of_a_release_are_read_and_continued(string file)
     {
         await ExtractAsync(file);
@@ -74,6 +76,7 @@ public sealed class GoldenPatchTests : IAsyncLifetime
 
     [Theory]
     [InlineData(Release050)]
+    [InlineData(Release060)]
     public async Task The_restore_that_a_release_has_begun_continues_at_its_checkpoint(string file)
     {
         await ExtractAsync(file);

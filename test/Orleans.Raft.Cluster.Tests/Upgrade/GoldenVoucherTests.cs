@@ -16,6 +16,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 public sealed class GoldenVoucherTests(ITestOutputHelper output) : IDisposable
 {
     private const string Release030 = "vouchers-0.3.0.zip";
+    private const string Release060 = "vouchers-0.6.0.zip";
 
     private readonly TemporaryDirectory _data = new();
 
@@ -23,6 +24,7 @@ public sealed class GoldenVoucherTests(ITestOutputHelper output) : IDisposable
 
     [Theory]
     [InlineData(Release030)]
+    [InlineData(Release060)]
     public async Task The_directories_of_a_release_have_its_index_entries_deadlines_and_dead_letters(string file)
     {
         await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, file), _data.Path);
@@ -37,6 +39,7 @@ public sealed class GoldenVoucherTests(ITestOutputHelper output) : IDisposable
 
     [Theory]
     [InlineData(Release030)]
+    [InlineData(Release060)]
     public async Task An_encrypted_chain_of_increments_of_a_release_is_restored(string file)
     {
         await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, file), _data.Path);
