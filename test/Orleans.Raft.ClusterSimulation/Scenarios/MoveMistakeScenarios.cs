@@ -363,6 +363,7 @@ internal static class MoveMistakeScenarios
             var move = MoveHost.Find(silo.Services, SiloServices.Storage)!.Move;
             var phase = move.Declared.IsOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting;
             var begun = move.MetadataStore.BeginMove(move.Provider, phase, epoch: 1, move.Declared.IsOutward);
+            Assert.True(!begun.IsOutward || await move.Other.WriteMarkerAsync(begun.Epoch, isMoved: true, default));
             await move.UpdateAsync(now => now.Epoch == 0 ? begun : now, default);
             while (move.State.Phase is not RaftMovePhase.Moving)
             {
