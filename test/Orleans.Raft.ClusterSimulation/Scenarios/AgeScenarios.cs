@@ -28,6 +28,8 @@ internal static class AgeScenarios
         "LiveSilos.Dead",
         $"table {StoredTags.QueueRows.Deleted} of {Queues}",
         $"table {StoredTags.QueueRows.DeletedOrder} of {Queues}",
+        // A row for each election in a group with an outbox.
+        $"table {StoredTags.QueueRows.Relayed} of {Queues}",
     ];
 
     [Scenario(Seeds = 1)]

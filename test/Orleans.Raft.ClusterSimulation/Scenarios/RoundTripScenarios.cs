@@ -105,7 +105,10 @@ internal static class RoundTripScenarios
         foreach (var (place, silo) in ((int[])[0, 1, factor]).Index())
         {
             var (read, write) = (reads[place], silo == 0 ? 1 : 2);
-            await ExpectAsync("the first read", read, () => silos.ReadAsync(silo, next++));
+
+            // A silo without a replica may first ask a follower.
+            var first = await TimeAsync(silos, () => silos.ReadAsync(silo, next++));
+            Judge(world, $"the first read on silo {silo}", first, read - 0.05, (silo == factor ? 2 : read) + 0.05);
             await ExpectAsync("the write that registers the session", 2 * write, WriteAsync);
             for (var round = 0; round < 3; round++)
             {

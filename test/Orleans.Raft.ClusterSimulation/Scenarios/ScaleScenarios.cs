@@ -126,6 +126,12 @@ internal static class ScaleScenarios
             },
             new SimSink(world)
         );
+
+        // Silos that join after the groups were created get their share only when they have run for a while.
+        await Health.AwaitAsync(cluster);
+        await world.UntilAsync("a silo gets no replicas", Health.Limit, () =>
+            cluster.Active.FirstOrDefault(static silo => silo.Local.Opened.Groups.Replicas.Count() < 8)?.Machine.Name
+        );
         await AwaitRestAsync(cluster);
         var traffic = cluster.Network.Traffic = new Traffic(world);
         await world.WaitAsync(Seconds(5));
