@@ -32,7 +32,6 @@ public sealed partial class RemedyTests
         // Refusals of a request.
         "BackupContext.cs",
         "ClusterPlanner.Requests.cs",
-        "GroupRecoveries.cs",
         "GroupRoutes.cs",
         "IndexRoutes.cs",
         "MoveCheck.cs",
