@@ -19,18 +19,15 @@ internal static class CommandLine
     public static Task<int> RunAsync(string[] arguments, TextReader input, TextWriter output, TextWriter errors)
     {
         // Looked for before parsing, because a command line that cannot be parsed is to be answered in JSON too.
-        var terminal = new Terminal(input, output, errors);
-        return arguments.TakeWhile(argument => argument != "--").Contains("--json")
-            ? JsonErrors.RunAsync(terminal, watched => RunAsync(arguments, watched))
-            : RunAsync(arguments, terminal);
+        var isJson = arguments.TakeWhile(argument => argument != "--").Contains("--json");
+        return RunAsync(arguments, new Terminal(input, output, errors) { IsJson = isJson });
     }
 
     /// <summary>Reports what is wrong with a command line and where the options are described.</summary>
-    public static int Misused(TextWriter errors, string command, string mistake)
+    public static int Misused(Terminal terminal, string command, string mistake)
     {
         var name = $"{Name} {command}".TrimEnd();
-        errors.WriteLine($"{name}: {mistake} Help: {name} --help");
-        return ExitCode.Misused;
+        return terminal.Fail(ExitCode.Misused, $"{mistake} Help: {name} --help", prefix: $"{name}: ");
     }
 
     /// <summary>The words that name the command, such as <c>silo add</c>.</summary>
@@ -71,7 +68,7 @@ internal static class CommandLine
             new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false }
         );
         return parsed.Action is null or ParseErrorAction
-            ? Misused(errors, PathOf(parsed), MistakeIn(parsed))
+            ? Misused(terminal, PathOf(parsed), MistakeIn(parsed))
             : await parsed.InvokeAsync(
                 new InvocationConfiguration
                 {

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -38,64 +39,72 @@ internal static class Inspection
     /// <summary>The command <c>inspect</c>.</summary>
     public static Command Create(Terminal terminal)
     {
-        var words = new Argument<string[]>("words");
-        var json = new Option<bool>("--json") { Arity = ArgumentArity.Zero };
-        var command = new Command(
-            "inspect",
-            "Shows what a stopped silo's data directory holds and what is wrong with it."
-        )
+        var directory = new Argument<string>("DIR");
+        directory.Validators.Add(static result =>
         {
-            words,
+            if (OutputFile.FindUrl(result.Tokens.Select(static token => token.Value)) is { } mistake)
+            {
+                result.AddError(mistake);
+            }
+        });
+        var group = new Argument<RaftGroupId?>("GROUP") { Arity = ArgumentArity.ZeroOrOne, CustomParser = ParseGroup };
+        var json = new Option<bool>("--json") { Arity = ArgumentArity.Zero, Recursive = true };
+        var dump = Make("dump", Dump);
+        dump.Arguments.Add(group);
+        dump.SetAction(parsed =>
+            parsed.GetValue(group) is { } id
+                ? DumpEntries(parsed.GetRequiredValue(directory), id, terminal, parsed.GetValue(json))
+                : Show(parsed, Dump)
+        );
+        return new Command("inspect", "Shows what a stopped silo's data directory holds and what is wrong with it.")
+        {
+            Make("status", Status),
+            Make("check", Check),
+            dump,
             json,
             CommandLine.HelpOption(Help, terminal),
         };
-        command.SetAction(parsed =>
-        {
-            var arguments = parsed.GetValue(words) ?? [];
-            if (OutputFile.FindUrl(arguments) is { } mistake)
-            {
-                return CommandLine.Misused(terminal.Errors, "inspect", mistake);
-            }
 
-            return (parsed.GetValue(json) ? TryRunAsJson(arguments, terminal) : null)
-                ?? Run(arguments, terminal.Output, terminal.Errors);
-        });
-        return command;
+        Command Make(string name, Action<EngineReport, TextWriter> write)
+        {
+            var command = new Command(name) { directory, CommandLine.HelpOption(Help, terminal) };
+            command.SetAction(parsed => Show(parsed, write));
+            return command;
+        }
+
+        int Show(ParseResult parsed, Action<EngineReport, TextWriter> write)
+        {
+            var report = Inspect(parsed.GetRequiredValue(directory));
+            (parsed.GetValue(json) ? WriteJson : write)(report, terminal.Output);
+            return (int)report.Condition;
+        }
     }
 
-    /// <summary>Runs <c>orleans-raft inspect</c> with the arguments that follow it.</summary>
-    /// <returns>The exit code.</returns>
-    public static int Run(IReadOnlyList<string> arguments, TextWriter output, TextWriter errors) =>
-        arguments switch
-        {
-            ["check", var directory] => Check(Inspect(directory), output),
-            ["status", var directory] => Status(Inspect(directory), output),
-            ["dump", var directory] => Dump(Inspect(directory), output),
-            ["dump", var directory, var text] when RaftGroupId.TryParse(text, out var group) => DumpEntries(
-                directory,
-                group,
-                output,
-                errors
-            ),
-            _ => CommandLine.Misused(errors, "inspect", MistakeIn(arguments)),
-        };
-
-    private static int? TryRunAsJson(string[] arguments, Terminal terminal)
+    /// <summary>Writes what <c>inspect dump DIR</c> prints.</summary>
+    /// <returns>Its exit code.</returns>
+    public static int DumpDirectory(string directory, TextWriter output)
     {
-        if (arguments is ["dump", var path, var text] && RaftGroupId.TryParse(text, out var group))
-        {
-            return DumpEntries(path, group, terminal.Output, terminal.Errors, asJson: true);
-        }
-
-        if (arguments is not ["check" or "status" or "dump", var directory])
-        {
-            return null;
-        }
-
         var report = Inspect(directory);
-        terminal.Output.WriteLine(JsonSerializer.Serialize(report, Json));
+        Dump(report, output);
         return (int)report.Condition;
     }
+
+    private static RaftGroupId? ParseGroup(ArgumentResult result)
+    {
+        var text = result.Tokens[0].Value;
+        if (RaftGroupId.TryParse(text, out var group))
+        {
+            return group;
+        }
+
+        result.AddError(
+            $"'{text}' is not a group; a group is a name and a number, for instance orders/17. dump DIR lists them."
+        );
+        return null;
+    }
+
+    private static void WriteJson(EngineReport report, TextWriter output) =>
+        output.WriteLine(JsonSerializer.Serialize(report, Json));
 
     // Inspects the silo's store and the voter's store, since a silo starts only if both are intact. A silo without Raft
     // storage has only the voter's store.
@@ -126,21 +135,7 @@ internal static class Inspection
         };
     }
 
-    private static string MistakeIn(IReadOnlyList<string> arguments) =>
-        arguments switch
-        {
-            [] => "say what to do: status, check or dump.",
-            ["status" or "check" or "dump"] =>
-                $"{arguments[0]} needs the data directory of one silo, for instance raft-data/silo-1.",
-            ["dump", _, var group] =>
-                $"'{group}' is not a group; a group is a name and a number, for instance orders/17. dump DIR lists "
-                    + "them.",
-            ["status" or "check" or "dump", ..] =>
-                $"{arguments[0]} doesn't take '{arguments[^1]}'. A path with blanks needs quotation marks.",
-            _ => $"there is no command '{arguments[0]}', only status, check and dump.",
-        };
-
-    private static int Check(EngineReport report, TextWriter output)
+    private static void Check(EngineReport report, TextWriter output)
     {
         foreach (var problem in report.Problems)
         {
@@ -148,16 +143,15 @@ internal static class Inspection
         }
 
         output.WriteLine(Conclusion(report));
-        return (int)report.Condition;
     }
 
-    private static int Status(EngineReport report, TextWriter output)
+    private static void Status(EngineReport report, TextWriter output)
     {
         WriteIdentity(report, output);
         if (report.StoreId == default)
         {
             WriteRemarks(report, output);
-            return (int)report.Condition;
+            return;
         }
 
         var live = report.Segments.Sum(static segment => segment.LiveBytes);
@@ -176,10 +170,9 @@ internal static class Inspection
                 : "state: no state store"
         );
         WriteRemarks(report, output);
-        return (int)report.Condition;
     }
 
-    private static int Dump(EngineReport report, TextWriter output)
+    private static void Dump(EngineReport report, TextWriter output)
     {
         WriteIdentity(report, output);
         WriteSegments(report, output);
@@ -191,7 +184,6 @@ internal static class Inspection
         }
 
         WriteRemarks(report, output);
-        return (int)report.Condition;
     }
 
     private static void WriteSegments(EngineReport report, TextWriter output) =>
@@ -242,13 +234,7 @@ internal static class Inspection
             ("bytes", generation => generation.Bytes)
         );
 
-    private static int DumpEntries(
-        string directory,
-        RaftGroupId group,
-        TextWriter output,
-        TextWriter errors,
-        bool asJson = false
-    )
+    private static int DumpEntries(string directory, RaftGroupId group, Terminal terminal, bool asJson)
     {
         IReadOnlyList<EntryReport> entries;
         try
@@ -257,18 +243,18 @@ internal static class Inspection
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            errors.WriteLine(e.Message);
-            return (int)(e is CorruptionException ? EngineCondition.Corrupt : EngineCondition.Unreadable);
+            var condition = e is CorruptionException ? EngineCondition.Corrupt : EngineCondition.Unreadable;
+            return terminal.Fail((int)condition, e.Message);
         }
 
         if (asJson)
         {
-            output.WriteLine(JsonSerializer.Serialize(new { Entries = entries }, Json));
+            terminal.Output.WriteLine(JsonSerializer.Serialize(new { Entries = entries }, Json));
             return 0;
         }
 
         Table.Write(
-            output,
+            terminal.Output,
             entries,
             ("entry", entry => $"{entry.Term}/{entry.Index}"),
             ("type", entry => entry.Type),

@@ -78,7 +78,7 @@ internal static class Recovery
                             .SelectMany(result => result.Tokens.Select(token => (result.Option.Name, token.Value)))
                             .ToLookup(value => value.Name, value => value.Value);
                         return FindMistake(parsed.UnmatchedTokens, results, given) is { } mistake
-                            ? Task.FromResult(CommandLine.Misused(terminal.Errors, "recover", mistake))
+                            ? Task.FromResult(CommandLine.Misused(terminal, "recover", mistake))
                             : RunAsync(given, parsed.GetValue(allowMissing), !parsed.GetValue(evenIfRunning), terminal);
                     },
                     CancellationToken.None

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using System.Text.Json.Nodes;
 using Spectre.Console;
 
 namespace Orleans.Raft.Tool;
@@ -7,6 +8,28 @@ namespace Orleans.Raft.Tool;
 /// <summary>The streams of a command. Colours, borders and progress bars are only for a real terminal.</summary>
 internal sealed record Terminal(TextReader Input, TextWriter Output, TextWriter Errors)
 {
+    /// <summary>Whether the command line has <c>--json</c>, so that a failure must also print JSON.</summary>
+    public bool IsJson { get; init; }
+
+    /// <summary>Whether the output has a result, which then also stands for a failure.</summary>
+    public bool HasResult { get; set; }
+
+    /// <summary>Reports the failure that ends a command.</summary>
+    /// <param name="code">The exit code, which it returns.</param>
+    /// <param name="message">The cause and the remedy.</param>
+    /// <param name="prefix">Begins the line on the error stream.</param>
+    public int Fail(int code, string message, string prefix = "")
+    {
+        Errors.WriteLine(prefix + message);
+        if (IsJson && !HasResult)
+        {
+            var outcome = code is ExitCode.Unknown or ExitCode.Interrupted ? "unknown" : "failed";
+            Output.WriteLine(new JsonObject { ["error"] = message, ["outcome"] = outcome, ["exitCode"] = code }.Print());
+        }
+
+        return code;
+    }
+
     /// <summary>The screen behind a writer; null for a pipe or a file.</summary>
     public static IAnsiConsole? ScreenOf(TextWriter output) =>
         ReferenceEquals(output, Console.Out) && !Console.IsOutputRedirected && AnsiConsole.Profile.Capabilities.Ansi

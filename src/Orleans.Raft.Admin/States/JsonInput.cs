@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
@@ -11,15 +10,6 @@ internal static partial class JsonInput
 {
     private const int MaxQuoted = 80;
 
-    private static readonly Encoding[] Encodings =
-    [
-        new UTF32Encoding(bigEndian: false, byteOrderMark: true, throwOnInvalidCharacters: true),
-        new UTF32Encoding(bigEndian: true, byteOrderMark: true, throwOnInvalidCharacters: true),
-        new UnicodeEncoding(bigEndian: false, byteOrderMark: true, throwOnInvalidBytes: true),
-        new UnicodeEncoding(bigEndian: true, byteOrderMark: true, throwOnInvalidBytes: true),
-        new UTF8Encoding(encoderShouldEmitUTF8Identifier: true, throwOnInvalidBytes: true),
-    ];
-
     private static readonly JsonDocumentOptions Lenient = new()
     {
         AllowTrailingCommas = true,
@@ -27,34 +17,27 @@ internal static partial class JsonInput
         AllowDuplicateProperties = false,
     };
 
-    /// <summary>Reads UTF-8, UTF-16 or UTF-32, with or without a byte order mark, comments and trailing commas.</summary>
+    /// <summary>Reads UTF-8, or the encoding that a byte order mark names. Allows comments and trailing commas.</summary>
     /// <exception cref="AdminException">It is not JSON, or is null.</exception>
     public static JsonNode Parse(byte[] bytes)
     {
-        // Without a mark, the zeros of the first character tell the encoding: JSON begins with ASCII.
-        var encoding = Array.Find(Encodings, one => bytes.AsSpan().StartsWith(one.Preamble))
-            ?? Encodings[
-                bytes switch
-                {
-                    [not 0, 0, 0, 0, ..] => 0,
-                    [0, 0, 0, ..] => 1,
-                    [not 0, 0, ..] => 2,
-                    [0, ..] => 3,
-                    _ => 4,
-                }
-            ];
-        try
-        {
-            var text = encoding.GetString(bytes).TrimStart('\uFEFF').TrimEnd('\u001A');
-            return (string.IsNullOrWhiteSpace(text) ? null : JsonNode.Parse(text, documentOptions: Lenient))
-                ?? throw new AdminException(400, "The JSON is empty or null. To delete a state, clear it.");
-        }
-        catch (DecoderFallbackException exception)
+        using var reader = new StreamReader(new MemoryStream(bytes));
+        var text = reader.ReadToEnd();
+
+        // The reader replaces what it can't decode, and takes UTF-16 without a mark for UTF-8 with zeros.
+        if (text.Contains('\0') || !bytes.AsSpan().EndsWith(reader.CurrentEncoding.GetBytes(text)))
         {
             throw new AdminException(
                 400,
-                $"The text is not valid {encoding.WebName} at byte {exception.Index}. Save the file as UTF-8."
+                $"The text is not valid {reader.CurrentEncoding.WebName}, and no byte order mark names another encoding. "
+                    + "Save the file as UTF-8."
             );
+        }
+
+        try
+        {
+            return (string.IsNullOrWhiteSpace(text) ? null : JsonNode.Parse(text, documentOptions: Lenient))
+                ?? throw new AdminException(400, "The JSON is empty or null. To delete a state, clear it.");
         }
         catch (JsonException exception)
         {
@@ -112,30 +95,6 @@ internal static partial class JsonInput
     /// <summary>A path without the positions in arrays, so that it is the same for all their items.</summary>
     public static string ShapeOf(JsonNode node) => Position().Replace(node.GetPath(), "");
 
-    /// <summary>Gives the date at a path the form of ISO 8601. False if there is none with a space for its T.</summary>
-    public static bool TryRespellDate(JsonNode? node, string? path)
-    {
-        if (node is null || path?.StartsWith(node.GetPath(), StringComparison.Ordinal) is not true)
-        {
-            return false;
-        }
-
-        if (
-            node is JsonValue
-            && node.GetPath() == path
-            && SpacedDate().Match($"{node}") is { Success: true } date
-            && node.Parent is not null
-        )
-        {
-            node.ReplaceWith(date.Result("$1T$2$3"));
-            return true;
-        }
-
-        return node is JsonObject members
-            ? members.Any(one => TryRespellDate(one.Value, path))
-            : node is JsonArray items && items.Any(one => TryRespellDate(one, path));
-    }
-
     private static bool IsDefault(JsonNode? value) =>
         value?.GetValueKind() switch
         {
@@ -176,7 +135,4 @@ internal static partial class JsonInput
 
     [GeneratedRegex(@"\[[0-9]+\]")]
     private static partial Regex Position();
-
-    [GeneratedRegex("^([0-9]{4}-[0-9]{2}-[0-9]{2}) ([0-9]{2}:[0-9:.]+) ?(Z|[+-][0-9:]+)?$")]
-    private static partial Regex SpacedDate();
 }

@@ -105,26 +105,10 @@ internal abstract class StateFromJson
             );
         }
 
-        // Only the error shows that a text is meant to be a date, and not to be kept as it is.
-        private T? Read(JsonNode given, bool isStoredAsJson)
-        {
-            while (true)
-            {
-                try
-                {
-                    return isStoredAsJson
-                        ? _serializer.Deserialize<T>(BinaryData.FromString(given.ToJsonString()))
-                        : given.Deserialize<T>(_options);
-                }
-                catch (JsonException exception)
-                {
-                    if (!JsonInput.TryRespellDate(given, exception.Path))
-                    {
-                        throw;
-                    }
-                }
-            }
-        }
+        private T? Read(JsonNode given, bool isStoredAsJson) =>
+            isStoredAsJson
+                ? _serializer.Deserialize<T>(BinaryData.FromString(given.ToJsonString()))
+                : given.Deserialize<T>(_options);
 
         private static TResult? Try<TResult>(Func<TResult> read)
             where TResult : class

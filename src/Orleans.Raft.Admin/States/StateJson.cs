@@ -84,6 +84,8 @@ internal static class StateJson
     {
         var options = new JsonSerializerOptions(Options);
         options.Converters.Insert(0, new GrainConverter(findGrain));
+        options.Converters.Add(SpacedDateConverter.OfDateTime);
+        options.Converters.Add(SpacedDateConverter.OfDateTimeOffset);
         return options;
     }
 

@@ -110,7 +110,7 @@ internal sealed partial class DebugCommand : IRemoteCommand
     private static Entry Inspect(string directory, int at)
     {
         using var report = new StringWriter();
-        Inspection.Run(["dump", directory], report, report);
+        Inspection.DumpDirectory(directory, report);
         return new($"directory-{at + 1}/inspect.txt", report.ToString());
     }
 

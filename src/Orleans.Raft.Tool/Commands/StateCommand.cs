@@ -369,6 +369,7 @@ internal sealed class StateCommand : IRemoteCommand
                 foreach (var found in page.Items("states"))
                 {
                     await lines.WriteAsync($"{LineOf(found).PrintLine()}\n");
+                    session.Terminal.HasResult = path is null;
                     count = count + 1;
                     withoutJson = withoutJson + (found["note"] is null ? 0 : 1);
                 }

@@ -185,17 +185,16 @@ internal sealed class RemoteCommands(Terminal terminal)
         }
         catch (CommandException exception) when (exception.ExitCode == ExitCode.Misused)
         {
-            return CommandLine.Misused(terminal.Errors, CommandLine.PathOf(parsed), exception.Message);
+            return CommandLine.Misused(terminal, CommandLine.PathOf(parsed), exception.Message);
         }
         catch (CommandException exception)
         {
             var doubt = exception.ExitCode == ExitCode.Unknown ? " The outcome is unknown: check the status." : "";
-            await terminal.Errors.WriteLineAsync($"orleans-raft: {Terminal.Printable(exception.Message)}{doubt}");
-            return exception.ExitCode;
+            return terminal.Fail(exception.ExitCode, Terminal.Printable(exception.Message) + doubt, "orleans-raft: ");
         }
         catch (OperationCanceledException) when (interrupted.IsCancellationRequested)
         {
-            return ExitCode.Interrupted;
+            return terminal.Fail(ExitCode.Interrupted, "The command was interrupted.", "orleans-raft: ");
         }
     }
 }

@@ -40,7 +40,11 @@ internal sealed class Session(
             ? Uri.EscapeDataString(word)
             : throw new CommandException(ExitCode.Misused, $"'{Get(argument)}' is not a valid {argument.Name}.");
 
-    public void Line(string text = "") => terminal.Output.WriteLine(Terminal.Printable(text));
+    public void Line(string text = "")
+    {
+        terminal.HasResult = true;
+        terminal.Output.WriteLine(Terminal.Printable(text));
+    }
 
     public void Line(ColouredText start, string rest)
     {
@@ -62,6 +66,7 @@ internal sealed class Session(
     /// <returns><see cref="ExitCode.Done"/>.</returns>
     public int Show(JsonNode answer, Action<JsonNode> asText)
     {
+        terminal.HasResult = true;
         if (isJson)
         {
             terminal.Output.WriteLine(answer.Print());

@@ -85,7 +85,7 @@ public sealed class OperatorTests
         await Until.AsyncTrue(() => scene.RunAsync(["status"]), run => run.Code == 1);
 
         using var dump = new StringWriter();
-        Assert.Equal(0, Inspection.Run(["dump", scene.DirectoryOf(3)], dump, dump));
+        Assert.Equal(0, Inspection.DumpDirectory(scene.DirectoryOf(3), dump));
         Assert.Matches(@"Voters:\[[^\]]*s\d", dump.ToString());
     }
 

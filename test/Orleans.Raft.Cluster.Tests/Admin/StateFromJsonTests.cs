@@ -36,7 +36,6 @@ public sealed class StateFromJsonTests : IDisposable
         var encoding = Encoding.GetEncoding(name);
         var bytes = encoding.GetBytes(Clean.ReplaceLineEndings("\r\n"));
         var expected = Put<Shelf>(Clean).ToArray();
-        Assert.Equal(expected, Put<Shelf>(bytes, Binary).ToArray());
         Assert.Equal(expected, Put<Shelf>([.. encoding.Preamble, .. bytes], Binary).ToArray());
     }
 
@@ -71,9 +70,12 @@ public sealed class StateFromJsonTests : IDisposable
     public void Json_that_would_not_be_stored_as_it_is_written_is_rejected(string json, string reason) =>
         Rejects(() => Put<Shelf>(json), reason);
 
-    [Fact]
-    public void Text_in_a_legacy_encoding_is_rejected() =>
-        Rejects(() => Put<Shelf>(Encoding.Latin1.GetBytes("{\"Name\": \"Zoë\"}"), Binary), "Save the file as UTF-8");
+    [Theory]
+    [InlineData("latin1")]
+    [InlineData("utf-16")]
+    [InlineData("utf-32")]
+    public void Text_in_another_encoding_without_a_byte_order_mark_is_rejected(string name) =>
+        Rejects(() => Put<Shelf>(Encoding.GetEncoding(name).GetBytes("{\"Name\": \"Zoë\"}"), Binary), "Save the file as UTF-8");
 
     [Fact]
     public void A_type_or_a_stored_state_that_json_cannot_hold_is_rejected()

@@ -50,7 +50,7 @@ public sealed class ReminderTests : IDisposable
         await Until.AsyncTrue(() => checks.CheckHealthAsync(), report => report.Status is HealthStatus.Healthy);
         await silos.StopTogetherAsync(0, 1, 2);
         using var dump = new StringWriter();
-        Assert.Equal(0, Tool.Inspection.Run(["dump", Path.Combine(_directory.Path, "s1")], dump, dump));
+        Assert.Equal(0, Tool.Inspection.DumpDirectory(Path.Combine(_directory.Path, "s1"), dump));
         Assert.Contains($"{Groups}/3", dump.ToString(), StringComparison.Ordinal);
     }
 

@@ -325,7 +325,7 @@ public sealed class InspectorTests(ITestOutputHelper output) : IDisposable
     private (int Code, string Text) Run(params string[] arguments)
     {
         using var text = new StringWriter();
-        var code = Tool.Inspection.Run(arguments, text, text);
+        var code = Task.Run(() => Tool.CommandLine.RunAsync(["inspect", .. arguments], TextReader.Null, text, text)).Result;
         output.WriteLine($"{string.Join(' ', arguments)}: exit {code}\n{text}");
         return (code, text.ToString());
     }

@@ -16,6 +16,22 @@ internal static partial class RestorePointTime
 
     private static readonly long[] UnitSeconds = [86_400, 3600, 60, 1];
 
+    // ISO 8601 in its extended and its basic form, and with a space for the T.
+    private static readonly string[] LocalFormats =
+    [
+        "yyyy-MM-dd'T'HH:mm:ss.FFFFFFF",
+        "yyyy-MM-dd'T'HH:mm",
+        "yyyy-MM-dd HH:mm:ss.FFFFFFF",
+        "yyyy-MM-dd HH:mm",
+        "yyyyMMdd'T'HHmmss.FFFFFFF",
+        "yyyyMMdd'T'HHmm",
+    ];
+
+    private static readonly string[] ZonedFormats =
+    [
+        .. LocalFormats.SelectMany(static local => (string[])[$"{local}'Z'", $"{local}zzz", $"{local}zz"]),
+    ];
+
     /// <summary>Reads a time in one of the <see cref="Forms"/>.</summary>
     /// <exception cref="ArgumentException">It has another form, is ambiguous, or is in the future.</exception>
     public static DateTimeOffset Parse(string text, DateTimeOffset now)
@@ -64,36 +80,34 @@ internal static partial class RestorePointTime
 
     private static DateTimeOffset Absolute(string text)
     {
-        var match = Iso().Match(text);
-        var whole =
-            $"{Part("year")}-{Part("month")}-{Part("day")}T{Part("hour")}:{Part("minute")}:{Part("second", "00")}"
-            + $".{Part("fraction").PadRight(7, '0')[..7]}{Part("offset", "+00")}:{Part("minutes", "00")}";
-        return !match.Success ? throw new ArgumentException($"'{text}' is not a time. Give {Forms}.")
-            : Part("hour") is ""
-                ? throw new ArgumentException(
-                    $"'{text}' is a whole day, and not one moment. Add the time and its zone, as in 2027-01-05T14:30:00Z."
-                )
-            : Part("zone") is ""
-                ? throw new ArgumentException(
-                    $"'{text}' has no time zone, so it could mean moments that are hours apart. Add Z for UTC, or an "
+        // 'date -Ins' prints a comma and nine digits, and .NET reads a point and seven.
+        var plain = Fraction().Replace(text.ToUpperInvariant(), ".$1");
+        return Read(ZonedFormats)
+            ?? throw new ArgumentException(
+                Read(LocalFormats) is not null
+                    ? $"'{text}' has no time zone, so it could mean moments that are hours apart. Add Z for UTC, or an "
                         + "offset such as +01:00."
-                )
-            : DateTimeOffset.TryParseExact(whole, "o", CultureInfo.InvariantCulture, DateTimeStyles.None, out var time)
-                ? time
-            : throw new ArgumentException($"'{text}' names a day, time or offset that does not exist.");
+                : Read("yyyy-MM-dd", "yyyyMMdd") is not null
+                    ? $"'{text}' is a whole day, and not one moment. Add the time and its zone, as in 2027-01-05T14:30:00Z."
+                : $"'{text}' is not a time, or names one that does not exist. Give {Forms}."
+            );
 
-        string Part(string name, string otherwise = "") =>
-            match.Groups[name] is { Success: true } found ? found.Value : otherwise;
+        DateTimeOffset? Read(params string[] formats) =>
+            DateTimeOffset.TryParseExact(
+                plain,
+                formats,
+                CultureInfo.InvariantCulture,
+                DateTimeStyles.AssumeUniversal | DateTimeStyles.AllowInnerWhite,
+                out var time
+            )
+                ? time
+                : null;
     }
 
     // In lower case only, because 1M may be meant as a month.
     [GeneratedRegex(@"\A(?:([0-9]{1,9})d)?(?:([0-9]{1,9})h)?(?:([0-9]{1,9})m)?(?:([0-9]{1,9})s)?\z")]
     private static partial Regex Ago();
 
-    [GeneratedRegex(
-        @"\A(?<year>[0-9]{4})-?(?<month>[0-9]{2})-?(?<day>[0-9]{2})"
-            + @"(?:[Tt ](?<hour>[0-9]{2}):?(?<minute>[0-9]{2})(?::?(?<second>[0-9]{2})(?:[.,](?<fraction>[0-9]+))?)?"
-            + @" ?(?<zone>[Zz]|(?<offset>[+-][0-9]{2})(?::?(?<minutes>[0-9]{2}))?)?)?\z"
-    )]
-    private static partial Regex Iso();
+    [GeneratedRegex("[.,]([0-9]{1,7})[0-9]*")]
+    private static partial Regex Fraction();
 }
