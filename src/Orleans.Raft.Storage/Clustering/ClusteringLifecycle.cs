@@ -10,8 +10,6 @@ namespace Orleans.Raft.Storage.Clustering;
 internal sealed class ClusteringLifecycle(ClusteringNode node, DeepCopier? copier = null)
     : ILifecycleParticipant<ISiloLifecycle>
 {
-    public const int BeforeAnythingElse = 1000;
-
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle lifecycle)
     {
@@ -19,7 +17,7 @@ internal sealed class ClusteringLifecycle(ClusteringNode node, DeepCopier? copie
         // are disposed. A first tick would then fail to create this copier, and log a stack trace.
         _ = copier?.Copy(Response.Completed);
 
-        lifecycle.Subscribe(nameof(ClusteringNode), BeforeAnythingElse, node.StartAsync, async _ =>
+        lifecycle.Subscribe(nameof(ClusteringNode), SiloStages.StartClustering, node.StartAsync, async _ =>
             await node.DisposeAsync().ConfigureAwait(false)
         );
 

@@ -20,7 +20,7 @@ internal sealed class FirstStartCheck(
 {
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle lifecycle) =>
-        lifecycle.Subscribe(nameof(FirstStartCheck), ClusteringLifecycle.BeforeAnythingElse - 1, CheckAsync);
+        lifecycle.Subscribe(nameof(FirstStartCheck), SiloStages.CheckFirstStart, CheckAsync);
 
     private async Task CheckAsync(CancellationToken cancellationToken)
     {

@@ -25,8 +25,6 @@ internal sealed partial class PortGuard(
     ILogger<RaftHost> logger
 ) : ILifecycleParticipant<ISiloLifecycle>
 {
-    // Before Orleans' listeners, and before a clustering voter listens and waits.
-    private const int BeforeAnythingListens = 500;
     private static readonly TimeSpan BetweenTries = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(1);
 
@@ -35,7 +33,7 @@ internal sealed partial class PortGuard(
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle lifecycle) =>
-        lifecycle.Subscribe(nameof(PortGuard), BeforeAnythingListens, CheckAsync);
+        lifecycle.Subscribe(nameof(PortGuard), SiloStages.CheckPorts, CheckAsync);
 
     /// <summary>False where tests connect their silos in memory; then ports are only names.</summary>
     public static bool UsesSockets(IServiceProvider services) =>

@@ -11,26 +11,6 @@ namespace Orleans.Raft.Hosting;
 /// </summary>
 internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDisposable
 {
-    /// <summary>
-    /// Before the endpoint answers (8000) and after the silo's services are there. The stores of a damaged directory open
-    /// only in <see cref="PeerCheckStage"/>.
-    /// </summary>
-    internal const int OpenStage = ServiceLifecycleStage.RuntimeGrainServices - 500;
-
-    /// <summary>
-    /// Membership has been read, and the silo is not in it yet: no other silo has seen one that has to go.
-    /// </summary>
-    internal const int PeerCheckStage = ServiceLifecycleStage.RuntimeGrainServices + 50;
-
-    /// <summary>
-    /// Starting: the silo's row is there, so others show, and it is not active yet, so it can still refuse. Stopping:
-    /// its last grain is gone.
-    /// </summary>
-    internal const int CheckStage = ServiceLifecycleStage.BecomeActive - 10;
-
-    /// <summary>The last stage in which the silo is still active when it stops.</summary>
-    internal const int HandOverStage = ServiceLifecycleStage.Active + 1;
-
     private readonly IServiceProvider _services;
     private volatile ReplicaGrainScheduling? _adoption;
 
@@ -70,13 +50,13 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
     {
-        observer.Subscribe(nameof(RaftHost), OpenStage, Quiet(OpenAsync), _ => DisposeAsync().AsTask());
-        observer.Subscribe(nameof(RaftHost), PeerCheckStage, Quiet(Local.JoinAsync));
-        observer.Subscribe(nameof(RaftHost), CheckStage, Quiet(Local.CheckAsync), token =>
+        observer.Subscribe(nameof(RaftHost), SiloStages.OpenStores, Quiet(OpenAsync), _ => DisposeAsync().AsTask());
+        observer.Subscribe(nameof(RaftHost), SiloStages.Join, Quiet(Local.JoinAsync));
+        observer.Subscribe(nameof(RaftHost), SiloStages.CheckCluster, Quiet(Local.CheckAsync), token =>
             Opened.Exit.DrainAsync(token)
         );
         observer.Subscribe(nameof(RaftHost), ServiceLifecycleStage.Active, OnActiveAsync);
-        observer.Subscribe(nameof(RaftHost), HandOverStage, static _ => Task.CompletedTask, Local.HandOverAsync);
+        observer.Subscribe(nameof(RaftHost), SiloStages.HandOver, static _ => Task.CompletedTask, Local.HandOverAsync);
 
         Func<CancellationToken, Task> Quiet(Func<CancellationToken, Task> stage) =>
             InterruptedStart.Quiet(stage, _services);

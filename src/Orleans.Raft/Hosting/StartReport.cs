@@ -11,9 +11,6 @@ namespace Orleans.Raft.Hosting;
 /// </summary>
 internal sealed partial class StartReport(IServiceProvider services) : ILifecycleParticipant<ISiloLifecycle>
 {
-    /// <summary>The stage before a clustering voter creates its folder and waits for the others.</summary>
-    public const int BeforeAnythingIsStored = 600;
-
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(200);
 
     // Resolved on first use, since lifecycle participants are created before the options are validated.
@@ -23,7 +20,7 @@ internal sealed partial class StartReport(IServiceProvider services) : ILifecycl
     public void Participate(ISiloLifecycle lifecycle)
     {
         var work = new BackgroundWork(SiloTime.Of(services));
-        lifecycle.Subscribe(nameof(StartReport), BeforeAnythingIsStored, _ =>
+        lifecycle.Subscribe(nameof(StartReport), SiloStages.ReportDirectory, _ =>
         {
             CheckDirectory();
             return Task.CompletedTask;

@@ -227,8 +227,8 @@ public sealed class OrleansAssumptionTests
 
         public void Participate(ISiloLifecycle lifecycle)
         {
-            lifecycle.Subscribe("test", RaftHost.OpenStage, _ => AddAsync($"open: {Describe()}"));
-            lifecycle.Subscribe("test", RaftHost.PeerCheckStage, async _ =>
+            lifecycle.Subscribe("test", SiloStages.OpenStores, _ => AddAsync($"open: {Describe()}"));
+            lifecycle.Subscribe("test", SiloStages.Join, async _ =>
             {
                 // The membership service gets the table that was read a moment later.
                 await Until.TrueAsync(() => IsRead);
@@ -236,13 +236,13 @@ public sealed class OrleansAssumptionTests
             });
             lifecycle.Subscribe(
                 "test",
-                RaftHost.CheckStage,
+                SiloStages.CheckCluster,
                 _ => AddAsync($"check: {Describe()}"),
                 _ => AddAsync($"drain: {Grain}")
             );
             lifecycle.Subscribe(
                 "test",
-                RaftHost.HandOverStage,
+                SiloStages.HandOver,
                 static _ => Task.CompletedTask,
                 _ => AddAsync($"hand-over: {Describe()}, {Grain}")
             );

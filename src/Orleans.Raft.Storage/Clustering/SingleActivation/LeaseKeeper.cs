@@ -69,7 +69,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
         // from which it was removed for a table that it has yet to join.
         lifecycle.Subscribe(
             nameof(LeaseKeeper),
-            ServiceLifecycleStage.BecomeActive - 1,
+            SiloStages.AwaitLease,
             cancellationToken => _confirmed.Task.WaitAsync(cancellationToken),
             static _ => Task.CompletedTask
         );

@@ -39,7 +39,7 @@ internal sealed class DataDirectoryCheck(IServiceProvider services) : ILifecycle
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle lifecycle) =>
-        lifecycle.Subscribe(nameof(DataDirectoryCheck), StartReport.BeforeAnythingIsStored - 1, _ =>
+        lifecycle.Subscribe(nameof(DataDirectoryCheck), SiloStages.CheckDirectory, _ =>
             services.GetService<ILogStoreFactory>() is StorageEngine && FindRefusal() is { } refusal
                 ? throw new OrleansConfigurationException(refusal)
                 : Task.CompletedTask

@@ -14,8 +14,6 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
         IHealthFindings,
         ILifecycleParticipant<ISiloLifecycle>
 {
-    private const int Stage = ServiceLifecycleStage.Active + 2;
-
     // One check may meet a passing failure of the store.
     private const int MaxFailedChecks = 3;
 
@@ -94,8 +92,8 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
         {
             Backup = await Peers.AnswerAsync(request.Backup),
         });
-        observer.Subscribe(nameof(BackupService), Stage, AnnounceAsync);
-        _work.RunFrom(observer, nameof(BackupScheduler), Stage, RunRoundsAsync);
+        observer.Subscribe(nameof(BackupService), SiloStages.RunBackups, AnnounceAsync);
+        _work.RunFrom(observer, nameof(BackupScheduler), SiloStages.RunBackups, RunRoundsAsync);
     }
 
     /// <inheritdoc/>

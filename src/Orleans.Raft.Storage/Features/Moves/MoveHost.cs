@@ -179,7 +179,7 @@ internal sealed class MoveHost
 
             // Grains wait for a switch from their silo's start on, and until its stop has deactivated them.
             var work = new BackgroundWork(host.Move.Time);
-            work.RunFrom(observer, $"{nameof(MoveHost)} {name}", ServiceLifecycleStage.ApplicationServices + 1, () =>
+            work.RunFrom(observer, $"{nameof(MoveHost)} {name}", SiloStages.UseOtherStorages, () =>
                 Task.WhenAll(
                     host._driver.RunAsync(work.Stopping),
                     host._mirror.RunAsync(work.Stopping),

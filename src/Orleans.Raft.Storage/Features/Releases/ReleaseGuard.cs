@@ -31,9 +31,6 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
     : ILifecycleParticipant<ISiloLifecycle>,
         IServiceGate
 {
-    // After Raft's own checks, and while no grain can be placed here.
-    private const int CheckStage = ServiceLifecycleStage.BecomeActive - 5;
-
     // How many states of a kind show which serializers an earlier version of this product has used for it.
     private const int SurveyedStates = 1000;
 
@@ -79,7 +76,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
     {
         var name = $"{nameof(ReleaseGuard)} {provider}";
         var work = new BackgroundWork(SiloTime.Of(services));
-        observer.Subscribe(name, CheckStage, InterruptedStart.Quiet(CheckAtStartAsync, services));
+        observer.Subscribe(name, SiloStages.CheckRelease, InterruptedStart.Quiet(CheckAtStartAsync, services));
         work.RunFrom(observer, name, ServiceLifecycleStage.Active, () =>
             _isNeeded ? RecordAsync(work.Stopping) : Task.CompletedTask
         );

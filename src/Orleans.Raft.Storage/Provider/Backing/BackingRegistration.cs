@@ -11,7 +11,7 @@ internal static class BackingRegistration
     /// <summary>
     /// The last lifecycle stage in which a backing storage may start; replicas use it from the next stage on.
     /// </summary>
-    public const int LastStage = ServiceLifecycleStage.ApplicationServices;
+    public const int LastStage = SiloStages.UseOtherStorages - 1;
 
     private const string MemoryStorage = "Orleans.Storage.MemoryGrainStorage";
 

@@ -14,7 +14,7 @@ internal sealed class BackingStorageStartGate : ILifecycleParticipant<ISiloLifec
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer) =>
-        observer.Subscribe(nameof(BackingStorageStartGate), BackingRegistration.LastStage + 1, async token =>
+        observer.Subscribe(nameof(BackingStorageStartGate), SiloStages.UseOtherStorages, async token =>
         {
             await Task.WhenAll(_checks.Select(check => check.VerifyAsync(token)));
             Open();
