@@ -24,7 +24,14 @@ internal sealed record Terminal(TextReader Input, TextWriter Output, TextWriter 
         if (IsJson && !HasResult)
         {
             var outcome = code is ExitCode.Unknown or ExitCode.Interrupted ? "unknown" : "failed";
-            Output.WriteLine(new JsonObject { ["error"] = message, ["outcome"] = outcome, ["exitCode"] = code }.Print());
+            Output.WriteLine(
+                new JsonObject
+                {
+                    ["error"] = message,
+                    ["outcome"] = outcome,
+                    ["exitCode"] = code,
+                }.Print()
+            );
         }
 
         return code;

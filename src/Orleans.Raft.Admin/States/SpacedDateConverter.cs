@@ -19,7 +19,9 @@ internal static class SpacedDateConverter
 
     public static JsonConverter OfDateTimeOffset { get; } =
         new Converter<DateTimeOffset>(JsonMetadataServices.DateTimeOffsetConverter, static text =>
-            DateTimeOffset.TryParseExact(text, Formats, CultureInfo.InvariantCulture, Styles, out var time) ? time : null
+            DateTimeOffset.TryParseExact(text, Formats, CultureInfo.InvariantCulture, Styles, out var time)
+                ? time
+                : null
         );
 
     private sealed class Converter<T>(JsonConverter<T> iso, Func<string?, T?> parse) : JsonConverter<T>

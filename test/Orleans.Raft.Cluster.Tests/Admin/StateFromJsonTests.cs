@@ -75,7 +75,10 @@ public sealed class StateFromJsonTests : IDisposable
     [InlineData("utf-16")]
     [InlineData("utf-32")]
     public void Text_in_another_encoding_without_a_byte_order_mark_is_rejected(string name) =>
-        Rejects(() => Put<Shelf>(Encoding.GetEncoding(name).GetBytes("{\"Name\": \"Zoë\"}"), Binary), "Save the file as UTF-8");
+        Rejects(
+            () => Put<Shelf>(Encoding.GetEncoding(name).GetBytes("{\"Name\": \"Zoë\"}"), Binary),
+            "Save the file as UTF-8"
+        );
 
     [Fact]
     public void A_type_or_a_stored_state_that_json_cannot_hold_is_rejected()

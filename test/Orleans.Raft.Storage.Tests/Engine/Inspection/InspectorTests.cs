@@ -325,7 +325,9 @@ public sealed class InspectorTests(ITestOutputHelper output) : IDisposable
     private (int Code, string Text) Run(params string[] arguments)
     {
         using var text = new StringWriter();
-        var code = Task.Run(() => Tool.CommandLine.RunAsync(["inspect", .. arguments], TextReader.Null, text, text)).Result;
+        var code = Task.Run(() =>
+            Tool.CommandLine.RunAsync(["inspect", .. arguments], TextReader.Null, text, text)
+        ).Result;
         output.WriteLine($"{string.Join(' ', arguments)}: exit {code}\n{text}");
         return (code, text.ToString());
     }
