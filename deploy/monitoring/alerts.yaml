@@ -264,7 +264,7 @@ groups:
           summary: The cluster takes no increments, so its loss would lose more writes than planned.
           remedy: >-
             Fix the cause that the status or the silos' log names, and the increments continue by themselves. They need
-            this release on all silos, a leader in every group, and a place for backups that all silos share.
+            a leader in every group, and a place for backups that all silos share.
 
       - alert: RaftDiskFilling
         expr: orleans_raft_disk_free_bytes / orleans_raft_disk_size_bytes < 0.2

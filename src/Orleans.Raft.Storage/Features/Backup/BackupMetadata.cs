@@ -28,7 +28,7 @@ internal sealed record BackupMetadata(
     public ChainState ChainOrNone => Chain ?? ChainState.None;
 
     /// <summary>
-    /// Where the cluster's data came from. Silos of 0.3.0 drop this when they change the metadata; its
+    /// Where the cluster's data came from. Metadata that release 0.3.0 has changed lacks this; the
     /// <see cref="ClusterLineageFile"/> then still has it.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]

@@ -31,8 +31,7 @@ public interface IRaftBackups
     /// <exception cref="ArgumentException">The name is invalid.</exception>
     /// <exception cref="RaftUnavailableException">A group stayed without a leader, or no attempt to hold writes
     /// succeeded.</exception>
-    /// <exception cref="RaftException">There is no sink, the name is taken, a restore is incomplete, or some silos run
-    /// an older release.</exception>
+    /// <exception cref="RaftException">There is no sink, the name is taken, or a restore is incomplete.</exception>
     Task<RaftBackup> CreateAsync(
         string? name = null,
         IRaftBackupSink? sink = null,

@@ -564,7 +564,7 @@ internal static class Remedies
         new(
             "increments-overdue",
             "Fix the cause that the status or the silos' log names, and the increments continue by themselves. They need "
-                + "this release on all silos, a leader in every group, and a place for backups that all silos share."
+                + "a leader in every group, and a place for backups that all silos share."
         );
 
     /// <summary>The cluster rejects grains until a backup has been restored, or its restore has been completed.</summary>

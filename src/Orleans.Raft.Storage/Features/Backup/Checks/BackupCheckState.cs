@@ -5,8 +5,7 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// What the checks of the kept backups have found, as a part of <see cref="BackupMetadata"/>
-/// (docs/safety/backups.md#checking-backups). Silos of 0.3.0 drop it when they change the metadata, and the next check
-/// then begins anew.
+/// (docs/safety/backups.md#checking-backups).
 /// </summary>
 internal sealed record BackupCheckState : MetadataObject
 {
