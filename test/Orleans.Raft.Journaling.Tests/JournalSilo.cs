@@ -5,6 +5,7 @@ using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Journaling;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Rows;
 using Xunit;
 
@@ -46,10 +47,15 @@ public sealed class JournalSilo : IAsyncLifetime
     }
 
     /// <summary>Does the leaders' work that will be due after a time.</summary>
-    public Task SweepAsync(TimeSpan after) =>
-        Services
-            .GetRequiredKeyedService<LeaderWork>(FamilySettings.Journals)
-            .RunAsync(TimeProvider.System.GetUtcNow() + after, CancellationToken.None);
+    public async Task SweepAsync(TimeSpan after)
+    {
+        var host = Services.GetRequiredService<IFeatureHost>();
+        var work = Services.GetRequiredKeyedService<RowWork>(FamilySettings.Journals);
+        foreach (var group in host.Leaders.Where(static one => one.Name == FamilySettings.Journals))
+        {
+            while (await work.TryWorkAsync(new(host, group), TimeProvider.System.GetUtcNow() + after, default)) { }
+        }
+    }
 
     public Task InitializeAsync() => _silos.StartAsync([0], (silo, _) =>
         {

@@ -18,6 +18,9 @@ internal sealed record SiloStatistics(string Version, DateTimeOffset Started, lo
 
     /// <summary>What protects its ports; null from release 0.6.0.</summary>
     public PortsReport? Ports { get; init; }
+
+    /// <summary>Its background work in groups; null from release 0.6.0.</summary>
+    public WorkStatus[]? Work { get; init; }
 }
 
 /// <summary>Reads the figures of this silo.</summary>
@@ -46,6 +49,7 @@ internal sealed class SiloStatisticsReader(IServiceProvider services, LocalRaft 
         return new SiloStatistics(Version, _started, DataBytes)
         {
             Ports = services.GetRequiredService<PortCloser>().Report(),
+            Work = services.GetRequiredService<WorkMonitor>().List(),
         };
     }
 

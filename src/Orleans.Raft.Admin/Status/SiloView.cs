@@ -1,4 +1,5 @@
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
 
 namespace Orleans.Raft.Admin;
 
@@ -25,6 +26,9 @@ internal sealed record SiloView(string Name, SiloState State, string? Address, i
     public DateTimeOffset? Started { get; init; }
 
     public DiskView? Disk { get; init; }
+
+    /// <inheritdoc cref="SiloStatistics.Work"/>
+    public WorkStatus[]? Work { get; init; }
 
     /// <inheritdoc cref="RaftSiloStatus.CertificateExpires"/>
     public DateTimeOffset? CertificateExpires { get; init; }
@@ -71,6 +75,7 @@ internal sealed record SiloView(string Name, SiloState State, string? Address, i
             IsVoter = isVoter,
             Version = figures?.Version,
             Started = figures?.Started,
+            Work = figures?.Work,
             IsDraining = silo.IsDraining,
             Zone = silo.Zone,
             CertificateExpires = silo.CertificateExpires,

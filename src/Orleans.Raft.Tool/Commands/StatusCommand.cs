@@ -135,6 +135,14 @@ internal sealed class StatusCommand : IRemoteCommand
             session.Line($"Ports    {ports.Text("message")}");
         }
 
+        var work = silos.SelectMany(silo => silo.Items("work")).GroupBy(one => one.Text("name")).ToList();
+        if (work.Count > 0)
+        {
+            session.Line(
+                $"Work     {string.Join(", ", work.OrderBy(kind => kind.Key, StringComparer.Ordinal).Select(Describe))}"
+            );
+        }
+
         var secured = silos.Where(silo => silo["certificateExpires"] is not null);
         if (secured.MinBy(silo => silo.Time("certificateExpires"), StringComparer.Ordinal) is { } first)
         {
@@ -150,6 +158,14 @@ internal sealed class StatusCommand : IRemoteCommand
 
         PrintDetails(session, status, silos);
     }
+
+    // One kind of background work, on all silos.
+    private static string Describe(IGrouping<string, JsonNode> kind) =>
+        kind.SelectMany(one => one.Items("failing")).Select(group => $"{group}").Distinct().ToList()
+            is [var first, ..] failing
+            ? $"{kind.Key} (failing in {first}{(failing.Count > 1 ? $" and {failing.Count - 1} more" : "")})"
+        : kind.Any(one => one.Number("busy") > 0) ? $"{kind.Key} (busy)"
+        : kind.Key;
 
     private static void PrintDetails(Session session, JsonNode status, JsonNode[] silos)
     {

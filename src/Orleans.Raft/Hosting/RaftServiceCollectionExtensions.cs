@@ -150,7 +150,7 @@ public static class RaftServiceCollectionExtensions
 
     private static void AddFeatureHost(this IServiceCollection services)
     {
-        services.AddSingleton<FeatureHost>();
+        services.AddSingleton<FeatureHost>().AddSingleton<WorkMonitor>();
         services.AddSingleton<IFeatureHost>(static provider => provider.GetRequiredService<FeatureHost>());
         services.AddSingleton<IBackupHost>(static provider => provider.GetRequiredService<FeatureHost>());
         services.AddSingleton<OpenedHost>(static provider =>

@@ -54,7 +54,7 @@ internal sealed class IndexSilo(SplitModel model, params RaftIndex[] declared) :
         foreach (var index in Get<LocalIndexes>().All)
         {
             var builder = new GroupIndexBuilder(Get<IndexGroups>(), Get<LocalIndexes>(), index, model[group]);
-            await builder.WorkAsync(default).Take(steps).CountAsync();
+            await WorkAsync(builder, steps);
         }
     }
 
@@ -68,7 +68,7 @@ internal sealed class IndexSilo(SplitModel model, params RaftIndex[] declared) :
                 read => IndexGroups.ReadAsync(model[group], read, default),
                 isLeader: true
             );
-            await builder.WorkAsync(default).Take(duty is IndexBuilderRole.Own ? int.MaxValue : 0).CountAsync();
+            await WorkAsync(builder, duty is IndexBuilderRole.Own ? int.MaxValue : 0);
         };
     }
 
@@ -106,4 +106,12 @@ internal sealed class IndexSilo(SplitModel model, params RaftIndex[] declared) :
 
     private T Get<T>()
         where T : notnull => _services.GetRequiredKeyedService<T>(SplitModel.States);
+
+    private static async Task WorkAsync(GroupIndexBuilder builder, int steps)
+    {
+        for (var step = 0; step < steps && (step == 0 || builder.IsWorking); step++)
+        {
+            await builder.StepAsync(default);
+        }
+    }
 }

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Moves;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Wire;
 using Xunit;
 
@@ -14,22 +13,6 @@ public sealed class RestingWorkTests
     private readonly Pacer _pacer;
 
     public RestingWorkTests() => _pacer = new Pacer(_time, static () => SiloLoad.MostRestraint);
-
-    [Theory]
-    [InlineData(59, 1)]
-    [InlineData(61, 3)]
-    public void A_purge_stops_resting_after_an_hour(int firstStepMinutes, int expectedSteps)
-    {
-        var steps = 0;
-        _ = TombstonePurger.RunStepsAsync<int>([0], _ => StepAsync(), _pacer, _time, default);
-        Assert.Equal(expectedSteps, steps);
-
-        Task<bool> StepAsync()
-        {
-            _time.Advance(steps == 0 ? TimeSpan.FromMinutes(firstStepMinutes) : TimeSpan.FromSeconds(1));
-            return Task.FromResult(++steps < 3);
-        }
-    }
 
     [Fact]
     public void A_copy_also_rests_after_states_that_were_copied_before()

@@ -71,10 +71,6 @@ internal sealed class BackupContext(
                 .OrderBy(static family => family.Name, StringComparer.Ordinal),
         ];
 
-    /// <summary>This silo's replicas that lead a group of one of the <see cref="Families"/>.</summary>
-    public IEnumerable<Replica> Leaders =>
-        raft.Leaders.Where(leader => Families.Any(family => family.Name == leader.Group.Name));
-
     /// <exception cref="RaftException">This silo has no sink.</exception>
     public IRaftBackupSink RequireSink() =>
         Sink

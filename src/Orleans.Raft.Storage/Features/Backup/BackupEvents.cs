@@ -82,9 +82,6 @@ internal static partial class BackupEvents
     )]
     public static partial void LogNoChain(ILogger logger, string reason);
 
-    [LoggerMessage(18, LogLevel.Debug, "The old change records in the group {Group} will be deleted later")]
-    public static partial void LogNotSwept(ILogger logger, Exception exception, RaftGroupId group);
-
     [LoggerMessage(19, LogLevel.Debug, "The backup '{Name}' keeps a file that is no longer needed")]
     public static partial void LogMarkerKept(ILogger logger, Exception exception, string name);
 

@@ -288,12 +288,7 @@ internal sealed class BackupPeers(BackupContext silo)
         }
 
         // With the commit index on disk, the silo knows of the restore after a restart even before an election.
-        if (silo.Host.ControlReplica is { } replica)
-        {
-            await silo.WaitAsync(() => replica.HasApplied(version), ApplyLimit, cancellationToken);
-            replica.PostStoreCommit();
-        }
-
+        await silo.Host.StoreCatalogAsync(version, ApplyLimit, cancellationToken);
         if (!(silo.Catalog?.Version >= version))
         {
             await silo.MetadataStore.ReadAsync(cancellationToken);

@@ -1,5 +1,4 @@
-using Microsoft.Extensions.Logging;
-using Orleans.Raft.Replication;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
@@ -11,17 +10,16 @@ namespace Orleans.Raft.Storage.Expiry;
 /// <param name="Services">The clocks and the metrics.</param>
 /// <param name="Pause">Stops the deletions.</param>
 /// <param name="Peers">Tells the active grains.</param>
-/// <param name="Turns">Limits the pages that are being deleted.</param>
-/// <param name="FindPageRows">The entries of a page, which are deleted concurrently.</param>
-/// <param name="Logger">Summarizes what repeats.</param>
-internal sealed record SweepContext(
-    ExpiryServices Services,
-    ExpiryPause Pause,
-    ExpiryPeers Peers,
-    SemaphoreSlim Turns,
-    Func<int> FindPageRows,
-    ILogger Logger
-);
+internal sealed record SweepContext(ExpiryServices Services, ExpiryPause Pause, ExpiryPeers Peers)
+{
+    /// <summary>Set before a round starts any sweep.</summary>
+    public SweepRound Round { get; set; } = null!;
+}
+
+/// <summary>What a round tells its sweeps.</summary>
+/// <param name="Now">A guess of the cluster's time.</param>
+/// <param name="PageRows">The entries of a page, which are deleted concurrently.</param>
+internal sealed record SweepRound(ClockBounds Now, int PageRows);
 
 /// <summary>Deletes the overdue states of one expiry, in a group that this silo leads (docs/safety/expiry.md#expiry).</summary>
 /// <remarks>
@@ -36,14 +34,13 @@ internal sealed record SweepContext(
 /// entry, which finds what it has left behind, and entries that were added with a time in the past.
 /// </para>
 /// </remarks>
-internal sealed partial class GroupExpirySweep(
+internal sealed class GroupExpirySweep(
     SweepContext context,
     StateExpiry provider,
     LocalIndex expiry,
-    Replica replica,
-    IRaftGroup group,
-    Pacer pacer
-)
+    LocalReplica replica,
+    IRaftGroup group
+) : GroupTask(replica)
 {
     private const int PageBytes = 1 << 20;
 
@@ -67,83 +64,65 @@ internal sealed partial class GroupExpirySweep(
     private Deadline? _nextPass;
     private long _caughtUp = context.Services.Time.GetTimestamp();
 
-    /// <summary>Completes when the sweep has stopped for now. It never fails.</summary>
-    public Task Running { get; private set; } = Task.CompletedTask;
+    // The time up to which the present run sweeps; null between runs.
+    private DateTimeOffset? _due;
 
     /// <summary>The time since the cursor last reached the clock.</summary>
     public TimeSpan Lag => _time.GetElapsedTime(Volatile.Read(ref _caughtUp));
 
-    /// <summary>Sweeps up to a time, unless the sweep is still running.</summary>
-    public void Continue(ClockBounds now, CancellationToken stopping) =>
-        Running = Running.IsCompleted ? RunAsync(now, stopping) : Running;
+    public override bool IsUrgent => Lag > UrgentLag;
+
+    /// <summary>Sweeps one page.</summary>
+    public override async Task<StepResult> StepAsync(CancellationToken cancellationToken)
+    {
+        var due = _due ?? await BeginRunAsync(context.Round.Now, cancellationToken);
+        _due = null;
+        var end = PositionOf(ClockBounds.Add(due, -expiry.Declared.Lifetime!.Value));
+        var flags = expiry.Declared.CountsFromLastWrite ? IndexReadFlags.None : IndexReadFlags.Payloads;
+        var page = await ReadAsync(new(_cursor.IsEmpty ? PositionOf(default) : _cursor, end), flags, cancellationToken);
+        if (await FindDeletableAsync(page.Records, due, cancellationToken) is not { } deletable)
+        {
+            return default;
+        }
+
+        // If a deletion fails, the next run continues behind the page.
+        var hasMore = !page.Next.IsEmpty;
+        _cursor = hasMore ? page.Next.ToArray() : end;
+        _nextPass ??= hasMore ? null : Deadline.After(PassInterval, _time);
+        await Task.WhenAll(deletable.Select(one => DeleteAsync(GrainOf(one), one.Record, due, cancellationToken)));
+        if (hasMore)
+        {
+            _due = due;
+        }
+        else
+        {
+            Volatile.Write(ref _caughtUp, _time.GetTimestamp());
+        }
+
+        return new(hasMore, PageWeight * page.Records.Count / context.Round.PageRows);
+    }
 
     // The first position of the entries with a time.
     private static byte[] PositionOf(DateTimeOffset time) => [(byte)IndexKeyKind.Value, .. IndexKey.OfInstant(time)];
 
-    private async Task RunAsync(ClockBounds now, CancellationToken stopping)
+    private async Task<DateTimeOffset> BeginRunAsync(ClockBounds now, CancellationToken stopping)
     {
-        try
+        if (_nextPass is { HasPassed: true })
         {
-            if (_nextPass is { HasPassed: true })
-            {
-                _cursor = default;
-                _nextPass = null;
-            }
+            _cursor = default;
+            _nextPass = null;
+        }
 
-            if (_cursor.IsEmpty && expiry.Declared.CountsFromLastWrite)
-            {
-                await CorrectFutureAsync(now, stopping);
-            }
+        if (_cursor.IsEmpty && expiry.Declared.CountsFromLastWrite)
+        {
+            await CorrectFutureAsync(now, stopping);
+        }
 
-            await SweepAsync(ClockBounds.Add(now.Earliest, -Grace), stopping);
-        }
-        catch (Exception) when (stopping.IsCancellationRequested)
-        {
-            // The next leader continues.
-        }
-        catch (Exception exception)
-            when (exception
-                    is RaftException
-                        or OutcomeUnknownException
-                        or StateElsewhereException
-                        or CorruptionException
-            )
-        {
-            LogPostponed(context.Logger, provider.Provider, replica.Group, exception.Message);
-        }
-        catch (Exception exception)
-        {
-            LogFailed(context.Logger, exception, provider.Provider, replica.Group);
-        }
+        return ClockBounds.Add(now.Earliest, -Grace);
     }
 
-    private async Task SweepAsync(DateTimeOffset due, CancellationToken stopping)
-    {
-        var end = PositionOf(ClockBounds.Add(due, -expiry.Declared.Lifetime!.Value));
-        var flags = expiry.Declared.CountsFromLastWrite ? IndexReadFlags.None : IndexReadFlags.Payloads;
-        while (replica.IsLeader)
-        {
-            var page = await ReadAsync(new(_cursor.IsEmpty ? PositionOf(default) : _cursor, end), flags, stopping);
-            if (await TryDeleteAsync(page.Records, due, stopping) is not { } deletions)
-            {
-                return;
-            }
-
-            _cursor = page.Next.IsEmpty ? end : page.Next.ToArray();
-            _nextPass ??= page.Next.IsEmpty ? Deadline.After(PassInterval, _time) : null;
-
-            // A failure ends this round, and the next one continues behind the page.
-            await deletions;
-            if (page.Next.IsEmpty)
-            {
-                Volatile.Write(ref _caughtUp, _time.GetTimestamp());
-                return;
-            }
-        }
-    }
-
-    // Returns the deletions when all have ended; null if the page has to wait.
-    private async Task<Task?> TryDeleteAsync(
+    // The entries whose grains are not active; null if the page has to wait.
+    private async Task<IEnumerable<IndexedRecord>?> FindDeletableAsync(
         IReadOnlyList<IndexedRecord> entries,
         DateTimeOffset due,
         CancellationToken stopping
@@ -151,41 +130,17 @@ internal sealed partial class GroupExpirySweep(
     {
         if (entries.Count == 0)
         {
-            return Task.CompletedTask;
+            return [];
         }
 
-        await context.Turns.WaitAsync(stopping);
-        try
+        // The time that chose the entries was only a guess.
+        if (await context.Services.Clock.HasPassedAsync(due, stopping) is not true)
         {
-            // The time that chose the entries was only a guess.
-            if (await context.Services.Clock.HasPassedAsync(due, stopping) is not true)
-            {
-                return null;
-            }
-
-            GrainId[] grains = [.. entries.Select(GrainOf)];
-            var isActive = await context.Peers.FindActiveAsync(grains).WaitAsync(stopping);
-            if (!await context.Pause.AllowsDeletionAsync(stopping))
-            {
-                return null;
-            }
-
-            var began = _time.GetTimestamp();
-            Task deletions = Task.WhenAll(
-                Enumerable
-                    .Range(0, entries.Count)
-                    .Where(one => !isActive[one])
-                    .Select(one => DeleteAsync(grains[one], entries[one].Record, due, stopping))
-            );
-            await deletions.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            var weight = PageWeight * entries.Count / context.FindPageRows();
-            await pacer.RestAsync(_time.GetElapsedTime(began), weight, () => Lag > UrgentLag, stopping);
-            return deletions;
+            return null;
         }
-        finally
-        {
-            context.Turns.Release();
-        }
+
+        var isActive = await context.Peers.FindActiveAsync([.. entries.Select(GrainOf)]).WaitAsync(stopping);
+        return await context.Pause.AllowsDeletionAsync(stopping) ? entries.Where((_, at) => !isActive[at]) : null;
     }
 
     private GrainId GrainOf(IndexedRecord entry) =>
@@ -197,7 +152,7 @@ internal sealed partial class GroupExpirySweep(
         if (!expiry.Declared.CountsFromLastWrite)
         {
             var state = new KeyedRecord(RecordKey.Create(grain, expiry.Declared.StateName), record);
-            if (!(await provider.SelectDeadlineAsync(expiry, replica.Group, state, stopping) <= due))
+            if (!(await provider.SelectDeadlineAsync(expiry, group.Id, state, stopping) <= due))
             {
                 return;
             }
@@ -236,24 +191,10 @@ internal sealed partial class GroupExpirySweep(
     // A group that lacks the index, or owns no slots yet, has no entries.
     private async Task<IndexPage> ReadAsync(KeyRange range, IndexReadFlags flags, CancellationToken stopping)
     {
-        var read = new IndexRead(IndexReadKind.Entries, expiry.Id, range, context.FindPageRows(), PageBytes, flags);
-        var page = IndexPage.Decode(replica.Group, await replica.QueryAsync(read.Encode()).WaitAsync(stopping));
+        var read = new IndexRead(IndexReadKind.Entries, expiry.Id, range, context.Round.PageRows, PageBytes, flags);
+        var page = IndexPage.Decode(group.Id, await Replica.QueryAsync(read.Encode(), stopping));
         return page.Result is not IndexReadResult.Damaged
             ? page
             : throw new RaftException($"An entry of the index {expiry} does not match its state. Rebuild the index.");
     }
-
-    [LoggerMessage(
-        4,
-        LogLevel.Warning,
-        "Raft grain storage '{Name}': the deletion of expired states in group {Group} is postponed. {Reason}"
-    )]
-    private static partial void LogPostponed(ILogger logger, string name, RaftGroupId group, string reason);
-
-    [LoggerMessage(
-        5,
-        LogLevel.Error,
-        "Raft grain storage '{Name}': the deletion of expired states in group {Group} has failed and will be retried"
-    )]
-    private static partial void LogFailed(ILogger logger, Exception exception, string name, RaftGroupId group);
 }

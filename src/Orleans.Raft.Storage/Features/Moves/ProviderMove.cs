@@ -114,7 +114,7 @@ internal sealed class ProviderMove
     public CatalogFamily? Family => _host.Catalog?.FamilyOf(Provider);
 
     /// <summary>This silo's replicas that lead one of those groups.</summary>
-    public IEnumerable<Replica> Leaders => _host.Leaders.Where(one => one.Group.Name == Provider);
+    public IFeatureHost Host => _host;
 
     public Pacer Pacer => _host.Pacer;
 

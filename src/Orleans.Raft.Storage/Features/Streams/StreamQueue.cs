@@ -1,3 +1,4 @@
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
@@ -20,7 +21,7 @@ internal sealed class StreamQueue
         _limits = limits;
         Id = new RaftGroupId(family.Name, index);
         Keys = QueueKeys.Of(index, limits.Queues);
-        Local = new LocalQueue(Keys, () => Replica?.Rows);
+        Local = new LocalQueue(Keys, () => Replica.Rows);
     }
 
     /// <summary>Its group.</summary>
@@ -32,9 +33,9 @@ internal sealed class StreamQueue
     public LocalQueue Local { get; }
 
     /// <summary>This silo's replica, if it has one.</summary>
-    public Replica? Replica => _raft.TryFind(Id, out var group) ? group.Replica : null;
+    public LocalReplica Replica => new(_raft, Id);
 
-    public bool IsLedHere => Replica is { IsLeader: true };
+    public bool IsLedHere => Replica.IsLeader;
 
     /// <summary>Set by the <see cref="QueueMonitor"/> while this silo leads the queue and that makes no progress.</summary>
     public StalledQueue? Stall { get; set; }

@@ -25,8 +25,13 @@ internal sealed class RestoredIndexes(IndexGroups groups, LocalIndexes indexes, 
             }
         }
 
-        Task BuildAsync(GroupIndexBuilder builder) =>
-            builder.WorkAsync(cancellationToken).CountAsync(cancellationToken).AsTask();
+        async Task BuildAsync(GroupIndexBuilder builder)
+        {
+            do
+            {
+                await builder.StepAsync(cancellationToken);
+            } while (builder.IsWorking);
+        }
     }
 
     /// <summary>Runs the selectors on some states.</summary>

@@ -21,7 +21,7 @@ internal static class ExpiryRegistration
         }
 
         LocalActivations.AddTo(services);
-        services.AddSummarizedLog<ExpirySweeper>(["Name"], category: LogCategories.Expiry);
+        services.AddSummarizedLog<ExpirySweeper>([], category: LogCategories.Expiry);
         services.AddSingleton(CreateClock).AddSingleton(CreateShared);
         services.AddSingleton<ExpiryPeers>().AddSingleton<ExpiryPause>().AddSingleton<ExpiryManagement>();
         services.AddSingleton<IRaftExpiryManagement>(static one => one.GetRequiredService<ExpiryManagement>());

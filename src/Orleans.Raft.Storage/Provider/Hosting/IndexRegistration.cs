@@ -19,7 +19,7 @@ internal static class IndexRegistration
     {
         if (!services.Any(static service => service.ServiceType == typeof(IndexBuilder)))
         {
-            services.AddSummarizedLog<IndexBuilder>(["Name", "Index"], category: LogCategories.Indexes);
+            services.AddSummarizedLog<IndexBuilder>(["Name", "Index", "Work"], category: LogCategories.Indexes);
         }
 
         services.TryAddKeyedSingleton(name, (provider, _) => CreateLocal(provider, name));

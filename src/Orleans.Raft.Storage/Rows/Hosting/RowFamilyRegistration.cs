@@ -89,14 +89,14 @@ internal static partial class RowFamilyRegistration
     public static IServiceCollection AddRowWork(this IServiceCollection services, string name, TimeSpan interval)
     {
         services.TryAddKeyedSingleton(name, (provider, _) =>
-            ActivatorUtilities.CreateInstance<LeaderWork>(
+            ActivatorUtilities.CreateInstance<RowWork>(
                 provider,
                 provider.GetRequiredKeyedService<RowFamily>(name),
                 interval
             )
         );
         return services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
-            provider.GetRequiredKeyedService<LeaderWork>(name)
+            provider.GetRequiredKeyedService<RowWork>(name)
         );
     }
 

@@ -5,8 +5,10 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>Serves the features from the <see cref="RaftSilo"/> that is open at the moment of each call.</summary>
-internal sealed class FeatureHost(LocalRaft raft, SiloDirectory silos) : IFeatureHost, IBackupHost
+internal sealed class FeatureHost(LocalRaft raft, SiloDirectory silos, WorkMonitor work) : IFeatureHost, IBackupHost
 {
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
+
     public string Silo => raft.Silo;
 
     public string DataDirectory => raft.DataDirectory;
@@ -21,7 +23,9 @@ internal sealed class FeatureHost(LocalRaft raft, SiloDirectory silos) : IFeatur
 
     public RaftGroupFactory Groups => raft.Groups;
 
-    public Replica[] Leaders => raft.Leaders;
+    public IEnumerable<RaftGroupId> Leaders => raft.Leaders.Select(static replica => replica.Group);
+
+    public WorkMonitor Work => work;
 
     public FeaturePeers Peers { get; } = new(raft, silos);
 
@@ -29,14 +33,15 @@ internal sealed class FeatureHost(LocalRaft raft, SiloDirectory silos) : IFeatur
 
     public bool HasJoined => raft.Opened.Record.Genesis is not null;
 
-    public Replica? ControlReplica => raft.Opened.Groups.ReplicaOf(CatalogGroups.MetaId);
-
     public IEnumerable<RaftGroupId> AwaitedGroups =>
         from runtime in raft.Opened.Groups.All
         where runtime.Client.WaitingCount != 0
         select runtime.Descriptor.Id;
 
     public string? Shortage => raft.Opened.Shared.Store.GetStatus().Shortage;
+
+    public bool Leads(RaftGroupId group) =>
+        raft.TryFind(group, out var runtime) && runtime.Replica is { IsLeader: true };
 
     public bool TryFind(RaftGroupId id, out GroupRuntime runtime) => raft.TryFind(id, out runtime);
 
@@ -51,6 +56,17 @@ internal sealed class FeatureHost(LocalRaft raft, SiloDirectory silos) : IFeatur
     ) => raft.Opened.Control.TryChangeAsync(catalog => plan(Learn(catalog)), cancellationToken);
 
     public bool HasSlots(string family) => raft.HasSlots(family);
+
+    public async Task StoreCatalogAsync(long version, TimeSpan limit, CancellationToken cancellationToken)
+    {
+        if (raft.Opened.Groups.ReplicaOf(CatalogGroups.MetaId) is { } replica)
+        {
+            await Deadline
+                .After(limit, Time)
+                .UntilAsync(() => replica.HasApplied(version), PollInterval, cancellationToken);
+            replica.PostStoreCommit();
+        }
+    }
 
     public BackupBarrier NewBarrier() => new(raft.Opened.Peers, () => Peers.Running, Time);
 

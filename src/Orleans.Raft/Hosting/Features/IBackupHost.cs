@@ -13,9 +13,6 @@ internal interface IBackupHost
     /// <summary>Whether this silo belongs to a cluster yet.</summary>
     bool HasJoined { get; }
 
-    /// <summary>This silo's replica of the control group; null if it has none.</summary>
-    Replica? ControlReplica { get; }
-
     /// <summary>The groups from which callers on this silo await an answer.</summary>
     IEnumerable<RaftGroupId> AwaitedGroups { get; }
 
@@ -24,6 +21,12 @@ internal interface IBackupHost
 
     /// <summary>Whether a family's rows are in slots, which splits move.</summary>
     bool HasSlots(string family);
+
+    /// <summary>
+    /// If this silo has a replica of the control group, waits a while until that has applied a version of the catalog,
+    /// and then lets it store its commit index.
+    /// </summary>
+    Task StoreCatalogAsync(long version, TimeSpan limit, CancellationToken cancellationToken);
 
     /// <summary>Makes the barrier for one backup.</summary>
     BackupBarrier NewBarrier();

@@ -11,7 +11,7 @@ namespace Orleans.Raft;
 /// none of the parts that run the cluster, so those can change without it.
 /// <para>
 /// A host lives as long as its silo, and may be kept. What its members return must not be kept, except for
-/// <see cref="Groups"/>, <see cref="Peers"/> and <see cref="Time"/>: a silo that renews a damaged data directory replaces
+/// <see cref="Groups"/>, <see cref="Peers"/>, <see cref="Work"/> and <see cref="Time"/>: a silo that renews a damaged data directory replaces
 /// its replicas, catalog and pacer. Until <see cref="IsOpen"/>, whatever needs the catalog, the pacer or a connection to
 /// another silo throws <see cref="RaftUnavailableException"/>.
 /// </para>
@@ -39,8 +39,11 @@ internal interface IFeatureHost
     /// <summary>Handles of groups, for commands and queries.</summary>
     RaftGroupFactory Groups { get; }
 
-    /// <summary>The replicas of this silo that lead their groups now.</summary>
-    Replica[] Leaders { get; }
+    /// <summary>The groups that this silo leads now. A <see cref="WorkQueue"/> follows them.</summary>
+    IEnumerable<RaftGroupId> Leaders { get; }
+
+    /// <summary>Reports on the silo's background work.</summary>
+    WorkMonitor Work { get; }
 
     /// <summary>The other silos.</summary>
     FeaturePeers Peers { get; }
@@ -48,7 +51,10 @@ internal interface IFeatureHost
     /// <summary>Slows background work down while callers suffer.</summary>
     Pacer Pacer { get; }
 
-    /// <summary>What this silo has of a group, if it knows the group already.</summary>
+    /// <summary>Whether this silo leads a group now, roughly.</summary>
+    bool Leads(RaftGroupId group);
+
+    /// <summary>What this silo knows of a group, if anything. For its replica, use a <see cref="LocalReplica"/>.</summary>
     bool TryFind(RaftGroupId id, out GroupRuntime runtime);
 
     /// <summary>Whether this silo or an active one belongs to a cluster, so that a catalog is about to be known.</summary>

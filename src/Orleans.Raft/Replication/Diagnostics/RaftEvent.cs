@@ -174,6 +174,12 @@ internal enum RaftEvent
     /// <summary>Work that a silo does again and again has failed once.</summary>
     RoundFailed = 181065,
 
+    /// <summary>A step of a feature's background work has failed for a reason that usually passes.</summary>
+    WorkPostponed = 181130,
+
+    /// <summary>It has failed for another reason.</summary>
+    WorkFailed = 181131,
+
     /// <summary>A state machine could not write its state out.</summary>
     StateNotSaved = 181066,
 

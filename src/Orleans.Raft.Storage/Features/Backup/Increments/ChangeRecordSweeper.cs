@@ -1,5 +1,5 @@
-using Orleans.Raft.Cluster;
-using Orleans.Raft.Replication;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Backup;
@@ -9,52 +9,37 @@ namespace Orleans.Raft.Storage.Backup;
 /// options are, so it also works after increments have been turned off.
 /// <para>
 /// It ends a chain that has made no progress for <see cref="ChainState.StallLimit"/>. And in the groups that the silo leads,
-/// it deletes the change records that the catalog no longer keeps. It looks at the local rows, so a group with nothing
-/// to delete gets no message.
+/// it deletes the change records that the catalog no longer keeps.
 /// </para>
 /// </summary>
-internal sealed class ChangeRecordSweeper(BackupContext silo, BackupPeers peers)
+internal sealed class ChangeRecordSweeper(BackupContext context, BackupPeers peers)
+    : WorkQueue(
+        context.Features,
+        context.Logger,
+        new("backup-sweep", TimeSpan.FromSeconds(2)) { PostponedLevel = LogLevel.Debug }
+    )
 {
-    private const int GroupsAtOnce = 4;
-
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
-
-    // A group may get a new leader, or come back from a recovery with old change records, while the catalog stays as it
-    // is.
+    // A group may come back from a recovery with old change records, while the catalog stays as it is.
     private static readonly TimeSpan IdleInterval = TimeSpan.FromMinutes(1);
 
+    private readonly BackupContext _silo = context;
     private (ChainLink? Last, uint Round, long Since) _progress;
-    private (uint Kept, long At)? _swept;
 
-    public Task RunAsync(CancellationToken stopping) =>
-        RoundLoop.RunAsync(
-            Interval,
-            silo.Time,
-            RunOnceAsync,
-            exception => BackupEvents.LogNotScheduled(silo.Logger, exception),
-            stopping
-        );
+    private uint Kept => _silo.MetadataStore.Known.ChainOrNone.Kept;
 
-    private async Task RunOnceAsync(CancellationToken stopping)
+    protected override bool Covers(RaftGroupId group) => _silo.Families.Any(family => family.Name == group.Name);
+
+    protected override GroupTask[] CreateTasks(LocalReplica replica) => [new Sweep(this, replica)];
+
+    protected override async ValueTask<bool> BeginRoundAsync(CancellationToken cancellationToken)
     {
-        if (!silo.MetadataStore.HasCatalog)
+        if (!_silo.MetadataStore.HasCatalog)
         {
-            return;
+            return false;
         }
 
-        await EndStalledChainAsync(silo.MetadataStore.Known, stopping);
-        var kept = silo.MetadataStore.Known.ChainOrNone.Kept;
-        _swept ??= (ChainState.None.Kept, silo.Time.GetTimestamp());
-        if (_swept.Value.Kept != kept || silo.Time.GetElapsedTime(_swept.Value.At) >= IdleInterval)
-        {
-            var failures = 0;
-            await Parallel.ForEachAsync(
-                silo.Leaders,
-                new ParallelOptions { MaxDegreeOfParallelism = GroupsAtOnce, CancellationToken = stopping },
-                async (leader, token) => Interlocked.Add(ref failures, await TrySweepAsync(leader, token) ? 0 : 1)
-            );
-            _swept = failures == 0 ? (kept, silo.Time.GetTimestamp()) : _swept;
-        }
+        await EndStalledChainAsync(_silo.MetadataStore.Known, cancellationToken);
+        return true;
     }
 
     // Measured by this silo's own timer, so that no wrong clock ends a chain, or keeps one.
@@ -63,13 +48,13 @@ internal sealed class ChangeRecordSweeper(BackupContext silo, BackupPeers peers)
         var chain = metadata.ChainOrNone;
         if (!chain.IsRecording || (chain.Last, chain.Round) != (_progress.Last, _progress.Round))
         {
-            _progress = (chain.Last, chain.IsRecording ? chain.Round : 0, silo.Time.GetTimestamp());
+            _progress = (chain.Last, chain.IsRecording ? chain.Round : 0, _silo.Time.GetTimestamp());
             return;
         }
 
         // A full backup that has its restore point is progress, however long it takes. Its own timeout ends it.
         if (
-            silo.Time.GetElapsedTime(_progress.Since) <= chain.StallLimit
+            _silo.Time.GetElapsedTime(_progress.Since) <= chain.StallLimit
             || (
                 metadata is { Chain.Pinned: not null, Lease: { } full }
                 && await peers.IsRunningAsync(full.Silo, full.Run) is not false
@@ -79,7 +64,7 @@ internal sealed class ChangeRecordSweeper(BackupContext silo, BackupPeers peers)
             return;
         }
 
-        await silo.MetadataStore.ChangeAsync(
+        await _silo.MetadataStore.ChangeAsync(
             now =>
                 now.Chain is { } same && (same.Last, same.Round, same.Pinned) == (chain.Last, chain.Round, chain.Pinned)
                     ? now with
@@ -89,52 +74,57 @@ internal sealed class ChangeRecordSweeper(BackupContext silo, BackupPeers peers)
                     : now,
             stopping
         );
-        BackupEvents.LogChainStalled(silo.Logger, chain.StallLimit);
+        BackupEvents.LogChainStalled(_silo.Logger, chain.StallLimit);
     }
 
-    // False if it must be tried again.
-    private async Task<bool> TrySweepAsync(Replica leader, CancellationToken cancellationToken)
+    // True if the group has more to delete.
+    private async Task<bool> SweepAsync(LocalReplica replica, CancellationToken cancellationToken)
     {
-        try
+        var query = ChangeCodec.Encode(new ChangeQuery { Since = Kept });
+        var state = ChangeCodec.ReadAnswer(await replica.QueryAsync(query, cancellationToken));
+        var kept = await KeptForAsync(state.Rounds, cancellationToken);
+        if (!state.HasStaleChangeRecords && !(state.Rounds.IsRecording && state.Rounds.Round < kept))
         {
-            var query = ChangeCodec.Encode(new ChangeQuery { Since = silo.MetadataStore.Known.ChainOrNone.Kept });
-            var state = ChangeCodec.ReadAnswer(await leader.QueryAsync(query).WaitAsync(cancellationToken));
-            var kept = await KeptForAsync(state.Rounds, cancellationToken);
-            var command = ChangeCodec.Encode(
-                new ChangeCommand
-                {
-                    Rounds = new() { Kept = kept },
-                    Sweeps = true,
-                }
-            );
-            while (state.HasStaleChangeRecords || (state.Rounds.IsRecording && state.Rounds.Round < kept))
-            {
-                state = ChangeCodec.ReadAnswer(
-                    await silo.Groups.Get(leader.Group).ProposeAsync(command, cancellationToken)
-                );
-            }
-
-            return true;
-        }
-        catch (Exception exception)
-            when (exception is RaftException or OutcomeUnknownException or StateElsewhereException)
-        {
-            BackupEvents.LogNotSwept(silo.Logger, exception, leader.Group);
             return false;
         }
+
+        var command = ChangeCodec.Encode(
+            new ChangeCommand
+            {
+                Rounds = new() { Kept = kept },
+                Sweeps = true,
+            }
+        );
+        var answer = await _silo.Groups.Get(replica.Group).ProposeAsync(command, cancellationToken);
+        return ChangeCodec.ReadAnswer(answer).HasStaleChangeRecords;
     }
 
     // A group that is recording while the catalog says that none should: either this silo's catalog is behind, or a
     // recovery has taken the catalog back.
     private async Task<uint> KeptForAsync(ChangeRounds rounds, CancellationToken cancellationToken)
     {
-        var chain = silo.MetadataStore.Known.ChainOrNone;
+        var chain = _silo.MetadataStore.Known.ChainOrNone;
         if (!chain.IsRecording && rounds.IsRecording && chain.Kept <= rounds.Round)
         {
-            chain = (await silo.MetadataStore.ReadAsync(cancellationToken)).ChainOrNone;
+            chain = (await _silo.MetadataStore.ReadAsync(cancellationToken)).ChainOrNone;
             return chain.IsRecording ? chain.Kept : Math.Max(chain.Kept, rounds.Round + 1);
         }
 
         return chain.Kept;
+    }
+
+    private sealed class Sweep(ChangeRecordSweeper sweeper, LocalReplica replica) : GroupTask(replica)
+    {
+        private uint _swept = ChainState.None.Kept;
+        private Deadline _again = Deadline.After(IdleInterval, sweeper.Host.Time);
+
+        public override bool IsDue => _swept != sweeper.Kept || _again.HasPassed;
+
+        public override async Task<StepResult> StepAsync(CancellationToken cancellationToken)
+        {
+            _swept = sweeper.Kept;
+            _again = Deadline.After(IdleInterval, sweeper.Host.Time);
+            return new(await sweeper.SweepAsync(Replica, cancellationToken));
+        }
     }
 }

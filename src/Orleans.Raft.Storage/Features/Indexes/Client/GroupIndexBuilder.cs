@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 
@@ -32,7 +31,7 @@ internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes
 {
     private const int StepBytes = 128 << 10;
 
-    // The group's other indexes get their turn after so many steps.
+    // After so many steps, the builder looks at the group again.
     private const int MaxSteps = 32;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
@@ -60,7 +59,13 @@ internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes
     private ReadOnlyMemory<byte> _waiting = Waiting.From;
     private ReadOnlyMemory<byte> _failed = Failed.From;
 
+    // The answer to the last step, and the steps that have led to it.
+    private (IndexPage Page, int Steps)? _working;
+
     public LocalIndex Index => index;
+
+    /// <summary>Whether the last step has left more to do.</summary>
+    public bool IsWorking => _working is not null;
 
     private bool IsRetryDue => _nextRetry is not { HasPassed: false };
 
@@ -85,37 +90,37 @@ internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes
         return isLeader || isInCharge || seen.Until.HasPassed ? IndexBuilderRole.Own : IndexBuilderRole.Watch;
     }
 
-    /// <summary>Makes some steps, each when the caller asks for it.</summary>
-    public async IAsyncEnumerable<IndexBuilderStep> WorkAsync([EnumeratorCancellation] CancellationToken stopping)
+    /// <summary>Makes the next step.</summary>
+    public async Task<IndexBuilderStep> StepAsync(CancellationToken stopping)
     {
-        var page = await IndexGroups.ReadAsync(group, new IndexRead(IndexReadKind.Definition, index.Id), stopping);
-        for (var steps = 0; steps < MaxSteps && page.Result is not IndexReadResult.NotOwned; steps++)
+        var (page, steps) = _working
+            ?? (await IndexGroups.ReadAsync(group, new IndexRead(IndexReadKind.Definition, index.Id), stopping), 0);
+        _working = null;
+        if (page.Result is IndexReadResult.NotOwned)
         {
-            var step = page.Index switch
-            {
-                var stored when NeedsDefinition(stored) => await DefineAsync(stopping),
-                { Stage: IndexStage.Building } building => await WalkAsync(building.Cursor, stopping),
-                { Stage: IndexStage.Ready, IsResolved: false } => await ResolveAsync(stopping),
-                { Stage: IndexStage.Ready } => new IndexBuilderStep(page),
-                _ => new IndexBuilderStep(
-                    await ProposeAsync(new(IndexCommandKind.Clear, index.Id), stopping),
-                    HasMore: true
-                ),
-            };
-            if (step.Failure is not null)
-            {
-                RetrySoon();
-            }
-
-            var isDone = !step.HasMore && page.Index is { Stage: IndexStage.Ready };
-            page = step.Page;
-            _inCharge = Deadline.After(StaysInCharge, _time);
-            yield return step;
-            if (isDone)
-            {
-                yield break;
-            }
+            return new(page);
         }
+
+        var step = page.Index switch
+        {
+            var stored when NeedsDefinition(stored) => await DefineAsync(stopping),
+            { Stage: IndexStage.Building } building => await WalkAsync(building.Cursor, stopping),
+            { Stage: IndexStage.Ready, IsResolved: false } => await ResolveAsync(stopping),
+            { Stage: IndexStage.Ready } => new IndexBuilderStep(page),
+            _ => new IndexBuilderStep(
+                await ProposeAsync(new(IndexCommandKind.Clear, index.Id), stopping),
+                HasMore: true
+            ),
+        };
+        if (step.Failure is not null)
+        {
+            RetrySoon();
+        }
+
+        var isDone = !step.HasMore && page.Index is { Stage: IndexStage.Ready };
+        _working = isDone || steps + 1 == MaxSteps ? null : (step.Page, steps + 1);
+        _inCharge = Deadline.After(StaysInCharge, _time);
+        return step;
     }
 
     // Bytes that change as the work moves; null if there is none.

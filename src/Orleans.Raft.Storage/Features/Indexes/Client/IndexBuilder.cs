@@ -1,8 +1,5 @@
-using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
-using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Indexes;
@@ -15,53 +12,42 @@ namespace Orleans.Raft.Storage.Indexes;
 /// other group until it has once found no work there, and again when one of its queries finds some.
 /// </para>
 /// <para>
-/// A <see cref="GroupIndexBuilder"/> decides whether the work is this silo's, and does it in steps, under the
-/// <see cref="Pacer"/>. But queries pay for each pending state, and fail if there are too many. So a query that meets
+/// A <see cref="GroupIndexBuilder"/> decides whether the work is this silo's, and does it in steps that yield to
+/// callers. But queries pay for each pending state, and fail if there are too many. So a query that meets
 /// many makes this silo work on them at once, and without rests.
 /// </para>
 /// </remarks>
-internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes indexes, IFeatureHost raft, ILogger logger)
-    : ILifecycleParticipant<ISiloLifecycle>
+internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes indexes, IFeatureHost host, ILogger logger)
+    : WorkQueue(
+        host,
+        logger,
+        new("index-build", TimeSpan.FromSeconds(1))
+        {
+            Turns = 16,
+            NeedsLeadership = false,
+            Yields = true,
+        }
+    )
 {
-    private const int MaxWorking = 16;
-    private const int DeclaredKinds = 16;
+    private const int SampledStates = 16;
 
-    private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan HurryTime = TimeSpan.FromSeconds(3);
 
-    private readonly BackgroundWork _work = new(raft.Time);
-    private readonly SortedDictionary<int, Visited> _visited = [];
-    private readonly ConcurrentDictionary<int, bool> _watched = new();
-    private readonly ConcurrentDictionary<(int Group, ulong Index), Deadline> _hurried = new();
-    private readonly ConcurrentDictionary<GroupIndexBuilder, bool> _sampled = new();
-    private volatile TaskCompletionSource _wake = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private int _working;
-
-    /// <inheritdoc/>
-    public void Participate(ISiloLifecycle observer) =>
-        _work.RunFrom(observer, $"{nameof(IndexBuilder)} {groups.Provider}", ServiceLifecycleStage.Active, RunAsync);
-
     /// <summary>Looks at a group soon, also if this silo has no replica of it.</summary>
-    public void Watch(RaftGroupId group)
+    public void Watch(RaftGroupId group) => Hurry(group, index: null);
+
+    /// <summary>The same, and gives the pending states of an index their entries as fast as possible, for a while.</summary>
+    public void Hurry(RaftGroupId group, StoredIndex? index)
     {
-        _watched[group.Index] = true;
-        _wake.TrySetResult();
+        foreach (var visit in TasksOf(group).Cast<Visit>())
+        {
+            visit.Watch(hurried: index?.Id);
+        }
     }
 
-    /// <summary>Gives a group's pending states their entries as fast as possible, for a while.</summary>
-    public void Hurry(RaftGroupId group, StoredIndex index)
+    protected override bool OnStart()
     {
-        _hurried[(group.Index, index.Id)] = Deadline.After(HurryTime, raft.Time);
-        Watch(group);
-    }
-
-    private bool IsHurried(RaftGroupId group, GroupIndexBuilder builder) =>
-        _hurried.TryGetValue((group.Index, builder.Index.Id), out var until) && !until.HasPassed;
-
-    private async Task RunAsync()
-    {
-        Pacer.EnterBackground();
         foreach (var index in indexes.Declared.All)
         {
             if (GenericGrainType.TryParse(index.GrainType, out var generic) && !generic.IsConstructed)
@@ -70,106 +56,22 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
             }
         }
 
-        _wake.TrySetResult();
-        await RoundLoop.RunAsync(
-            WaitAsync,
-            RoundAsync,
-            exception => LogFailed(exception, groups.Provider),
-            _work.Stopping
-        );
-        await Task.WhenAll(_visited.Values.Select(static one => one.Visit));
-    }
-
-    private async ValueTask<bool> WaitAsync(CancellationToken stopping)
-    {
-        await Task.Delay(BusyInterval, raft.Time, stopping);
-        if (await _wake.Task.CompletesWithinAsync(IdleInterval - BusyInterval, raft.Time, stopping))
-        {
-            _wake = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        }
-
         return true;
     }
 
-    // Visits run beside the rounds, so that a group without a majority holds up no other.
-    private async Task RoundAsync(CancellationToken stopping)
-    {
-        try
-        {
-            foreach (var (group, _) in (await groups.OwnersAsync(stopping)).PartsOf(SlotMap.All))
-            {
-                if (!_visited.TryGetValue(group.Id.Index, out var visited))
-                {
-                    visited = new Visited([
-                        .. indexes.All.Select(index => new GroupIndexBuilder(groups, indexes, index, group)),
-                    ]);
-                    _visited[group.Id.Index] = visited;
-                    _watched[group.Id.Index] = true;
-                }
+    protected override async ValueTask<IEnumerable<RaftGroupId>> FindGroupsAsync(CancellationToken cancellationToken) =>
+        (await groups.OwnersAsync(cancellationToken)).PartsOf(SlotMap.All).Select(static part => part.Group.Id);
 
-                var replica = raft.TryFind(group.Id, out var runtime) ? runtime.Replica : null;
-                if (visited.Visit.IsCompleted && (_watched.TryRemove(group.Id.Index, out _) || replica is not null))
-                {
-                    visited.Visit = VisitAsync(group, replica, visited.Builders, stopping);
-                }
-            }
-        }
-        catch (RaftException exception)
-        {
-            LogPostponed(exception, groups.Provider);
-        }
+    protected override bool Covers(RaftGroupId group) => group.Name == groups.Provider;
+
+    protected override GroupTask[] CreateTasks(LocalReplica replica)
+    {
+        var group = Host.Groups.GetGroup(groups.Provider, replica.Group.Index);
+        return [.. indexes.All.Select(index => new Visit(this, replica, group, new(groups, indexes, index, group)))];
     }
 
-    private async Task VisitAsync(
-        IRaftGroup group,
-        Replica? replica,
-        GroupIndexBuilder[] builders,
-        CancellationToken stopping
-    )
-    {
-        foreach (var builder in builders)
-        {
-            try
-            {
-                var duty = await builder.LookAsync(
-                    PeekAsync,
-                    replica is { IsLeader: true } || IsHurried(group.Id, builder)
-                );
-                if (duty is IndexBuilderRole.Own)
-                {
-                    await WorkAsync(group.Id, builder, stopping);
-                }
-
-                if (duty is not IndexBuilderRole.None)
-                {
-                    Watch(group.Id);
-                }
-                else if (!_sampled.ContainsKey(builder) && !builder.Index.Stored.IsOfWriteTime)
-                {
-                    await SampleAsync(group.Id, builder.Index, PeekAsync, stopping);
-                    _sampled[builder] = true;
-                }
-            }
-            catch (Exception) when (stopping.IsCancellationRequested)
-            {
-                // The silo is stopping, and parts that a step needs may already be closed.
-                return;
-            }
-            catch (Exception exception)
-            {
-                var isPassing = exception is RaftException or OutcomeUnknownException or StateElsewhereException;
-                (isPassing ? (Action<Exception, string>)LogPostponed : LogFailed)(exception, group.Id.ToString());
-                _watched[group.Id.Index] = true;
-                await Task.Delay(IdleInterval, raft.Time, stopping)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
-        }
-
-        async Task<IndexPage> PeekAsync(IndexRead read) =>
-            replica is null
-                ? await IndexGroups.ReadAsync(group, read, stopping, RaftReadOptions.Local)
-                : IndexPage.Decode(group.Id, await replica.QueryAsync(read.Encode()).WaitAsync(stopping));
-    }
+    private void OnStateFailed(Exception failure, LocalIndex index) =>
+        LogStateFailed(failure, groups.Provider, index.Stored.Name);
 
     // Selectors can't be compared, and change only with a start. So each silo runs its own once on a few stored states.
     private async Task SampleAsync(
@@ -180,7 +82,7 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
     )
     {
         var page = await peek(
-            new(IndexReadKind.States, index.Id, MaxRows: DeclaredKinds, Flags: IndexReadFlags.Payloads)
+            new(IndexReadKind.States, index.Id, MaxRows: SampledStates, Flags: IndexReadFlags.Payloads)
         );
         foreach (var (key, record, _) in page.Records.Where(static one => one.Record.Damage is null))
         {
@@ -196,44 +98,6 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
             }
         }
     }
-
-    private async Task WorkAsync(RaftGroupId group, GroupIndexBuilder builder, CancellationToken stopping)
-    {
-        try
-        {
-            if (Interlocked.Increment(ref _working) > MaxWorking)
-            {
-                return;
-            }
-
-            var began = raft.Time.GetTimestamp();
-            await foreach (var step in builder.WorkAsync(stopping))
-            {
-                if (step.Failure is { } failure)
-                {
-                    LogStateFailed(failure, groups.Provider, builder.Index.Stored.Name);
-                }
-
-                if (step.HasMore)
-                {
-                    var took = raft.Time.GetElapsedTime(began);
-                    await raft.Pacer.RestAsync(took, weight: 1, () => IsHurried(group, builder), stopping);
-                }
-
-                began = raft.Time.GetTimestamp();
-            }
-        }
-        finally
-        {
-            Interlocked.Decrement(ref _working);
-        }
-    }
-
-    [LoggerMessage(1, LogLevel.Information, "The work on the indexes of {Group} is postponed")]
-    private partial void LogPostponed(Exception exception, string group);
-
-    [LoggerMessage(2, LogLevel.Error, "The work on the indexes of {Group} has failed and will be retried")]
-    private partial void LogFailed(Exception exception, string group);
 
     [LoggerMessage(
         3,
@@ -259,11 +123,73 @@ internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes inde
     )]
     private partial void LogOpenGeneric(string name, string index, GrainType grainType);
 
-    /// <summary>What the rounds keep of one group.</summary>
-    private sealed class Visited(GroupIndexBuilder[] builders)
+    /// <summary>The work on one index in one group: a look, and then steps if the work is this silo's.</summary>
+    private sealed class Visit(IndexBuilder queue, LocalReplica replica, IRaftGroup group, GroupIndexBuilder builder)
+        : GroupTask(replica)
     {
-        public GroupIndexBuilder[] Builders => builders;
+        // Timestamps, which queries use too.
+        private long _looked;
+        private long _hurried;
 
-        public Task Visit { get; set; } = Task.CompletedTask;
+        private volatile bool _isWatched = true;
+        private bool _isSampled = builder.Index.Stored.IsOfWriteTime;
+
+        public override bool IsDue => _isWatched || Replica.Exists;
+
+        public override bool IsUrgent => IsRecent(ref _hurried, HurryTime);
+
+        public void Watch(ulong? hurried)
+        {
+            _isWatched = true;
+            if (hurried == builder.Index.Id)
+            {
+                Volatile.Write(ref _hurried, queue.Host.Time.GetTimestamp());
+            }
+
+            // Otherwise each query could cause a look.
+            if (hurried == builder.Index.Id || !IsRecent(ref _looked, BusyInterval))
+            {
+                queue.Wake(this);
+            }
+        }
+
+        public override async Task<StepResult> StepAsync(CancellationToken cancellationToken)
+        {
+            var role = builder.IsWorking ? IndexBuilderRole.Own : await LookAsync(cancellationToken);
+            if (role is not IndexBuilderRole.Own)
+            {
+                return role is IndexBuilderRole.Watch ? new(HasMore: true, Pause: BusyInterval) : default;
+            }
+
+            var step = await builder.StepAsync(cancellationToken);
+            if (step.Failure is { } failure)
+            {
+                queue.OnStateFailed(failure, builder.Index);
+            }
+
+            return new(HasMore: true, Weight: step.HasMore ? 1 : 0, builder.IsWorking ? default : BusyInterval);
+        }
+
+        private bool IsRecent(ref long timestamp, TimeSpan limit) =>
+            Volatile.Read(ref timestamp) is not 0 and var then && queue.Host.Time.GetElapsedTime(then) < limit;
+
+        private async Task<IndexBuilderRole> LookAsync(CancellationToken stopping)
+        {
+            _isWatched = false;
+            Volatile.Write(ref _looked, queue.Host.Time.GetTimestamp());
+            var role = await builder.LookAsync(PeekAsync, Replica.IsLeader || IsUrgent);
+            if (role is IndexBuilderRole.None && !_isSampled)
+            {
+                await queue.SampleAsync(group.Id, builder.Index, PeekAsync, stopping);
+                _isSampled = true;
+            }
+
+            return role;
+
+            async Task<IndexPage> PeekAsync(IndexRead read) =>
+                Replica.Exists
+                    ? IndexPage.Decode(group.Id, await Replica.QueryAsync(read.Encode(), stopping))
+                    : await IndexGroups.ReadAsync(group, read, stopping, RaftReadOptions.Local);
+        }
     }
 }

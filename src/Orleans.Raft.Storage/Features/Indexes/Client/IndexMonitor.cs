@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 
@@ -16,31 +15,23 @@ namespace Orleans.Raft.Storage.Indexes;
 /// that is stored while no running silo declares it, as after a grain class was renamed.
 /// </para>
 /// </summary>
-internal sealed partial class IndexMonitor(
+internal sealed class IndexMonitor(
     IndexGroups groups,
     LocalIndexes indexes,
     IndexPeers peers,
-    IFeatureHost raft,
+    IFeatureHost host,
     ILogger logger
-) : IHealthFindings, ILifecycleParticipant<ISiloLifecycle>
+)
+    : WorkQueue(host, logger, new("index-check", TimeSpan.FromSeconds(2)) { PostponedLevel = LogLevel.Debug }),
+        IHealthFindings
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
-
     // Queries are reported when they have failed for this long, and until the next one is overdue by as much.
     private static readonly TimeSpan FailingTime = TimeSpan.FromSeconds(5);
 
     // Failures that are further apart don't continue each other.
     private static readonly TimeSpan LongestGap = TimeSpan.FromMinutes(1);
 
-    private readonly BackgroundWork _work = new(raft.Time);
     private readonly ConcurrentDictionary<ulong, Streak> _failing = new();
-    private volatile Finding[] _stored = [];
-
-    /// <inheritdoc/>
-    public void Participate(ISiloLifecycle observer) =>
-        _work.RunFrom(observer, $"{nameof(IndexMonitor)} {groups.Provider}", ServiceLifecycleStage.Active, () =>
-            RoundLoop.RunAsync(Interval, raft.Time, LookAsync, OnFailed, _work.Stopping)
-        );
 
     /// <summary>A query has been answered.</summary>
     public void OnDone(StoredIndex index) => _failing.TryRemove(index.Id, out _);
@@ -48,10 +39,10 @@ internal sealed partial class IndexMonitor(
     /// <summary>A query has failed, because the index is not ready.</summary>
     public void OnNotReady(StoredIndex index)
     {
-        var now = raft.Time.GetTimestamp();
+        var now = Host.Time.GetTimestamp();
         _failing[index.Id] =
             _failing.TryGetValue(index.Id, out var before)
-            && raft.Time.GetElapsedTime(before.Last, now) is var gap
+            && Host.Time.GetElapsedTime(before.Last, now) is var gap
             && gap <= LongestGap
                 ? new(index, before.First, now, gap)
                 : new(index, now, now, TimeSpan.Zero);
@@ -60,7 +51,7 @@ internal sealed partial class IndexMonitor(
     /// <inheritdoc/>
     public IEnumerable<Finding> Find() =>
         _failing
-            .Values.Where(one => IsRecent(one) && raft.Time.GetElapsedTime(one.First, one.Last) >= FailingTime)
+            .Values.Where(one => IsRecent(one) && Host.Time.GetElapsedTime(one.First, one.Last) >= FailingTime)
             .OrderBy(static one => one.Index.Id)
             .Select(one =>
                 Finding.Degraded(
@@ -68,49 +59,29 @@ internal sealed partial class IndexMonitor(
                     Remedies.IndexFailing()
                 )
             )
-            .Concat(_stored);
+            .Concat(
+                Tasks
+                    .Cast<Look>()
+                    .OrderBy(static one => one.Replica.Group.Index)
+                    .SelectMany(static one => one.Found)
+                    .DistinctBy(static one => one.Message)
+            );
+
+    // All groups have the same definitions, so a silo that declares nothing looks at the first group only.
+    protected override bool Covers(RaftGroupId group) =>
+        group.Name == groups.Provider && (group.Index == 0 || !indexes.All.IsEmpty);
+
+    protected override GroupTask[] CreateTasks(LocalReplica replica) => [new Look(this, replica)];
 
     private static bool IsExpiry(StoredIndex index) =>
         index.Name.StartsWith(DeclaredIndex.ExpiryPrefix, StringComparison.Ordinal);
 
-    private bool IsRecent(Streak streak) => raft.Time.GetElapsedTime(streak.Last) <= streak.Gap + FailingTime;
+    private bool IsRecent(Streak streak) => Host.Time.GetElapsedTime(streak.Last) <= streak.Gap + FailingTime;
 
     private string Name(StoredIndex index) =>
         $"the index '{index.Name}' (version {index.Version}) of '{groups.Provider}'";
 
-    // A replica may be arriving or leaving, and a silo may not answer.
-    private void OnFailed(Exception exception) =>
-        LogPostponed(
-            exception is RaftException or StateElsewhereException ? LogLevel.Debug : LogLevel.Warning,
-            exception,
-            groups.Provider
-        );
-
-    private async Task LookAsync(CancellationToken stopping)
-    {
-        var found = new List<Finding>();
-        try
-        {
-            // All groups have the same definitions, so a silo that declares nothing looks at the first group only.
-            var led = raft.Leaders.Where(one =>
-                one.Group.Name == groups.Provider && (one.Group.Index == 0 || !indexes.All.IsEmpty)
-            );
-            foreach (var replica in led.OrderBy(static one => one.Group.Index))
-            {
-                foreach (var index in (await PeekAsync(replica, new(IndexReadKind.Definitions), stopping)).Indexes)
-                {
-                    found.AddRange(await JudgeAsync(replica, index, stopping) is { } finding ? [finding] : []);
-                }
-            }
-        }
-        finally
-        {
-            // What could not be checked again is not kept: the silo or replica that fails has a finding of its own.
-            _stored = [.. found.DistinctBy(static one => one.Message)];
-        }
-    }
-
-    private async Task<Finding?> JudgeAsync(Replica replica, StoredIndex index, CancellationToken stopping)
+    private async Task<Finding?> JudgeAsync(LocalReplica replica, StoredIndex index, CancellationToken stopping)
     {
         if (indexes.All.Any(local => local.Id == index.Id))
         {
@@ -148,11 +119,28 @@ internal sealed partial class IndexMonitor(
             : null;
     }
 
-    private static async Task<IndexPage> PeekAsync(Replica replica, IndexRead read, CancellationToken stopping) =>
-        IndexPage.Decode(replica.Group, await replica.QueryAsync(read.Encode()).WaitAsync(stopping));
+    private static async Task<IndexPage> PeekAsync(LocalReplica replica, IndexRead read, CancellationToken stopping) =>
+        IndexPage.Decode(replica.Group, await replica.QueryAsync(read.Encode(), stopping));
 
-    [LoggerMessage(EventId = 4, Message = "The check of the indexes of '{Name}' has failed and will be repeated")]
-    private partial void LogPostponed(LogLevel level, Exception exception, string name);
+    private sealed class Look(IndexMonitor monitor, LocalReplica replica) : GroupTask(replica)
+    {
+        public Finding[] Found { get; private set; } = [];
+
+        public override async Task<StepResult> StepAsync(CancellationToken cancellationToken)
+        {
+            var found = new List<Finding?>();
+            foreach (var index in (await PeekAsync(Replica, new(IndexReadKind.Definitions), cancellationToken)).Indexes)
+            {
+                found.Add(await monitor.JudgeAsync(Replica, index, cancellationToken));
+            }
+
+            Found = [.. found.OfType<Finding>()];
+            return default;
+        }
+
+        // What could not be checked again is not kept: the silo or replica that fails has a finding of its own.
+        public override void OnFailed(Exception exception) => Found = [];
+    }
 
     /// <summary>Failed queries of an index: the timestamps of the first and the last, and the time between the last two.</summary>
     private sealed record Streak(StoredIndex Index, long First, long Last, TimeSpan Gap);

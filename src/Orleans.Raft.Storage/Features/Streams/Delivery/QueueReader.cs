@@ -69,7 +69,7 @@ internal sealed partial class QueueReader(
         for (var began = Time.GetTimestamp(); !cancellationToken.IsCancellationRequested; )
         {
             // Taken before the read, so that no entry is missed.
-            var change = queue.Replica?.NextChange ?? new TaskCompletionSource().Task;
+            var change = queue.Replica.NextChange ?? new TaskCompletionSource().Task;
             try
             {
                 if (await IsReadyAsync(cancellationToken) && Read() is { Count: > 0 } notices)
