@@ -125,6 +125,9 @@ internal static class RoundTripScenarios
             await world.WaitAsync(Seconds(30));
             await ExpectAsync("a read that wakes the group", wakingReads[place], ReadAsync);
 
+            // The next silo's first read would race with the heartbeats that give the woken leader its lease.
+            await world.WaitAsync(Millis(200));
+
             Task WriteAsync() => silos.WriteAsync(silo, next++, New());
 
             Task ReadAsync() => silos.ReadAsync(silo, next - 1);
