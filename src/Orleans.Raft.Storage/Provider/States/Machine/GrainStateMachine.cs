@@ -29,8 +29,9 @@ internal sealed class GrainStateMachine(StateHandler states, Dictionary<byte, IM
     public ReadOnlyMemory<byte> Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
         HandlerOf(command)?.Apply(rows, position, command)
         ?? throw new NotSupportedException(
-            $"The command at {position} has {command.Length} bytes and format {(command.IsEmpty ? 0 : command.Span[0])}; "
-                + $"this release reads formats up to {GrainCommand.FormatWithParts}. Upgrade this silo."
+            $"The command at {position} has {command.Length} bytes and format "
+                + $"{(command.IsEmpty ? 0 : command.Span[0])}; this release reads formats up to "
+                + $"{GrainCommand.FormatWithParts}. Upgrade this silo."
         );
 
     /// <inheritdoc/>
