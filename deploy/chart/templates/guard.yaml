@@ -143,7 +143,8 @@ spec:
               if [ "$number" -le "$first" ]; then missing=$missing$number,; fi
             done
             if [ "$missing" = "$first," ]; then
-              echo "Only {{ $name }}-$first is down, and the update replaces it first."
+              # With the feature gate MaxUnavailableStatefulSet, Kubernetes may replace no pod while one is not ready.
+              echo "Only {{ $name }}-$first is down, and no other pod stops before it is ready. If the update does not replace it, run 'kubectl -n {{ .Release.Namespace }} delete pod {{ $name }}-$first'."
               return 0
             fi
             for number in $numbers; do

@@ -202,7 +202,9 @@ public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
         const string Values = $"{Chart},existingSecret=ours";
         await _server.StartAsync();
         await _server.RunAsync($"helm install {Values}");
-        Assert.Equal(0, (await SyncWithAsync("live", "live", "dead")).Code);
+        var revert = await SyncWithAsync("live", "live", "dead");
+        Assert.Equal(0, revert.Code);
+        Assert.Contains("delete pod shop-2", revert.Text, StringComparison.Ordinal);
         Assert.Equal(0, (await SyncWithAsync("live", "live", "joining")).Code);
         Assert.Matches("can't be stopped now", (await SyncWithAsync("live", "dead", "live")).Text);
         Assert.Matches("can't be stopped now", (await SyncWithAsync("dead", "live", "dead")).Text);
