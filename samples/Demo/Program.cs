@@ -26,18 +26,18 @@ await using var app = builder.Build();
 app.MapGet("/", () => Results.File(Path.Combine(AppContext.BaseDirectory, "index.html"), "text/html"));
 app.Map("/{**path}", silos.ForwardAsync);
 
-// The page's buttons. Two of three silos are a majority, so one can be away at a time.
+// The page's buttons. Two of three silos are a majority, so writes stop while two are away.
 using var switching = new SemaphoreSlim(1);
 app.MapGet("/stopped", () => string.Join(',', silos.Stopped));
-app.MapPut("/stopped/{name?}", (string? name, CancellationToken aborted) => EndOnlyAsync(name, kill: false, aborted));
-app.MapPut("/crashed/{name}", (string name, CancellationToken aborted) => EndOnlyAsync(name, kill: true, aborted));
+app.MapPut("/stopped/{name?}", (string? name, CancellationToken aborted) => SwitchAsync(name, kill: false, aborted));
+app.MapPut("/crashed/{name}", (string name, CancellationToken aborted) => SwitchAsync(name, kill: true, aborted));
 
 await app.StartAsync();
 Console.WriteLine($"Open {app.Urls.First()} in a browser. The console is at /admin. Ctrl-C ends the demo.");
 await app.WaitForShutdownAsync();
 
-// Starts the silos that are away, and then ends the named one, if any.
-async Task<IResult> EndOnlyAsync(string? name, bool kill, CancellationToken aborted)
+// Ends the named silo. Without a name, it starts the silos that are away.
+async Task<IResult> SwitchAsync(string? name, bool kill, CancellationToken aborted)
 {
     if (name is not null && !ThreeSilos.Names.Contains(name))
     {
@@ -47,8 +47,7 @@ async Task<IResult> EndOnlyAsync(string? name, bool kill, CancellationToken abor
     await switching.WaitAsync(aborted);
     try
     {
-        await silos.StartAsync();
-        await (name is null ? Task.CompletedTask : silos.EndAsync(Array.IndexOf(ThreeSilos.Names, name), kill));
+        await (name is null ? silos.StartAsync() : silos.EndAsync(Array.IndexOf(ThreeSilos.Names, name), kill));
         return Results.NoContent();
     }
     finally
