@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using RigApplication;
 using Xunit;
 using Xunit.Abstractions;
@@ -13,6 +14,7 @@ namespace Orleans.Raft.Application.Tests;
 public sealed class OutageTests(OutageTests.Silos silos, ITestOutputHelper output) : IClassFixture<OutageTests.Silos>
 {
     private const int Grains = 30;
+    private const int MostLogged = 1 << 20;
 
     private readonly SiloRig _rig = silos.Rig;
 
@@ -88,7 +90,14 @@ public sealed class OutageTests(OutageTests.Silos silos, ITestOutputHelper outpu
             await _rig.ConnectAsync();
             var batch = new WorkBatch(_rig);
             await ServesAsync(batch);
+            var logs = _rig.Running.Select(static silo => (silo.Process, Before: silo.Process.Output.Length)).ToArray();
+            var clock = Stopwatch.StartNew();
             await scene(batch);
+
+            // A stack for each failed call or retry would exceed this many times.
+            var most = logs.Max(static one => one.Process.Output.Length - one.Before);
+            output.WriteLine($"The busiest silo has logged {most} characters in {clock.Elapsed.TotalSeconds:0} s.");
+            Assert.InRange(most, 0, MostLogged);
         }
         catch
         {
