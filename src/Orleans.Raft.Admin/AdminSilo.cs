@@ -137,6 +137,16 @@ internal sealed partial class AdminSilo
         return (answers, [.. replies.Where(reply => reply.IsMissing).Select(reply => reply.Silo)]);
     }
 
+    /// <summary>Like <see cref="PollAsync"/>, and also names the holders that could not be asked, because they are down.</summary>
+    public async Task<(Dictionary<string, T> Answers, string[] Missing)> SurveyAsync<T>(AdminRequestKind topic)
+        where T : class
+    {
+        string[] asked = [.. _others.Others, Local.Silo];
+        var (answers, silent) = await PollAsync<T>(topic);
+        var down = Local.IsOpen && Local.Opened.Catalog.Current is { } catalog ? Holders.Of(catalog).Except(asked) : [];
+        return (answers, [.. silent.Union(down).Except(answers.Keys).Order(StringComparer.Ordinal)]);
+    }
+
     /// <summary>Asks one silo, which may be this one; null if it does not know the answer.</summary>
     public async Task<T?> AskAsync<T>(string silo, AdminRequestKind topic, string argument)
         where T : class
@@ -187,6 +197,7 @@ internal sealed partial class AdminSilo
             AdminRequestKind.OrphansDeleted => argument.Split(' ', 2) is [var kind, var type]
                 ? Services.GetService<OrphanMonitor>()?.OnDeleted(kind, GrainType.Create(type))
                 : null,
+            AdminRequestKind.StreamProgress => StreamContentRoutes.ReadProgress(Services, argument),
             AdminRequestKind.Transfer => null,
         };
         return answer is null ? null : JsonSerializer.Serialize(answer, AdminJson.Options);
@@ -232,4 +243,5 @@ internal enum AdminRequestKind
     Usage,
     Setup,
     OrphansDeleted,
+    StreamProgress,
 }

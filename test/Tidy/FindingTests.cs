@@ -19,7 +19,6 @@ public sealed class FindingTests
         "leaders-unstable",
         "not-scraped",
         "outbox-pending",
-        "pinned",
         "requests-fail",
         "see-status",
         "state-store-behind",

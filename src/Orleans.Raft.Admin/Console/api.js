@@ -3,7 +3,14 @@
 const tokenKey = `orleans-raft-token ${location.pathname}`;
 
 export const hasToken = () => sessionStorage.getItem(tokenKey) !== null;
-export const setToken = token => token ? sessionStorage.setItem(tokenKey, token) : sessionStorage.removeItem(tokenKey);
+
+/** Without a token, it also forgets what was read with the last one. */
+export function setToken(token) {
+  Object.keys(sessionStorage).filter(key => !token && key.startsWith('orleans-raft-')).forEach(key => sessionStorage.removeItem(key));
+  if (token) {
+    sessionStorage.setItem(tokenKey, token);
+  }
+}
 
 export const get = (route, parameters = {}) => send(`${route}?${query(parameters)}`, { signal: AbortSignal.timeout(20000) });
 export const post = (route, body = {}) => send(route, { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(120000) });
@@ -28,8 +35,8 @@ async function send(route, options) {
     const headers = { 'Content-Type': 'application/json', ...hasToken() && { Authorization: `Bearer ${sessionStorage.getItem(tokenKey)}` } };
     response = await fetch(`api/v1/${route}`, { ...options, headers, redirect: 'error' });
     text = await response.text();
-  } catch {
-    throw new Error(`The silo that serves this page does not answer.${options.method ? doubt : ' Any other silo can serve the console.'}`);
+  } catch (error) {
+    throw new Error(error.name === 'TimeoutError' && !options.method ? 'The answer has taken too long.' : `The silo that serves this page does not answer.${options.method ? doubt : ' Any other silo can serve the console.'}`);
   }
   const answer = response.headers.get('Content-Type')?.includes('json') ? JSON.parse(text, keepDigits) : null;
   if (response.ok) {

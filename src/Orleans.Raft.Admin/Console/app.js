@@ -2,13 +2,16 @@
 //
 // Each file in the folder pages exports one page: { order, path, title, icon, needsStates, load(view), render(data, view) }.
 // The view has the cluster's status, the caller's access, the parameters in the address, and functions to change them.
-// A page with isManual is loaded again only when its parameters change.
+// A page with isManual is loaded again only when its parameters or the cluster's condition change, or while isChanging(data).
+//
+// Every figure is current, marked as old, or not shown. The status and the page's content are read in separate loops, because
+// content may take long to fail while silos are away. Content keeps the time and the parameters with which it was read.
 
 import * as modules from './pages.js';
-import { h, patch } from './dom.js';
+import { h, keepingFocus, patch } from './dom.js';
 import { get, hasToken, setToken } from './api.js';
-import { capital, clock } from './format.js';
-import { empty, href, icon, tone } from './parts.js';
+import { capital, clock, duration } from './format.js';
+import { closeDialog, empty, href, icon, tone } from './parts.js';
 
 const refreshInterval = 3000;
 const typingPause = 200;
@@ -16,17 +19,21 @@ const themeKey = 'orleans-raft-theme';
 const pages = Object.values(modules).sort((left, right) => left.order - right.order);
 const [side, main] = ['side', 'main'].map(id => document.getElementById(id));
 
-let page, data, problem, needsToken, timer;
+// What was read longer ago than this is marked as old.
+const oldAfter = 10000;
 
-// Counts the loads, so that a slow answer never replaces a newer one.
-let round = 0;
+let page, needsToken;
+
+// Of each loop: the last answer, the time at which it came, and the error of a later attempt.
+const status = loop(() => Promise.all([get('status'), view.access ?? get('access')]), () => true, onStatus);
+const content = loop(loadContent, () => !page.isManual || content.problem || page.isChanging?.(content.answer.data));
 
 const view = {
   status: null,
   access: null,
   parameters: {},
   redraw: draw,
-  refresh: () => load(true),
+  refresh: () => [status, content].forEach(one => one.restart()),
 
   /** Changes parameters, with an entry in the browser's history. */
   go(changes) {
@@ -37,11 +44,11 @@ const view = {
   set(changes) {
     history.replaceState(null, '', href(page.path, { ...view.parameters, ...changes }));
     view.parameters = readAddress().parameters;
-    draw();
     if (page.isManual) {
-      round++;
-      schedule(typingPause, true);
+      content.problem = null;
+      content.restart(typingPause);
     }
+    draw();
   },
 };
 
@@ -63,46 +70,95 @@ function navigate() {
   takeToken();
   const { found, parameters } = readAddress();
   const isFirst = !page;
-  [page, view.parameters, data, problem] = [found, parameters, undefined, null];
+  closeDialog();
+  [page, view.parameters, content.answer, content.problem] = [found, parameters, undefined, null];
   draw();
   if (!isFirst) {
     main.focus({ preventScroll: true });
     scrollTo(0, 0);
   }
-  load(true);
+
+  // A status that is on its way is as good as a new one, which may take seconds.
+  (view.access && !needsToken ? [content] : [status, content]).forEach(one => one.restart());
 }
 
-function schedule(delay, isAsked) {
-  clearTimeout(timer);
-  timer = setTimeout(() => document.hidden ? schedule(refreshInterval, isAsked) : load(isAsked), delay);
+/** Reads something now and then, while isDue(). A slow answer never replaces that of a later start. */
+function loop(read, isDue, onAnswer) {
+  let round = 0, timer;
+  const later = (step, delay) => { timer = setTimeout(() => document.hidden ? later(step, refreshInterval) : step(), delay); };
+  const next = () => later(() => isDue() ? run() : next(), refreshInterval);
+  const state = {
+    restart(delay = 0) {
+      round++;
+      clearTimeout(timer);
+      timer = setTimeout(run, delay);
+    },
+  };
+  async function run() {
+    const mine = round;
+    const [{ value, reason }] = await Promise.allSettled([read()]);
+    if (mine === round) {
+      Object.assign(state, reason ? { problem: reason } : { answer: value, time: Date.now(), problem: null });
+      onAnswer?.(value);
+      draw();
+      if (!needsToken) {
+        next();
+      }
+    }
+  }
+  return state;
 }
 
-async function load(isAsked) {
-  const mine = ++round;
-  clearTimeout(timer);
-  const isDue = isAsked || !page.isManual || problem;
-  const [status, access, content] = await Promise.allSettled([get('status'), view.access ?? get('access'), isDue ? page.load(view) : data]);
-  if (mine !== round) {
-    return;
+const conditionOf = now => JSON.stringify([now?.verdict, now?.groups.unavailable, now?.silos.map(silo => silo.state)]);
+
+function onStatus(answer) {
+  const before = view.status;
+  needsToken = status.problem?.status === 401;
+  [view.status, view.access] = answer ?? [view.status, view.access];
+
+  // What a page has read before a silo left or returned may be wrong now.
+  if (before && page.isManual && conditionOf(before) !== conditionOf(view.status)) {
+    content.restart();
   }
-  const failure = [status, access, content].find(one => one.reason)?.reason;
-  [view.status, view.access, data] = [status.value ?? view.status, access.value ?? view.access, content.value ?? data];
-  [problem, needsToken] = [failure && { message: failure.message, isStale: !status.value }, failure?.status === 401];
-  draw();
-  if (!needsToken) {
-    schedule(refreshInterval, false);
-  }
+}
+
+async function loadContent() {
+  const address = JSON.stringify(view.parameters);
+  view.access ??= await get('access');
+  return { address, data: await page.load(view) };
 }
 
 function draw() {
-  const verdict = view.status && !needsToken ? problem?.isStale ? 'no answer' : view.status.verdict : null;
+  const isLost = status.problem || Date.now() - status.time > oldAfter;
+  const verdict = view.status && !needsToken ? isLost ? 'no answer' : view.status.verdict : null;
   document.title = [verdict !== 'healthy' && verdict && capital(verdict), page.title, 'Orleans.Raft'].filter(Boolean).join(' · ');
-  patch(side, drawSide(verdict));
-  patch(main, needsToken ? drawSignIn() : [
-    h('div', { role: 'alert' }, problem && h('p.notice.bad', problem.message, problem.isStale && view.status && ` What you see is from ${clock(view.status.time)}.`)),
-    h(problem?.isStale ? 'div.page.stale' : 'div.page', { 'data-key': page.path },
-      data !== undefined && view.status && view.access ? page.render(data, view) : !problem && empty('Loading…')),
-  ]);
+  keepingFocus(main, () => {
+    patch(side, drawSide(verdict));
+    patch(main, needsToken ? drawSignIn() : drawPage(isLost));
+  });
+}
+
+function drawPage(isLost) {
+  const problem = status.problem ?? content.problem;
+  const isReady = content.answer && view.status && view.access;
+  const isOfOther = isReady && page.isManual && content.answer.address !== JSON.stringify(view.parameters);
+  const time = Math.min(content.time, status.time);
+  const isOld = isReady && !isOfOther && (problem || Date.now() - time > oldAfter);
+  const away = isLost ? [] : view.status?.silos.filter(silo => silo.state === 'dead' || silo.state === 'suspect').map(silo => silo.name) ?? [];
+  const body = h(isOld && (problem || isLost || !page.isManual) ? 'div.page.stale' : 'div.page', { 'data-key': page.path },
+    isReady ? page.render(content.answer.data, view) : empty(problem ? 'The content of this page is not known.' : 'Loading…'));
+
+  // The filters stay while the user types. What the previous search has found does not.
+  body.querySelectorAll(isOfOther ? '.scroll, .empty, .pager, [role=status]' : ':not(*)').forEach((found, place) =>
+    found.replaceWith(place > 0 ? '' : empty(problem ? 'The result is not known.' : 'Searching…')));
+  return [
+    h('div', { role: 'alert' }, problem && h('p.notice.bad', problem.message)),
+    h('div', { id: 'caveats' },
+      isOld && h('p.notice.warn', `What you see was read at ${clock(time)}, ${duration(time, Date.now())} ago, and may have changed. `,
+        h('button', { type: 'button', onclick: view.refresh }, 'Read again')),
+      away.length > 0 && page.path && h('p.notice.warn', `No answer from ${away.join(', ')}. The figures leave out what only ${away.length > 1 ? 'they know' : 'it knows'}.`)),
+    body,
+  ];
 }
 
 const drawSide = verdict => [
@@ -127,8 +183,8 @@ const drawSignIn = () => h('form.card.sign-in', { onsubmit: event => { event.pre
 
 function signIn(token) {
   setToken(token);
-  [view.status, view.access, data] = [null, null, undefined];
-  load(true);
+  [view.status, view.access, content.answer, content.problem] = [null, null, undefined, null];
+  view.refresh();
 }
 
 function switchTheme() {
@@ -140,4 +196,8 @@ function switchTheme() {
 document.documentElement.dataset.theme = localStorage.getItem(themeKey) ?? '';
 document.getElementById('skip').onclick = () => main.focus();
 addEventListener('hashchange', navigate);
+document.addEventListener('visibilitychange', () => document.hidden || status.restart());
 navigate();
+
+// Figures also grow old while no answer comes.
+setInterval(draw, refreshInterval);

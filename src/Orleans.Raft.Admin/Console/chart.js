@@ -1,7 +1,7 @@
 // A line chart with axes. The lines are SVG that stretches with the page, and the labels are HTML, so they keep their size.
 
 import { h } from './dom.js';
-import { clock } from './format.js';
+import { clock, timeOfDay } from './format.js';
 
 const minute = 60000;
 const steps = 4;
@@ -52,7 +52,7 @@ function timeTicks(end, span) {
   const step = minute * [1 / 3, 0.5, 1, 2, 5, 10, 15].find(minutes => span / (minutes * minute) <= 4);
   const ticks = [];
   for (let time = Math.ceil((end - span) / step) * step; time <= end - span / 25; time += step) {
-    ticks.push([time, clock(time, step < minute)]);
+    ticks.push([time, timeOfDay(time, step < minute)]);
   }
   return ticks;
 }

@@ -43,6 +43,20 @@ export function patch(parent, content) {
   }
 }
 
+/**
+ * Keeps the focus on the same control while the page changes, also if its row moves. If that control is gone, the focus goes to the
+ * fallback. Otherwise it could stay on an element that now does something else.
+ */
+export function keepingFocus(fallback, change) {
+  const nameOf = one => JSON.stringify([one.tagName, one.closest('tr')?.dataset.key, one.getAttribute('href'), one.matches('a, button') && one.textContent]);
+  const before = document.activeElement;
+  const name = fallback.contains(before) && before !== fallback && nameOf(before);
+  change();
+  if (name && !(before.isConnected && nameOf(before) === name)) {
+    ([...fallback.querySelectorAll(before.tagName)].find(one => one.matches('a, button') && nameOf(one) === name) ?? fallback).focus({ preventScroll: true });
+  }
+}
+
 function patchElement(old, fresh) {
   // What the user has unfolded stays open.
   old.getAttributeNames().filter(name => !fresh.hasAttribute(name) && name !== 'open').forEach(name => old.removeAttribute(name));

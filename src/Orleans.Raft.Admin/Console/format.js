@@ -3,8 +3,11 @@
 export const number = value => value == null ? '–' : value.toLocaleString('en-US', { maximumFractionDigits: value >= 100 ? 0 : value >= 10 ? 1 : 2 });
 export const count = (value, noun) => `${number(value)} ${noun}${value === 1 ? '' : 's'}`;
 export const capital = word => word.charAt(0).toUpperCase() + word.slice(1);
-export const clock = (time, hasSeconds = true) => new Date(time).toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit', second: hasSeconds ? '2-digit' : undefined });
-export const date = time => time ? `${new Date(time).toLocaleDateString('sv-SE')} ${clock(time)}` : '–';
+
+// All times are in UTC, as the tool prints them. A date can be given wherever a time is asked for.
+export const timeOfDay = (time, hasSeconds) => new Date(time).toISOString().slice(11, hasSeconds ? 19 : 16);
+export const clock = (time, hasSeconds = true) => `${timeOfDay(time, hasSeconds)} UTC`;
+export const date = time => time ? `${new Date(time).toISOString().slice(0, 10)} ${timeOfDay(time, true)}Z` : '–';
 
 // As the tool prints a restore point's time: in UTC, and rounded up to milliseconds, so that the text chooses that restore point.
 export const markTime = time => new Date(Date.parse(time.replace(/(\.\d{3})\d+/, '$1')) + (/\.\d{3}0*[1-9]/.test(time) ? 1 : 0)).toISOString();

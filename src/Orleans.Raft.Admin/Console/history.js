@@ -61,6 +61,6 @@ function withEarlier(history) {
 }
 
 export const lastHour = (view, history, charts) => [
-  h('h2.between', 'The last hour', history.points.length < 350 && history.points.length > 0 && h('span.soft.after', `recorded since ${clock(history.points[0].time, false)}`)),
+  h('h2.between', 'The last hour, in UTC', history.points.length < 350 && history.points.length > 0 && h('span.soft.after', `recorded since ${clock(history.points[0].time, false)}`)),
   h('div.charts', charts.map(one => chart(view, history, one))),
 ];

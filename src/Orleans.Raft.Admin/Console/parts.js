@@ -1,13 +1,13 @@
 // The building blocks of all pages.
 
 import { h, patch } from './dom.js';
-import { query } from './api.js';
+import { get, query } from './api.js';
 import { capital, number } from './format.js';
 
 const tones = {
   good: ['healthy', 'live', 'succeeded', 'leader', 'on', 'identical', 'ready'],
   busy: ['moving', 'running', 'joining', 'learner', 'outside', 'draining', 'building'],
-  warn: ['degraded', 'under-replicated', 'electing', 'unregistered', 'suspect', 'stopping', 'candidate', 'advise', 'incomplete'],
+  warn: ['degraded', 'under-replicated', 'electing', 'unregistered', 'suspect', 'stopping', 'candidate', 'advise', 'paused', 'incomplete'],
   bad: ['unavailable', 'dead', 'failed', 'faulted', 'down', 'unknown', 'damaged', 'disputed'],
 };
 
@@ -32,7 +32,7 @@ export const card = (title, content, ...actions) =>
   h('section.card', title && h('div.card-head', h('h2', title), h('div.actions', actions)), content);
 
 /** A button that changes the cluster. It is left out for a viewer who may not do that. */
-export const action = (view, label, onclick, kind = 'plain') => view.access.canChange && h(`button.${kind}`, { type: 'button', onclick }, label);
+export const action = (view, label, onclick, kind = 'plain') => view.access.canChange && h(`button.${kind}`, { type: 'button', 'data-key': label, onclick }, label);
 
 export const select = (label, value, options, onchange) =>
   h('label', label, h('select', { onchange: event => onchange(event.target.value) },
@@ -69,34 +69,73 @@ export function toast(text) {
   toastTimer = setTimeout(() => { box.textContent = ''; }, 6000);
 }
 
+export const closeDialog = () => document.getElementById('dialog').close();
+
+/** Asks for a job until it has ended, or until isOver(). */
+export async function followJob(job, isOver) {
+  while (job.state === 'running' && !isOver()) {
+    await new Promise(resolve => setTimeout(resolve, 250));
+    job = await get(`jobs/${job.id}`);
+  }
+  return job;
+}
+
+// A job that is refused fails within a moment. The operator then reads why in the dialog, and not that it has started.
+async function outcomeOf(answer) {
+  if (!answer.startedBy) {
+    return answer.message ?? 'Done.';
+  }
+  const until = Date.now() + 1500;
+
+  // The job has started whether or not its silo answers now.
+  const job = await followJob(answer, () => Date.now() > until).catch(() => answer);
+  if (job.state === 'failed') {
+    throw new Error(job.message);
+  }
+  return job.state === 'succeeded' ? `Done: ${job.title}` : `Started: ${job.title}`;
+}
+
 /**
  * Says what an action will do, and does it only after confirmation. A field has a name, a label and optionally choices
- * or a placeholder. With a phrase, the button stays disabled until that phrase is typed. run(values) makes the request.
+ * or a placeholder. With a phrase, the button stays disabled until that phrase is typed. run(values, isClosed) makes the
+ * request. If it only reads, closing the dialog cancels it. A change that was sent can't be taken back, and reports its outcome.
  */
-export function confirm(view, { title, text, fields = [], phrase, verb, isDangerous, run, then }) {
+export function confirm(view, { title, text, fields = [], phrase, verb, isDangerous, onlyReads, run, then }) {
   const dialog = document.getElementById('dialog');
   const problem = h('p.notice.bad', { role: 'alert', hidden: true });
   const submit = h(isDangerous ? 'button.danger' : 'button.primary', { disabled: Boolean(phrase) }, verb);
+  const cancel = h('button', { type: 'button', autofocus: !phrase && !fields.length, onclick: closeDialog }, 'Cancel');
+  const isClosed = () => !dialog.open || !submit.isConnected;
+  let isRunning = false;
   const onsubmit = async event => {
     event.preventDefault();
-    submit.disabled = true;
+    [isRunning, submit.disabled, problem.hidden, cancel.textContent] = [true, true, true, onlyReads ? 'Cancel' : 'Close'];
+    cancel.focus();
     try {
-      const answer = await run(Object.fromEntries([...new FormData(event.target)].filter(([, value]) => value)));
-      dialog.close();
-      toast(answer.startedBy ? `Started: ${answer.title}` : answer.message ?? 'Done.');
-      (then ?? view.refresh)();
+      const outcome = await outcomeOf(await run(Object.fromEntries([...new FormData(event.target)].filter(([, value]) => value)), isClosed));
+      if (!isClosed()) {
+        closeDialog();
+        toast(outcome);
+        (then ?? view.refresh)();
+      } else if (!onlyReads) {
+        toast(outcome);
+        view.refresh();
+      }
     } catch (error) {
-      [problem.textContent, problem.hidden, submit.disabled] = [error.message, false, false];
+      [isRunning, problem.textContent, problem.hidden, submit.disabled, cancel.textContent] = [false, error.message, false, false, 'Cancel'];
+      if (isClosed() && !onlyReads) {
+        toast(error.message);
+      }
     }
   };
   dialog.replaceChildren();
   patch(dialog, h('form', { onsubmit },
     h('h2', { id: 'dialog-title' }, title),
-    [text].flat().map(paragraph => h('p', paragraph)),
+    [text].flat().filter(Boolean).map(paragraph => h('p', paragraph)),
     fields.map(({ name, label, choices, placeholder }) => h('label', label,
       choices ? h('select', { name, required: true }, choices.map(choice => h('option', choice))) : h('input', { name, placeholder }))),
-    phrase && h('label', `Type “${phrase}” to confirm`, h('input', { autocomplete: 'off', oninput: event => { submit.disabled = event.target.value !== phrase; } })),
+    phrase && h('label', `Type “${phrase}” to confirm`, h('input', { autocomplete: 'off', oninput: event => { submit.disabled = isRunning || event.target.value !== phrase; } })),
     problem,
-    h('div.actions', h('button', { type: 'button', autofocus: !phrase && !fields.length, onclick: () => dialog.close() }, 'Cancel'), submit)));
+    h('div.actions', cancel, submit)));
   dialog.showModal();
 }

@@ -2,6 +2,7 @@
 
 import { h } from './dom.js';
 import { action, href } from './parts.js';
+import { unpin } from './pages/groups.js';
 import { add, drain, remove } from './pages/silos.js';
 import { dropButton } from './pages/usage.js';
 
@@ -27,6 +28,7 @@ const buttons = {
   'silo can-stop': (_, problem) => problem.silo && link(`Show ${problem.silo}`, 'silos', { name: problem.silo }),
   'group recover': () => link('Groups to recover', 'groups', { health: 'unavailable' }),
   'group drop': () => link('Groups to drop', 'groups', { health: 'unregistered' }),
+  'group unpin': (view, problem) => problem.group && action(view, `Unpin ${problem.group}…`, () => unpin(view, problem.group)),
   'group': group,
   'autopilot': () => link('Autopilot', 'autopilot'),
   'backup': backups,

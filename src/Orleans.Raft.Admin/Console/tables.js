@@ -5,7 +5,7 @@ import { post } from './api.js';
 import { bytes, date, duration, number } from './format.js';
 import { action, badge, card, confirm, groupLink, meter, siloLink, table, tone } from './parts.js';
 
-export const roles = silo => [silo.isDraining ? 'Draining' : silo.isHolder ? 'Holder' : 'Worker', silo.isVoter && 'Voter'].filter(Boolean).map(role => h('span.tag', role));
+export const roles = silo => [silo.isDraining ? 'Draining' : silo.isDrained ? 'Drained' : silo.isHolder ? 'Holder' : 'Worker', silo.isVoter && 'Voter'].filter(Boolean).map(role => h('span.tag', role));
 
 export function diskUse(disk, unit = '%') {
   const share = 1 - disk.freeBytes / disk.totalBytes;

@@ -6,11 +6,17 @@ namespace Orleans.Raft.Admin;
 /// <summary>The bytes of a family's rows that serve one purpose.</summary>
 internal sealed record FamilyPartUsage(string Family, string Part, long Bytes, long Rows = 0);
 
+/// <summary>The calls per second for the states of one grain type.</summary>
+internal sealed record TypeLoad(string Provider, string Type, double WritesPerSecond, double ReadsPerSecond);
+
 /// <summary>What one silo knows about busy and large states, and about its disk.</summary>
 /// <param name="Busiest">By its own callers' rates in the last interval of the charts.</param>
 /// <param name="Folders">The bytes in each folder of its data directory.</param>
 internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> Folders)
 {
+    /// <summary>Of its own callers in the same interval; null if its release does not count them.</summary>
+    public TypeLoad[]? Loads { get; init; }
+
     /// <summary>The rest is about the groups that the silo leads, and has counted.</summary>
     public string[] Counted { get; init; } = [];
 
@@ -32,6 +38,30 @@ internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> 
                     Writes: one.Value.Writes / interval.TotalSeconds,
                     Reads: one.Value.Reads / interval.TotalSeconds
                 )),
+        ];
+
+    /// <inheritdoc cref="TakeBusiest"/>
+    public static TypeLoad[] TakeLoads(HotStateTracker busy, TimeSpan interval) =>
+        [
+            .. busy.TakeTypes()
+                .Select(one => new TypeLoad(
+                    one.Provider,
+                    $"{one.Type}",
+                    one.Writes / interval.TotalSeconds,
+                    one.Reads / interval.TotalSeconds
+                )),
+        ];
+
+    public static TypeLoad[] Sum(IEnumerable<TypeLoad> all) =>
+        [
+            .. all.GroupBy(one => (one.Provider, one.Type))
+                .Select(same => new TypeLoad(
+                    same.Key.Provider,
+                    same.Key.Type,
+                    Math.Round(same.Sum(one => one.WritesPerSecond), 1),
+                    Math.Round(same.Sum(one => one.ReadsPerSecond), 1)
+                ))
+                .OrderByDescending(one => one.WritesPerSecond + one.ReadsPerSecond),
         ];
 
     public static StateUsage[] SumBusiest(IEnumerable<StateUsage> all) =>

@@ -1,12 +1,18 @@
+using Orleans.Raft.Cluster;
+
 namespace Orleans.Raft.Admin;
 
-/// <summary>The autopilot's plan and events.</summary>
+/// <summary>The autopilot's plan, its events and its pause.</summary>
 internal sealed class AutopilotRoutes : IAdminRoutes
 {
+    private const int UsualPauseMinutes = 60;
+
     public IEnumerable<AdminRoute> Routes =>
         [
             AdminRoute.Get("plan", ReadPlanAsync),
             AdminRoute.Get("events", ReadEventsAsync),
+            AdminRoute.Post("autopilot/pause", PauseAsync),
+            AdminRoute.Post("autopilot/resume", ResumeAsync),
             AdminRoute.Post($"{GroupRoutes.Group}/unpin", UnpinAsync),
             AdminRoute.Post("families/{family}/unpin", UnpinAsync),
         ];
@@ -17,6 +23,7 @@ internal sealed class AutopilotRoutes : IAdminRoutes
         return new
         {
             plan.Mode,
+            call.Silo.Local.PausedUntil,
             plan.IsAtRest,
             UnderWay = plan.UnderWay.Select(Describe),
             Advised = plan.Advised.Select(Describe),
@@ -29,36 +36,65 @@ internal sealed class AutopilotRoutes : IAdminRoutes
         };
     }
 
+    private static async Task<object?> PauseAsync(AdminCall call)
+    {
+        var minutes = call.Number("minutes", 1, (long)ClusterRequests.LongestPause.TotalMinutes, UsualPauseMinutes);
+        var until = await SetPauseAsync(call, TimeSpan.FromMinutes(minutes));
+        return new
+        {
+            PausedUntil = until,
+            Message = $"The autopilot is paused until {until:u}. Moves that are under way continue.",
+        };
+    }
+
+    private static async Task<object?> ResumeAsync(AdminCall call)
+    {
+        await SetPauseAsync(call, TimeSpan.Zero);
+        return new { Message = "The autopilot is not paused any more." };
+    }
+
+    private static async Task<DateTimeOffset> SetPauseAsync(AdminCall call, TimeSpan duration)
+    {
+        await call.Silo.Status.RequireCatalogAsync(call.Aborted);
+        return await call.Silo.Local.Opened.Requests.PauseAsync(duration, CancellationToken.None);
+    }
+
     // The catalog's events keep their order, because the clocks of its leaders may differ.
     private static async Task<object?> ReadEventsAsync(AdminCall call)
     {
         var asking = call.Silo.ReadComingsAsync();
         var steps = await call.Silo.Management.GetEventsAsync();
         var events = new List<object>();
-        var comings = new Stack<SiloEvent>((await asking).Events);
+        var seen = await asking;
+        var others = new Stack<(string Kind, RaftPlanStep Step)>(
+            seen.Events.Select(ToStep).Concat(seen.Leads.Select(ToStep)).OrderBy(static one => one.Step.Time)
+        );
         foreach (var step in Enumerable.Reverse(steps))
         {
-            while (comings.TryPeek(out var newest) && newest.Time > step.Time)
+            while (others.TryPeek(out var newest) && newest.Step.Time > step.Time)
             {
-                events.Add(Describe(comings.Pop()));
+                events.Add(Describe(newest.Kind, others.Pop().Step));
             }
 
             events.Add(Describe(step));
         }
 
-        return new { Events = events.Concat(comings.Select(Describe)) };
+        return new { Events = events.Concat(others.Select(static one => Describe(one.Kind, one.Step))) };
     }
 
-    private static object Describe(SiloEvent coming) =>
-        Describe(
+    private static (string Kind, RaftPlanStep Step) ToStep(SiloEvent coming) =>
+        (
             coming.IsReturn ? "rejoin" : "leave",
-            new RaftPlanStep
+            new()
             {
                 Reason = coming.Reason,
                 Time = coming.Time,
                 Silo = coming.Silo,
             }
         );
+
+    private static (string Kind, RaftPlanStep Step) ToStep(LeadEvent lead) =>
+        ("lead", new() { Reason = lead.Reason, Time = lead.Time });
 
     private static object Describe(RaftPlanStep step) => Describe(step.Kind, step);
 

@@ -20,8 +20,12 @@ internal sealed class JobRoutes : IAdminRoutes
 
     private static async Task<object?> ListAsync(AdminCall call)
     {
-        var silos = await call.Silo.AskAllAsync<JobView[]>(AdminRequestKind.Jobs);
-        return new { Jobs = silos.Values.SelectMany(jobs => jobs).OrderByDescending(job => job.Started) };
+        var (silos, silent) = await call.Silo.SurveyAsync<JobView[]>(AdminRequestKind.Jobs);
+        return new
+        {
+            Jobs = silos.Values.SelectMany(jobs => jobs).OrderByDescending(job => job.Started),
+            Silent = silent,
+        };
     }
 
     private static async Task<JobView> AskAsync(

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Admin;
 
@@ -34,6 +35,7 @@ internal sealed class ReminderRoutes : IAdminRoutes
             .Skip(skipped)
             .Take(limit + 1)
             .ToListAsync(call.Aborted);
+        var classes = call.Silo.Services.GetService<GrainClasses>()?.Look();
         var now = call.Silo.Time.GetUtcNow().UtcDateTime;
         return new
         {
@@ -50,6 +52,7 @@ internal sealed class ReminderRoutes : IAdminRoutes
                     entry.StartAt,
                     entry.Period,
                     NextDue = NextDue(entry, now),
+                    IsOrphaned = classes is not null && classes.WhyNeeded(entry.GrainId.Type) is null,
                 }),
             Next = found.Count > limit ? $"{skipped + limit}" : null,
         };

@@ -68,7 +68,8 @@ internal sealed class SiloRoutes : IAdminRoutes
         var silo = await ReadAsync(call);
         await RequireMovableAsync(call, silo);
         admin.Jobs.RequireRoom();
-        await admin.Management.RemoveSiloAsync(silo.Name);
+        var acceptedLoss = (int)call.Number("acceptLoss", 0, int.MaxValue, fallback: 0);
+        await admin.Local.Opened.Requests.DrainAsync(silo.Name, acceptedLoss, CancellationToken.None);
         return call.StartJob("silo-drain", $"Drain the silo {silo.Name}", async job =>
         {
             await WaitUntilEmptyAsync(admin, silo.Name, job);
@@ -127,7 +128,7 @@ internal sealed class SiloRoutes : IAdminRoutes
         var (silo, successor) = await PlanRemovalAsync(call);
         var isVoter = successor is not null;
         admin.Jobs.RequireRoom();
-        if (silo.IsHolder || silo.Replicas is not 0)
+        if (silo.IsHolder || silo.IsDrained || silo.Replicas is not 0)
         {
             await admin.Management.RemoveSiloAsync(silo.Name);
         }

@@ -126,7 +126,10 @@ internal sealed class StateRoutes : IAdminRoutes
                         break;
                     }
 
-                    yield return (kind.Store, view, item);
+                    if (written is null || view.Key.StartsWith(prefix, StringComparison.Ordinal))
+                    {
+                        yield return (kind.Store, view, item);
+                    }
                 }
             }
         }

@@ -19,12 +19,29 @@ internal sealed class StreamRoutes : IAdminRoutes
             new("GET", "streams/event", Read, ShowAsync),
             new("POST", "streams/skip", Change, SkipAsync),
             new("POST", "streams/park", Change, ParkAsync),
-            new("GET", "streams/subscriptions", Read, ListSubscriptionsAsync),
             new("POST", "streams/unsubscribe", Change, UnsubscribeAsync),
             new("GET", "letters", Read, ListLettersAsync),
             new("POST", "letters/republish", Change, RepublishAsync),
             new("POST", "letters/purge", Change, DeleteAsync),
         ];
+
+    /// <summary>Events with the names of their types.</summary>
+    public static object Typed(IEnumerable<object?> events) =>
+        events.Select(static one => new { Type = one?.GetType().ToString(), Value = one });
+
+    /// <summary>A value of the application as JSON, or why it has none.</summary>
+    public static (JsonElement? Value, string? Note) ToJson(Func<object> read)
+    {
+        try
+        {
+            return (StateJson.Of(read()), null);
+        }
+        catch (Exception exception)
+        {
+            // An event's own properties may throw anything.
+            return (null, exception.Message);
+        }
+    }
 
     private static StreamQueues[] Chosen(AdminCall call)
     {
@@ -38,7 +55,7 @@ internal sealed class StreamRoutes : IAdminRoutes
             : chosen;
     }
 
-    private static string Only(AdminCall call) =>
+    public static string Only(AdminCall call) =>
         Chosen(call) switch
         {
             [var only] => only.Name,
@@ -49,13 +66,13 @@ internal sealed class StreamRoutes : IAdminRoutes
             ),
         };
 
-    private static IRaftStreamManagement Manage(AdminCall call, string? provider = null) =>
+    public static IRaftStreamManagement Manage(AdminCall call, string? provider = null) =>
         call.Silo.Services.GetRequiredKeyedService<IRaftStreamManagement>(provider ?? Only(call));
 
     private static string NameOf(AdminCall call, GrainId subscriber) =>
         new GrainKeys(call.Silo.Services).Describe(subscriber);
 
-    private static StreamId StreamOf(AdminCall call) =>
+    public static StreamId StreamOf(AdminCall call) =>
         StreamId.Create(call.Optional("namespace")!, call.Required("key"));
 
     private static async Task<object?> ListAsync(AdminCall call)
@@ -80,32 +97,17 @@ internal sealed class StreamRoutes : IAdminRoutes
     private static async Task<object?> ShowAsync(AdminCall call)
     {
         var found = await Manage(call).ReadEventAsync(call.Required("id"), call.Aborted);
-        var notes = new List<string>();
+        var events = ToJson(() => Typed(found.GetEvents()));
+        var context = ToJson(found.GetRequestContext);
         return new
         {
             Delivery = DeliveryView.Of(call, Only(call), found.Delivery),
             found.PublishedAt,
-            Events = ToJson(() =>
-                found.GetEvents().Select(static one => new { Type = one?.GetType().ToString(), Value = one })
-            ),
-            RequestContext = ToJson(found.GetRequestContext),
-            Note = notes.Count > 0 ? string.Join(' ', notes) : null,
+            Events = events.Value,
+            RequestContext = context.Value,
+            Note = (events.Note ?? context.Note) is null ? null : $"{events.Note} {context.Note}".Trim(),
             Payload = Convert.ToBase64String(found.Payload.Span),
         };
-
-        JsonElement? ToJson(Func<object> read)
-        {
-            try
-            {
-                return StateJson.Of(read());
-            }
-            catch (Exception exception)
-            {
-                // An event's own properties may throw anything.
-                notes.Add(exception.Message);
-                return null;
-            }
-        }
     }
 
     private static async Task<object?> SkipAsync(AdminCall call)
@@ -119,18 +121,6 @@ internal sealed class StreamRoutes : IAdminRoutes
         await Manage(call).ParkAsync(call.Required("id"), call.Aborted);
         return new { Message = "The event is a dead letter now. Its subscriber continues within a few seconds." };
     }
-
-    private static async Task<object?> ListSubscriptionsAsync(AdminCall call) =>
-        new
-        {
-            Subscriptions = (await Manage(call).ListSubscriptionsAsync(StreamOf(call), call.Aborted)).Select(one => new
-            {
-                Id = one.SubscriptionId,
-                Subscriber = one.GrainId.ToString(),
-                SubscriberText = NameOf(call, one.GrainId),
-                IsImplicit = OrleansStreaming.IsImplicit(one.SubscriptionId),
-            }),
-        };
 
     // The id is that of a failing delivery, or with a stream that of a subscription.
     private static async Task<object?> UnsubscribeAsync(AdminCall call)

@@ -13,7 +13,7 @@ internal sealed class UsageRoutes : IAdminRoutes
     {
         // Starts the counts that are due, and waits for those of small groups.
         await GroupStatistics.ReadAsync(call.Silo, call.Aborted);
-        var (answers, silent) = await call.Silo.PollAsync<SiloUsage>(AdminRequestKind.Usage);
+        var (answers, silent) = await call.Silo.SurveyAsync<SiloUsage>(AdminRequestKind.Usage);
         var silos = answers.Values;
         var keys = new GrainKeys(call.Silo.Services);
         var classes = call.Silo.Services.GetService<GrainClasses>()?.Look();
@@ -46,6 +46,11 @@ internal sealed class UsageRoutes : IAdminRoutes
                     WritesPerSecond = Math.Round(one.Writes, 1),
                     ReadsPerSecond = Math.Round(one.Reads, 1),
                 }),
+            Loads = SiloUsage.Sum(silos.SelectMany(one => one.Loads ?? [])),
+            WithoutLoads = answers
+                .Where(one => one.Value.Loads is null)
+                .Select(one => one.Key)
+                .Order(StringComparer.Ordinal),
             Largest = SiloUsage
                 .SumLargest(silos.SelectMany(one => one.Largest))
                 .Select(one => new { State = Describe(one), one.Bytes }),

@@ -56,8 +56,18 @@ internal sealed class AbsenceLog
             if (before is not null)
             {
                 var isStopping = membership.GetSiloStatus(before) is SiloStatus.ShuttingDown or SiloStatus.Stopping;
-                var reason = isStopping ? $"{silo} was stopped" : $"{silo} has left the cluster, and is dead";
-                Add(new(now, silo, before.ToParsableString(), IsReturn: false, reason));
+                var reason = isStopping ? $"{silo} was stopped" : $"{silo} went down";
+
+                // Membership may learn of a crash minutes after the survey.
+                Add(
+                    new(
+                        _absent.GetValueOrDefault(silo)?.Since ?? now,
+                        silo,
+                        before.ToParsableString(),
+                        IsReturn: false,
+                        reason
+                    )
+                );
             }
 
             if (address is not null)

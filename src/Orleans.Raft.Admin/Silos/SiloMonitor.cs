@@ -10,10 +10,12 @@ namespace Orleans.Raft.Admin;
 internal sealed class SiloMonitor(IServiceProvider services, LocalRaft raft, ILogger logger, CancellationToken stopping)
 {
     private readonly AbsenceLog _absences = new();
+    private readonly LeadLog _leads = new(raft.Silo);
     private readonly GroupContentCounter _census = new(services, raft, logger, stopping);
     private readonly GroupRates _rates = new(raft.Time);
     private readonly ProcessCpuMeter _process = new(raft.Time);
     private volatile StateUsage[] _busiest = [];
+    private volatile TypeLoad[] _loads = [];
     private long _sampledAt = raft.Time.GetTimestamp();
 
     private IClusterMembershipService Membership => field ??= services.GetRequiredService<IClusterMembershipService>();
@@ -44,7 +46,10 @@ internal sealed class SiloMonitor(IServiceProvider services, LocalRaft raft, ILo
                 membership ?? Membership.CurrentSnapshot,
                 raft.Opened.Survey.Seen,
                 raft.Time.GetUtcNow()
-            )
+            ) with
+            {
+                Leads = _leads.Observe(raft.Leaders.Select(static one => one.Group), raft.Time.GetUtcNow()),
+            }
             : null;
 
     /// <inheritdoc cref="ReadComings"/>
@@ -53,14 +58,16 @@ internal sealed class SiloMonitor(IServiceProvider services, LocalRaft raft, ILo
 
     /// <inheritdoc cref="ReadComings"/>
     public SiloUsage? ReadUsage(Dictionary<string, long> folders) =>
-        raft.IsOpen ? new SiloUsage(_busiest, folders).With(_census.ReadUsage()) : null;
+        raft.IsOpen ? new SiloUsage(_busiest, folders) { Loads = _loads }.With(_census.ReadUsage()) : null;
 
     private void SampleBusiest()
     {
         var interval = raft.Time.GetElapsedTime(Interlocked.Exchange(ref _sampledAt, raft.Time.GetTimestamp()));
         if (services.GetService<HotStateTracker>() is { } busy)
         {
-            _busiest = SiloUsage.TakeBusiest(busy, interval + TimeSpan.FromMilliseconds(1));
+            interval += TimeSpan.FromMilliseconds(1);
+            _busiest = SiloUsage.TakeBusiest(busy, interval);
+            _loads = SiloUsage.TakeLoads(busy, interval);
         }
     }
 }

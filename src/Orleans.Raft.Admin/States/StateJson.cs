@@ -4,6 +4,7 @@ using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Orleans.Providers;
 using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Admin;
 
@@ -42,7 +43,8 @@ internal static class StateJson
     /// <summary>The state as JSON, its type if that is known, and otherwise why there is no JSON.</summary>
     public static (JsonElement? Value, Type? Type, string? Note) Read(RaftStateRecord record, Type? grain)
     {
-        var type = FindDeclared(grain).FirstOrDefault(state => state.Name == record.StateName)?.Type;
+        var type = FindDeclared(grain).FirstOrDefault(state => state.Name == record.StateName)?.Type
+            ?? FindTransactional(grain, record.StateName);
         if (record.SerializerId != SerializerId.Binary && TryParse(record.Payload) is { } stored)
         {
             return (stored, type, null);
@@ -110,6 +112,16 @@ internal static class StateJson
             : type.IsGenericType && type.GetGenericTypeDefinition() == typeof(Grain<>) ? type.GenericTypeArguments[0]
             : FindInherited(type.BaseType);
     }
+
+    // Orleans stores such a state in a record with its pending changes. That is of a package which this one does not need.
+    private static Type? FindTransactional(Type? grain, string name) =>
+        (grain is null ? [] : DeclaredStates.StatesOf(grain))
+            .Where(state => state.IsTransactional && state.Name == name)
+            .Select(static state =>
+                Type.GetType("Orleans.Transactions.TransactionalStateRecord`1, Orleans.Transactions")
+                    ?.MakeGenericType(state.Type)
+            )
+            .FirstOrDefault();
 
     public static JsonElement? TryParse(ReadOnlyMemory<byte> payload)
     {

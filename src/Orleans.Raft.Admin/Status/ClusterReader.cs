@@ -26,7 +26,17 @@ internal sealed class ClusterReader(AdminSilo silo)
         {
             var upgrade = silo.Local.Opened.Upgrade.ReadAsync(silo.Local.Opened.Catalog.Current);
             var status = await ReadStartedAsync(serviceId, cancellationToken);
-            return status with { Silos = [.. status.Silos.Where(one => !HasLeft(one))], Upgrade = await upgrade };
+            return status with
+            {
+                Silos =
+                [
+                    .. status.Silos.Where(one =>
+                        !HasLeft(one) || status.Problems.Any(problem => problem.Silo == one.Name)
+                    ),
+                ],
+                Upgrade = await upgrade,
+                AutopilotPausedUntil = silo.Local.PausedUntil,
+            };
         }
         catch (RaftUnavailableException exception)
         {
@@ -154,7 +164,7 @@ internal sealed class ClusterReader(AdminSilo silo)
         return copies with
         {
             WithoutMajority = [.. IdsOf(group => group.Health is GroupHealth.Unavailable).Except(copies.Unwritable)],
-            UnderReplicated = IdsOf(group => group.Health is GroupHealth.UnderReplicated),
+            UnderReplicated = IdsOf(group => group is { Health: GroupHealth.UnderReplicated, LacksWorkingCopy: true }),
             Leaderless = IdsOf(group => group is { Leader: null, Health: < GroupHealth.Unregistered }),
         };
 
@@ -178,6 +188,8 @@ internal sealed class ClusterReader(AdminSilo silo)
         var unwritable = findings.Unwritable.ToHashSet();
         var unregistered = findings.Unregistered.ToHashSet();
         var seen = silo.Local.Opened.Survey.Seen;
+        var requests = silo.Local.Opened.Requests;
+        var missing = requests.Missing;
         return group =>
         {
             var id = new RaftGroupId(group.Name, group.Index);
@@ -189,7 +201,14 @@ internal sealed class ClusterReader(AdminSilo silo)
             return view with
             {
                 CanSplit = silo.Local.HasSlots(id.Name),
-                Health = unregistered.Contains(id) && view.Leader is null ? GroupHealth.Unregistered : view.Health,
+                Health =
+                    unregistered.Contains(id) && view.Leader is null ? GroupHealth.Unregistered
+                    : view.Health < GroupHealth.UnderReplicated && missing?.IsShort(id) is true
+                        ? GroupHealth.UnderReplicated
+                    : view.Health,
+                Configured = missing?.Catalog.PlacementOf(id) is null
+                    ? 0
+                    : ClusterPlanner.ConfiguredFor(missing.Catalog, id, requests.FactorOf),
             };
         };
     }
@@ -297,7 +316,9 @@ internal sealed class ClusterReader(AdminSilo silo)
                 : [.. health.Findings],
             GroupCounts.Of(groups) with
             {
-                FewerThanConfigured = health.FewCopies is null ? 0 : CountFewCopies(),
+                FewerThanConfigured = groups.Count(group =>
+                    silo.Local.Opened.Requests.Missing?.IsShort(new(group.Family, group.Index)) is true
+                ),
             },
             [.. groups.GroupBy(group => group.Family).Select(FamilyView.Of)],
             Forecast(silos, used, await askComings)
@@ -306,9 +327,6 @@ internal sealed class ClusterReader(AdminSilo silo)
             Ports = PortsView.Of(figures.Select(one => (one.Key, one.Value.Ports))),
         };
     }
-
-    private int CountFewCopies() =>
-        ClusterPlanner.FindLacking(silo.Local.Opened.Catalog.Current!, silo.Local.Opened.Requests.FactorOf).Count;
 
     private SiloView[] Forecast(SiloView[] silos, GroupView[] groups, SiloPresenceHistory comings)
     {
@@ -321,6 +339,8 @@ internal sealed class ClusterReader(AdminSilo silo)
             select ReplacementForecast.Complete(one, absence, silos, groups, settings, now) with
             {
                 DrainEffect = DrainForecast.Describe(one, silos, groups),
+                DrainLoss = DrainForecast.CountLoss(one, silos, groups),
+                IsDrained = silo.Local.Opened.Catalog.Current?.BindingOf(one.Name)?.AwaitsRemoval is true,
             },
         ];
     }

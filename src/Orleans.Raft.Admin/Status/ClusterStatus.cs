@@ -12,7 +12,7 @@ internal sealed record GroupCounts(
     int Unavailable
 )
 {
-    /// <summary>In the whole cluster, the groups that have yet to get as many replicas as are configured.</summary>
+    /// <summary>In the whole cluster, the under-replicated groups that have fewer replicas than are due.</summary>
     public int FewerThanConfigured { get; init; }
 
     public static GroupCounts Of(IReadOnlyCollection<GroupView> groups)
@@ -68,6 +68,9 @@ internal sealed record ClusterStatus(
 
     /// <summary>Null unless an upgrade is under way, or held.</summary>
     public UpgradeState? Upgrade { get; init; }
+
+    /// <summary>Null unless an operator has paused the autopilot.</summary>
+    public DateTimeOffset? AutopilotPausedUntil { get; init; }
 
     /// <summary>Null if no silo has said what protects its ports.</summary>
     public PortsView? Ports { get; init; }

@@ -5,13 +5,17 @@ namespace Orleans.Raft.Admin;
 /// <summary>Says what draining a silo would do.</summary>
 internal static class DrainForecast
 {
+    /// <summary>The groups that would have fewer copies than configured, unless a silo that is no holder takes one.</summary>
+    public static int CountLoss(SiloView silo, IReadOnlyList<SiloView> silos, IReadOnlyList<GroupView> groups) =>
+        FindHomeless(silo, silos, groups)
+            .Count(group => group.Replicas.Count(one => !one.IsLeaving) <= group.Configured);
+
     public static string Describe(SiloView silo, IReadOnlyList<SiloView> silos, IReadOnlyList<GroupView> groups)
     {
         var held = groups.Where(group => group.On(silo.Name) is { IsLeaving: false }).ToArray();
         var leaving = groups.Count(group => group.On(silo.Name) is { IsLeaving: true });
         var others = silos.Where(other => other != silo && other.State is SiloState.Live).ToArray();
-        var homeless = held.Where(group => !others.Any(other => other.IsHolder && group.On(other.Name) is null))
-            .ToArray();
+        var homeless = FindHomeless(silo, silos, groups).ToArray();
         var moved = held.Length - homeless.Length;
         var hasSpare = homeless.Any(group => others.Any(other => group.On(other.Name) is null));
         string?[] parts =
@@ -30,4 +34,14 @@ internal static class DrainForecast
         ];
         return string.Join(' ', parts.OfType<string>());
     }
+
+    private static IEnumerable<GroupView> FindHomeless(
+        SiloView silo,
+        IReadOnlyList<SiloView> silos,
+        IReadOnlyList<GroupView> groups
+    ) =>
+        groups.Where(group =>
+            group.On(silo.Name) is { IsLeaving: false }
+            && !silos.Any(other => other is { State: SiloState.Live, IsHolder: true } && group.On(other.Name) is null)
+        );
 }

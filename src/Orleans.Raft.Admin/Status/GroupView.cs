@@ -9,7 +9,7 @@ internal enum GroupHealth
     /// <summary>It has all its copies, and a replica is moving to another silo.</summary>
     Moving,
 
-    /// <summary>It lacks a working copy.</summary>
+    /// <summary>It lacks a working copy, or has fewer replicas than are due.</summary>
     UnderReplicated,
 
     /// <summary>All its copies work, and have not elected a leader yet.</summary>
@@ -63,8 +63,14 @@ internal sealed record GroupView(
     ReplicaView[] Replicas
 )
 {
-    /// <summary>The lag of the slowest replica that answers, in log entries.</summary>
-    public long Lag => Replicas.Max(replica => replica.Lag) ?? 0;
+    /// <summary>The lag of the slowest replica that answers, in log entries; null without a leader to compare it with.</summary>
+    public long? Lag => Leader is null ? null : Replicas.Max(replica => replica.Lag);
+
+    /// <summary>The number of replicas that the configuration asks for; 0 if it is not known.</summary>
+    public int Configured { get; init; }
+
+    /// <summary>A replica that is to stay does not work.</summary>
+    internal bool LacksWorkingCopy => Replicas.Count(one => one.IsWorking) < Replicas.Count(one => !one.IsLeaving);
 
     /// <summary>The size of one copy: its rows as <see cref="Counted"/>, or else an estimate of its files.</summary>
     public long Bytes { get; init; }

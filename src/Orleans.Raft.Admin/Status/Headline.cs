@@ -33,6 +33,7 @@ internal sealed record Headline(string Effect, string Step)
         var absent = problems
             .Where(static one => OfAbsentSilo.Contains(one.Kind))
             .Select(static one => one.Silo!)
+            .Except(silos.Where(static one => one.State is SiloState.Joining).Select(static one => one.Name))
             .ToArray();
         if (absent is [] || !(OfAbsentSilo.Contains(problems[0].Kind) || OfLostMajority.Contains(problems[0].Kind)))
         {
@@ -41,8 +42,8 @@ internal sealed record Headline(string Effect, string Step)
 
         var names = MessageText.List(absent);
         var step = absent is [_]
-            ? $"Start {names} again with its data directory. If it runs, check its network."
-            : $"Start {names} again with their data directories. If they run, check the network.";
+            ? $"Start {names} again with its data directory, unless it is starting. If it runs, check its network."
+            : $"Start {names} again with their data directories, unless they are starting. If they run, check the network.";
         if (problems[0].Severity is HealthLevel.Unavailable)
         {
             return new(

@@ -48,6 +48,12 @@ internal sealed record SiloView(string Name, SiloState State, string? Address, i
     /// <summary>What draining the silo would do, to show before asking for confirmation.</summary>
     public string DrainEffect { get; init; } = "";
 
+    /// <summary>How many groups that may leave with fewer copies than configured.</summary>
+    public int DrainLoss { get; init; }
+
+    /// <summary>It was drained, and has been neither added again nor removed.</summary>
+    public bool IsDrained { get; init; }
+
     /// <summary>What the health status needs to know of it.</summary>
     internal SiloHealthInput Judged =>
         new(Name, State)

@@ -36,14 +36,21 @@ internal sealed class JobCommand : IRemoteCommand
 
     private static async Task<int> ListAsync(Session session) =>
         session.Show(await session.Client.GetAsync("jobs"), all =>
+        {
             session.Rows(
                 all.Items("jobs"),
-                "No job has run since the silos started.",
+                "The silos that answer know of no job. A silo forgets its jobs when it stops.",
                 ("id", job => job.Text("id")),
                 ("state", job => ColouredText.State(job.Text("state"))),
                 ("progress", job => new NumericText($"{job["done"]}/{job["total"]}")),
                 ("started", job => job.Time("started")),
                 ("job", job => job.Text("title"))
-            )
-        );
+            );
+            if (all.Items("silent") is [_, ..] silent)
+            {
+                session.Note(
+                    $"The jobs of these silos are not known, because they do not answer: {string.Join(", ", silent.Select(silo => $"{silo}"))}."
+                );
+            }
+        });
 }

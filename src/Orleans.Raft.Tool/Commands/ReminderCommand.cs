@@ -33,7 +33,8 @@ internal sealed class ReminderCommand : IRemoteCommand
                     ("reminder", reminder => reminder.Text("name")),
                     ("period", reminder => reminder.Text("period")),
                     ("next due", reminder => reminder.Time("nextDue")),
-                    ("program key", reminder => reminder.ProgramKey())
+                    ("program key", reminder => reminder.ProgramKey()),
+                    ("orphaned", reminder => reminder.Is("isOrphaned") ? "yes" : "-")
                 ),
             ("type", session.Get(_type)),
             ("prefix", session.Get(_prefix)),

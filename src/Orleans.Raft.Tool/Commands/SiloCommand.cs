@@ -16,6 +16,10 @@ internal sealed class SiloCommand : IRemoteCommand
         "--address",
         "If the silo is a voter: its vote goes only to the spare that has this HOST:PORT for clustering."
     );
+    private readonly Option<string> _acceptLoss = Text(
+        "--accept-loss",
+        "How many groups may be left with fewer copies than configured, because no silo can take them. Default: 0."
+    );
 
     public int Order => 10;
 
@@ -27,6 +31,7 @@ internal sealed class SiloCommand : IRemoteCommand
             ("state", silo => ColouredText.State(silo.Text("state"))),
             ("role", silo => (
                     silo.Is("isDraining") ? "draining"
+                    : silo.Is("isDrained") ? "drained"
                     : silo.Is("isHolder") ? "holder"
                     : "worker"
                 ) + (silo.Is("isVoter") ? ",voter" : "")),
@@ -53,8 +58,8 @@ internal sealed class SiloCommand : IRemoteCommand
             ),
             commands.Make(
                 "drain",
-                "Moves all replicas away from a silo, which may be running or dead.",
-                [_silo, commands.Yes, commands.NoWait],
+                "Moves all replicas away from a silo, which may be running or dead. A restart needs no drain.",
+                [_silo, _acceptLoss, commands.Yes, commands.NoWait],
                 DrainAsync
             ),
             commands.Make(
@@ -82,7 +87,9 @@ internal sealed class SiloCommand : IRemoteCommand
     private async Task<int> DrainAsync(Session session)
     {
         await session.ConfirmAsync((await session.Client.GetAsync(Route(session))).Text("drainEffect"));
-        return await session.RunJobAsync(session.Client.PostAsync($"{Route(session)}/drain"));
+        return await session.RunJobAsync(
+            session.Client.PostAsync($"{Route(session)}/drain", ("acceptLoss", session.Get(_acceptLoss)))
+        );
     }
 
     private async Task<int> RemoveAsync(Session session)

@@ -115,13 +115,15 @@ internal sealed class StatusCommand : IRemoteCommand
         var states = silos.CountBy(silo => silo.Text("state")).Select(state => $"{state.Value} {state.Key}");
         session.Line($"Silos    {string.Join(", ", states.DefaultIfEmpty("unknown"))}");
         session.Line(
-            $"Groups   {groups["total"]} in all, "
-                + (
-                    groups.Number("fewerThanConfigured") is > 0 and var few
-                        ? $"{few} with fewer copies than configured, {groups["underReplicated"]} with a copy that does not work, "
-                        : $"{groups["underReplicated"]} under-replicated, "
-                )
-                + $"{groups["unavailable"]} unavailable, {groups["moving"]} moving"
+            status.Is("isStarting")
+                ? "Groups   unknown"
+                : $"Groups   {groups["total"]} in all, {groups["underReplicated"]} under-replicated, "
+                    + (
+                        groups.Number("fewerThanConfigured") is > 0 and var few
+                            ? $"{few} with fewer copies than configured, "
+                            : ""
+                    )
+                    + $"{groups["unavailable"]} unavailable, {groups["moving"]} moving"
         );
         if (disk is not null)
         {
@@ -154,6 +156,13 @@ internal sealed class StatusCommand : IRemoteCommand
         if (status["upgrade"] is { } upgrade)
         {
             session.Line($"Upgrade  {upgrade.Text("message")}");
+        }
+
+        if (status["autopilotPausedUntil"] is not null)
+        {
+            session.Line(
+                $"Paused   the autopilot repairs and moves nothing until {status.Time("autopilotPausedUntil")}"
+            );
         }
 
         PrintDetails(session, status, silos);

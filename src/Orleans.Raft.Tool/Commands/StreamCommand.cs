@@ -8,17 +8,42 @@ namespace Orleans.Raft.Tool;
 internal sealed class StreamCommand : IRemoteCommand
 {
     private readonly Option<string> _provider = Text("--provider", "Only the queues of this stream provider.");
+    private readonly Option<string> _only = Text("--provider", "The stream provider, if there are several.");
+    private readonly Option<string> _namespace = Text("--namespace", "The stream's namespace, if it has one.");
+    private readonly Option<string> _key = Text("--key", "The stream's key.");
+    private readonly Option<string> _latest = Text("--limit", "How many entries to print, up to 100. Default: 20.");
+    private readonly Option<ushort> _limit = StateCommand.LimitOption();
 
     public int Order => 53;
+
+    /// <summary>A count that the silo ends at a limit, or may not know.</summary>
+    public static NumericText Counted(JsonNode row, string field) =>
+        new(
+            row.Number(field) is not { } count ? "?"
+            : count == row.Number("mostCounted") ? $"{count}+"
+            : $"{count}"
+        );
 
     public Command Create(RemoteCommands commands)
     {
         var command = new Command(
             "stream",
-            "Shows the queues of streams, and resolves failing deliveries and dead letters."
+            "Shows streams, their events and their queues, and resolves failing deliveries and dead letters."
         )
         {
             commands.Make("list", "Lists the queues with their sizes and lags.", [_provider], ListAsync),
+            commands.Make(
+                "retained",
+                "Lists the streams that have events, with their lags.",
+                [_only, _limit],
+                ListStreamsAsync
+            ),
+            commands.Make(
+                "recent",
+                "Prints the latest events of a stream, newest first.",
+                [_namespace, _key, _only, _latest],
+                ReadRecentAsync
+            ),
         };
         Array.ForEach(new StreamFailureCommands().Create(commands), command.Subcommands.Add);
         command.Subcommands.Add(
@@ -63,6 +88,52 @@ internal sealed class StreamCommand : IRemoteCommand
 
         static Func<JsonNode, object> Known(Func<JsonNode, object> cell) =>
             queue => queue["problem"] is null ? cell(queue) : "?";
+    }
+
+    private Task<int> ListStreamsAsync(Session session) =>
+        session.ListAsync(
+            "streams/retained",
+            session.Get(_limit),
+            streams =>
+                session.Rows(
+                    streams,
+                    "No stream has a retained event.",
+                    ("namespace", one => one.Text("namespace", "-")),
+                    ("key", one => one.Text("key")),
+                    ("queue", one => one.Text("queue")),
+                    ("entries", one => Counted(one, "entries")),
+                    ("lag", one => Counted(one, "lag"))
+                ),
+            ("provider", session.Get(_only))
+        );
+
+    private async Task<int> ReadRecentAsync(Session session)
+    {
+        var key = session.Get(_key)
+            ?? throw new CommandException(ExitCode.Misused, "Name the stream with --namespace and --key.");
+        var recent = await session.Client.GetAsync(
+            "streams/recent",
+            ("provider", session.Get(_only)),
+            ("namespace", session.Get(_namespace)),
+            ("key", key),
+            ("limit", session.Get(_latest))
+        );
+        return session.Show(recent, _ =>
+        {
+            foreach (var one in recent.Items("entries"))
+            {
+                session.Line(
+                    $"{one.Text("number")}  {one.Time("publishedAt")}  {one["events"]?.PrintLine() ?? one.Text("note")}"
+                );
+            }
+
+            if (recent.Items("entries") is [] || recent.Is("hasMore"))
+            {
+                session.Note(
+                    recent.Is("hasMore") ? "The stream has older events too." : "The stream has no retained event."
+                );
+            }
+        });
     }
 
     private async Task<int> ListAsync(Session session) =>

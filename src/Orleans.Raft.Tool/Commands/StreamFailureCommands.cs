@@ -48,7 +48,7 @@ internal sealed class StreamFailureCommands
             ),
             commands.Make(
                 "subscriptions",
-                "Lists the subscriptions of a stream.",
+                "Lists the subscriptions of a stream, each with its lag.",
                 [_namespace, _key, _provider],
                 SubscriptionsAsync
             ),
@@ -150,6 +150,7 @@ internal sealed class StreamFailureCommands
                 "The stream has no subscription.",
                 ("id", one => one.Text("id")),
                 ("kind", one => one.Is("isImplicit") ? "implicit" : "explicit"),
+                ("lag", one => StreamCommand.Counted(one, "lag")),
                 ("subscriber", one => one.Text("subscriberText"))
             )
         );

@@ -11,6 +11,7 @@ internal sealed class UsageCommand : IRemoteCommand
         ("provider", row => row["state"]!.Text("provider")),
         ("type", row => row["state"]!.Text("type")),
         ("key", row => row["state"]!.Text("key", "(hidden)")),
+        ("program key", row => row["state"]!.ProgramKey()),
         ("name", row => row["state"]!.Text("name")),
     ];
 
@@ -19,18 +20,26 @@ internal sealed class UsageCommand : IRemoteCommand
     public Command Create(RemoteCommands commands) =>
         commands.Make(
             "usage",
-            "Shows the busiest and the largest states, the states by grain type, and what fills the disks.",
+            "Shows the busiest and the largest states, the load and the states by grain type, and what fills the disks.",
             [],
             async session => session.Show(await session.Client.GetAsync("usage"), usage => Print(session, usage))
         );
 
     private static void Print(Session session, JsonNode usage)
     {
+        (string, Func<JsonNode, object>)[] rates =
+        [
+            Text("writes/s", "writesPerSecond"),
+            Text("reads/s", "readsPerSecond"),
+        ];
+        var lacksSilos = usage.Items("silent") is not [];
         Section(
-            "Busiest states",
-            "busiest",
-            [.. StateColumns, Text("writes/s", "writesPerSecond"), Text("reads/s", "readsPerSecond")]
+            "Load by grain type",
+            "loads",
+            [Text("provider"), Text("type"), .. rates],
+            lacksSilos || usage["loads"] is null || usage.Items("withoutLoads") is not []
         );
+        Section("Busiest states", "busiest", [.. StateColumns, .. rates], lacksSilos);
         Section("Largest states", "largest", [.. StateColumns, Bytes("size", "bytes")]);
         Section(
             "States by grain type",
@@ -65,7 +74,7 @@ internal sealed class UsageCommand : IRemoteCommand
         if (usage.Number("uncounted") is > 0 and var uncounted)
         {
             session.Note(
-                $"The figures leave out {uncounted} of the groups, which are not counted yet. Run the command again."
+                $"The figures leave out {uncounted} of the groups, which have no leader or are still being counted."
             );
         }
 
@@ -76,9 +85,17 @@ internal sealed class UsageCommand : IRemoteCommand
             );
         }
 
-        void Section(string title, string field, (string, Func<JsonNode, object>)[] columns)
+        if (usage.Items("withoutLoads") is [_, ..] older)
         {
-            session.Line(usage.Items(field) is [] ? $"{title}: none" : title);
+            session.Note(
+                $"The load by grain type leaves out silos of an earlier release: {string.Join(", ", older.Select(silo => $"{silo}"))}."
+            );
+        }
+
+        void Section(string title, string field, (string, Func<JsonNode, object>)[] columns, bool? isPartial = null)
+        {
+            var none = isPartial ?? usage.Number("uncounted") > 0 ? "unknown" : "none";
+            session.Line(usage.Items(field) is [] ? $"{title}: {none}" : title);
             Table.Write(session.Terminal.Output, usage.Items(field), columns);
             session.Line();
         }

@@ -40,6 +40,19 @@ internal sealed record PlacementSettings
         Mode ?? (genesis?.FeatureLevel >= FeatureLevels.Autopilot ? AutopilotMode.On : AutopilotMode.Advise);
 }
 
-/// <summary>The service that has a silo's <see cref="PlacementSettings"/>.</summary>
-/// <param name="Read">Returns them as of now.</param>
-internal sealed record PlacementSource(Func<PlacementSettings> Read);
+/// <summary>The service that has a silo's <see cref="PlacementSettings"/>, for its storage and its voter.</summary>
+/// <param name="configured">Returns them as they are configured now.</param>
+internal sealed class PlacementSource(Func<PlacementSettings> configured)
+{
+    /// <summary>Whether an operator's pause lasts. The silo's storage sets it, because the pause is in its catalog.</summary>
+    public Func<bool> IsPaused { get; set; } = static () => false;
+
+    /// <summary>The settings as of now. During a pause, the autopilot at most advises.</summary>
+    public PlacementSettings Read() =>
+        configured() is var settings && settings.Mode is null or AutopilotMode.On && IsPaused()
+            ? settings with
+            {
+                Mode = AutopilotMode.Advise,
+            }
+            : settings;
+}

@@ -42,6 +42,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
         _settings = services.GetRequiredService<RaftSiloSettings>();
         _lookup = new Lookup(_settings);
         Groups = new RaftGroupFactory(this);
+        services.GetRequiredService<PlacementSource>().IsPaused = () => PausedUntil is not null;
     }
 
     /// <summary>Raised before the groups of new stores open: at the start, and in each renewal.</summary>
@@ -129,6 +130,10 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
         };
     }
 
+    /// <summary>The end of the autopilot's pause; null if it is not paused, as far as this silo knows.</summary>
+    public DateTimeOffset? PausedUntil =>
+        _parts?.Opened.Catalog.Current?.PausedUntil is { } until && until > Time.GetUtcNow() ? until : null;
+
     /// <summary>What is wrong in this silo, and what the groups of the whole cluster lack.</summary>
     public async Task<RaftHealth> GetHealthWithClusterAsync(CancellationToken cancellationToken)
     {
@@ -153,7 +158,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
         var health = GetHealth();
         var situation = SituationOf(cluster) with
         {
-            FewCopies = health.FewCopies,
+            FewCopies = _parts?.Opened.Requests.Missing?.Diagnose(_silos.IsActive) ?? [],
             Rejections = health.RejectingVoters,
             Others =
             [
@@ -184,7 +189,24 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
                 IsHolder = holders.Contains(one.Key),
                 IsConnected = one.Key == Silo || vote?.IsConnected(one.Key) is true,
             };
-        return HealthInput.Of(cluster, vote?.Survey, members) with { Rejections = vote?.Rejections ?? [] };
+        var situation = HealthInput.Of(cluster, vote?.Survey, members);
+
+        // A new process connects its voter long before membership shows it.
+        return situation with
+        {
+            Silos =
+            [
+                .. situation.Silos.Select(one =>
+                    one.State is SiloState.Dead && vote?.IsConnected(one.Name) is true
+                        ? one with
+                        {
+                            State = SiloState.Joining,
+                        }
+                        : one
+                ),
+            ],
+            Rejections = vote?.Rejections ?? [],
+        };
     }
 
     /// <inheritdoc/>
@@ -340,7 +362,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
         _parts = new Parts(
             raft,
             new RaftManagement(_settings, raft, Finder, _silos, progress),
-            new RaftHealthReporter(Silo, raft, _silos, progress)
+            new RaftHealthReporter(Silo, raft, progress)
         );
         try
         {

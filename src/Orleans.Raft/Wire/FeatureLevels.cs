@@ -65,6 +65,9 @@ internal static class FeatureLevels
     /// <summary>The control group takes <see cref="CatalogStep.RaiseLevel"/>, at any level of its catalog.</summary>
     public const int RaisedLevels = 17;
 
+    /// <summary>The catalog records a pause of the autopilot, and tells a drained silo from a removed one.</summary>
+    public const int OperatorHolds = 17;
+
     /// <summary>The highest that these binaries know.</summary>
     public const int Known = SecuredPorts;
 
@@ -80,7 +83,8 @@ internal static class FeatureLevels
     public const int OfVoters = 12;
 
     /// <summary>The features that wait for <see cref="Known"/>.</summary>
-    public const string AboveFloor = "closing the silo port and the clustering port to plain connections";
+    public const string AboveFloor =
+        "pausing the autopilot, and closing the silo port and the clustering port to plain connections";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

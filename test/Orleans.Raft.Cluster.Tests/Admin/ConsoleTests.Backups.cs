@@ -48,7 +48,7 @@ public sealed partial class ConsoleTests
         await WaitAsync(browser, "dialog", $"Restore {restorePoint.Name}?");
         await KeepAsync(browser, "console-mark.png");
         await browser.TypeAsync("dialog input", "restore" + Enter);
-        await WaitAsync(browser, "main", "only be restored into an empty cluster");
+        await WaitAsync(browser, "body", "only be restored into an empty cluster");
 
         Volatile.Write(ref isDown, true);
         await WaitAsync(browser, "main", $"failed: {Markup}");

@@ -118,7 +118,7 @@ public sealed partial class ConsoleTests
         await browser.TypeAsync("input[type=search]", "shop/17");
         await Until.AsyncTrue(() => CountAsync(browser, "tbody tr"), rows => rows == 1);
         await browser.PressAsync("tbody a", Enter);
-        await WaitAsync(browser, "main", "Make leader");
+        await WaitAsync(browser, "main", " leader…");
         var before = (await scene.Silos.Management(0).GetGroupAsync("shop", 17)).Leader;
         await browser.PressAsync("tbody button.plain", Enter);
         await browser.PressAsync("dialog button.primary", Enter);
@@ -136,10 +136,11 @@ public sealed partial class ConsoleTests
         await browser.TypeAsync("dialog input", "before-upgrade" + Enter);
         await WaitAsync(browser, "main", "The backup before-upgrade has");
         await WaitAsync(browser, "main", "Restore…");
+        await UntilDialogClosedAsync(browser);
         await KeepAsync(browser, "console-backups.png");
         await browser.PressAsync("tbody button.risky", Enter);
         await browser.TypeAsync("dialog input", "restore" + Enter);
-        await WaitAsync(browser, "main", "only be restored into an empty cluster");
+        await WaitAsync(browser, "body", "only be restored into an empty cluster");
     }
 
     private static async Task OpenAsync(Browser browser, string page, string text)

@@ -160,6 +160,17 @@ public sealed class JudgementTests
     }
 
     [Fact]
+    public void A_silo_leaves_before_it_returns_even_if_another_silo_has_noticed_the_return_first()
+    {
+        var time = DateTimeOffset.UnixEpoch;
+        var merged = SiloPresenceHistory.Merge([
+            new([new(time.AddSeconds(1), "s2", "127.0.0.1:1@1", IsReturn: false, "")], []),
+            new([new(time, "s2", "127.0.0.1:1@2", IsReturn: true, "")], []),
+        ]);
+        Assert.Equal([(time, false), (time, true)], merged.Events.Select(static one => (one.Time, one.IsReturn)));
+    }
+
+    [Fact]
     public void Printed_JSON_has_no_format_characters_and_the_same_value()
     {
         const string Key = "a\u202eb\n";

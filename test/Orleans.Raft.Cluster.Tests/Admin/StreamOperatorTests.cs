@@ -180,6 +180,40 @@ public sealed class StreamOperatorTests(StreamOperatorTests.Scene fixture) : ICl
         }
     }
 
+    [Fact]
+    public async Task Streams_are_listed_with_their_latest_events_and_the_lag_of_each_subscriber()
+    {
+        const string Stream = "--namespace ledger --key browsed";
+        await Admin.Grains.GetGrain<IAuditorGrain>("browsed").FollowAsync();
+        await PublishAsync("ledger", "browsed", "first", "bad", "third", "fourth");
+        await PublishAsync("unread", "browsed", "only");
+        await Until.AsyncTrue(
+            async () => (await Admin.ExpectAsync($"stream subscriptions {Stream} --url {Admin.Url(2)}")).Output,
+            static list => Regex.IsMatch(list, "implicit +3 +ledger") && Regex.IsMatch(list, "explicit +0 +auditor")
+        );
+        await Until.AsyncTrue(
+            async () => (await Admin.ExpectAsync("stream retained")).Output,
+            static list =>
+                Regex.IsMatch(list, "ledger +browsed +0 +4 +3") && Regex.IsMatch(list, "unread +browsed +0 +1 +0")
+        );
+        var next = (await Admin.ExpectAsync("stream retained --limit 1 --json")).Json.Text("next");
+        var all = (await Admin.ExpectAsync("stream retained --json")).Json.Items("retained");
+        var rest = JsonNode
+            .Parse(await GetAsync(0, $"streams/retained?after={next}", AdminScene.Token))
+            .Items("retained");
+        Assert.Equal(
+            all.Skip(1).Select(static one => one.Text("stream")),
+            rest.Select(static one => one.Text("stream"))
+        );
+        var recent = await Admin.ExpectAsync($"stream recent {Stream} --limit 2", 0, "has older events too");
+        Assert.Matches(@"^.*""fourth"".*\n.*""third"".*\n$", recent.Output.ReplaceLineEndings("\n"));
+        await Admin.ExpectAsync("stream recent --namespace ledger --key unused", 0, "no retained event");
+
+        fixture.Ledgers.Tolerant["browsed"] = true;
+        await ExpectAsync("browsed", "first", "bad", "third", "fourth");
+        await BecomeHealthyAsync();
+    }
+
     [SkippableFact]
     public async Task The_console_shows_parks_and_republishes_an_event_and_removes_a_subscription()
     {
@@ -305,10 +339,10 @@ public sealed class StreamOperatorTests(StreamOperatorTests.Scene fixture) : ICl
     private async Task<string> ScrapeAsync() =>
         string.Concat(await Task.WhenAll(Enumerable.Range(0, 3).Select(silo => GetAsync(silo, "metrics"))));
 
-    private async Task<string> GetAsync(int silo, string route)
+    private async Task<string> GetAsync(int silo, string route, string token = AdminScene.ViewToken)
     {
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
-        http.DefaultRequestHeaders.Authorization = new("Bearer", AdminScene.ViewToken);
+        http.DefaultRequestHeaders.Authorization = new("Bearer", token);
         return await http.GetStringAsync(new Uri($"{Admin.Url(silo)}/api/v1/{route}"));
     }
 
@@ -375,6 +409,20 @@ public sealed class LedgerGrain(Ledgers ledgers) : Grain, IGrainWithStringKey, I
                     return Task.CompletedTask;
                 }
             );
+}
+
+public interface IAuditorGrain : IGrainWithStringKey
+{
+    Task FollowAsync();
+}
+
+/// <summary>Takes all events of the ledger with its key.</summary>
+public sealed class AuditorGrain : Grain, IAuditorGrain
+{
+    public Task FollowAsync() =>
+        this.GetStreamProvider("events")
+            .GetStream<string>("ledger", this.GetPrimaryKeyString())
+            .SubscribeAsync(static (_, _) => Task.CompletedTask);
 }
 
 public interface ITellerGrain : IGrainWithStringKey

@@ -1,3 +1,4 @@
+using Orleans.Hosting;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Tool;
 using Orleans.Runtime;
@@ -37,6 +38,7 @@ public sealed class UsageTests
         );
 
         Assert.Equal("7", usage["busiest"]![0]!["state"]!.Text("programKey"));
+        Assert.Equal("till", usage["loads"]![0]!.Text("type"));
         Assert.Equal("heavy", usage["largest"]![0]!["state"]!.Text("key"));
         Assert.Equal(
             [("basket", 21L), ("till", 1L)],
@@ -60,6 +62,30 @@ public sealed class UsageTests
             Assert.DoesNotContain("heavy", viewed.Output, StringComparison.Ordinal);
             Assert.DoesNotContain("\"id\"", viewed.Output, StringComparison.Ordinal);
         }
+    }
+
+    [Fact]
+    public async Task A_transactional_state_is_shown_with_its_committed_value()
+    {
+        await using var scene = new AdminScene(1, 1, groups: 1, static (orleans, _) =>
+            orleans.UseTransactions().AddRaftGrainStorage("deleting")
+        );
+        await scene.StartAsync(0);
+        await scene.Grains.GetGrain<Provider.IAccountGrain>("alice").Add(4711);
+        var shown = await scene.ExpectAsync("state get account alice", text: "CommittedState");
+        Assert.Contains("4711", shown.Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_type_whose_calls_are_spread_over_many_states_has_all_of_them()
+    {
+        var busy = new HotStateTracker();
+        busy.Take();
+        Parallel.For(0, 30_000, call =>
+            busy.Record(new("shop", GrainId.Create("visit", $"{call}"), "s"), call % 3 == 0)
+        );
+        Assert.Equal(("shop", GrainType.Create("visit"), 20_000L, 10_000L), Assert.Single(busy.TakeTypes()));
+        Assert.Empty(busy.TakeTypes());
     }
 
     [Fact]

@@ -36,6 +36,7 @@ public sealed class OrphanTests
             "s1 knows the worker's classes"
         );
 
+        await person.ExpectAsync("orphans", 0, "Nothing is orphaned. Searched: states, ");
         await person.ExpectAsync("reminder drop till", 1, "has a class on s2");
         await person.ExpectAsync("reminder drop pallet`1", 1, "has a class on s2");
         await person.ExpectAsync("state drop basket", 1, "has a class on");
@@ -65,6 +66,8 @@ public sealed class OrphanTests
         );
         await person.ExpectAsync("state drop till", 1, "s2 left the cluster recently");
         await ExpectUsageAsync(person, "basket contents", "till state");
+        Assert.Matches("reminders +till +- +300 +not known. s2 left", (await person.RunAsync("orphans")).Output);
+        Assert.DoesNotContain("yes", (await person.RunAsync("reminder list till")).Output, StringComparison.Ordinal);
         await person.BecomeHealthyAsync();
 
         classes.Grace = TimeSpan.FromTicks(1);
@@ -75,6 +78,8 @@ public sealed class OrphanTests
             "till, which still has 1 stream subscription"
         );
         await ExpectUsageAsync(person, "basket contents", "till state orphaned");
+        Assert.Matches("(?s)states +till +shop +- +yes.*till +- +300 +yes", (await person.RunAsync("orphans")).Output);
+        await person.ExpectAsync("reminder list till", 0, "yes");
         var asked = await person.RunAsync(Operator.CommandIn(reminders, "reminder drop"), input: "no\n");
         Assert.Matches("(?s)deletes 300 reminders.*when they left: s2.*Not confirmed", asked.Errors);
 
@@ -89,6 +94,7 @@ public sealed class OrphanTests
         await person.ExpectAsync("reminder drop till", 0, "There are no reminders");
         await person.ExpectAsync("state drop till", 0, "Deleted 1 state of");
         await ExpectUsageAsync(person, "basket contents");
+        await person.ExpectAsync("orphans", 0, "Nothing is orphaned");
         var left = await scene.Silos[0].GetRequiredService<IReminderTable>().ReadRows(0, 0);
         Assert.Equal("basket/a", $"{Assert.Single(left.Reminders).GrainId}");
         var streams = scene.Silos[0].GetRequiredKeyedService<IRaftStreamManagement>("events");

@@ -198,9 +198,10 @@ public sealed partial class RemedyTests
             Diagnosis.Of(HealthInput.Of(copies, null, connected)).Select(one => one.Kind)
         );
 
-        // These are only parts of messages that give their own condition, or concern a silo that answers.
+        // These are only parts of messages that give their own condition, or concern a silo that answers or has no data.
         string[] exempt =
         [
+            "drained",
             "last-resort",
             "copy-irreplaceable",
             "upgrade-unfinished",

@@ -158,7 +158,14 @@ internal static class Health
 
         var findings = health.Findings.Where(one =>
             !OfWorkloads.Contains(one.Kind)
-            && !(one.Kind == Remedies.FewCopies("").Kind && (IsAnyLeftShort(cluster) || NamesPin(plan)))
+            && !(one.Kind == Remedies.FewCopies("").Kind && IsAnyLeftShort(cluster))
+            && !(one.Kind == Remedies.Pinned().Kind && (IsAnyLeftShort(cluster) || NamesPin(plan)))
+            // Nobody removes the holders that are gone, and the others may be fewer than the factor.
+            && !(
+                one.Kind == Remedies.SiloDown("").Kind
+                && cluster[one.Silo!].IsGone
+                && one.Message.Contains("fewer copies", StringComparison.Ordinal)
+            )
             && !(
                 one.Kind == Remedies.Disputed("").Kind
                 && health.Cluster.Disputed.All(group => IsDisputed(cluster, group))

@@ -42,6 +42,23 @@ internal static class UpgradeScenarios
     }
 
     [Scenario(Seeds = 1)]
+    public static async Task At_the_floor_a_drain_works_and_a_pause_of_the_autopilot_is_refused(World world)
+    {
+        using var silos = await StartAsync(world, FeatureLevels.Floor);
+        await UpgradeAsync(silos, 0);
+        await silos.BecomeWholeAsync();
+        var (process, requests) = (silos[0].Process, silos[0].Local.Opened.Requests);
+        var refusal = await Assert.ThrowsAnyAsync<RaftException>(() =>
+            process.CallAsync(() => requests.PauseAsync(TimeSpan.FromHours(1), default))
+        );
+        Assert.Contains("when the upgrade of all silos is finished", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(2, await process.CallAsync(() => requests.DrainAsync("s3", acceptedLoss: 2, default)));
+        await silos.UntilAsync(() =>
+            silos.Cluster.Catalog!.BindingOf("s3") is { IsRetired: true, AwaitsRemoval: false }
+        );
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task A_silo_refuses_to_start_beside_a_silo_below_the_floor(World world)
     {
         using var silos = await StartAsync(world, Old);

@@ -1,6 +1,6 @@
 import { h } from '../dom.js';
 import { get, post } from '../api.js';
-import { bytes, count, date, duration, markTime, number } from '../format.js';
+import { bytes, count, duration, markTime, number } from '../format.js';
 import { action, card, confirm, empty, facts, heading, siloLink, table } from '../parts.js';
 import { recentJobs } from '../tables.js';
 
@@ -60,6 +60,7 @@ function restoreAt(view, data) {
     fields: [{ name: 'at', label: 'Time', placeholder: 'now' },
       { name: 'cluster', label: 'Cluster (only if several have written backups)', placeholder: '5d0c91e2' }],
     verb: 'Find the restore point',
+    onlyReads: true,
     run: async ({ at = 'now', cluster }) => {
       found = await get('backups/mark', { at, cluster, forRestore: true });
       return { message: `Found ${found.mark.name}.` };
@@ -116,7 +117,7 @@ const list = (view, data) => table(data.backups, backup => `${backup.name} ${bac
   { title: 'States', cell: backup => atLastMark(backup, 'states'), isNumber: true, isMinor: true },
   { title: 'Reminders', cell: backup => atLastMark(backup, 'reminders'), isNumber: true, isMinor: true },
   data.backups.some(backup => backup.chain) && { title: 'Increments', cell: ({ chain }) => number(chain?.increments), isNumber: true, isMinor: true },
-  { title: 'Verified', cell: backup => date(backup.verified), isMinor: true },
+  { title: 'Verified', cell: backup => backup.verified ? markTime(backup.verified) : '–', isMinor: true },
   { title: 'Size', cell: backup => backup.problem ? '–' : bytes(size(backup)), isNumber: true },
   { title: 'Stored on', cell: ({ storedOn }) => storedOn.length > 3 ? count(storedOn.length, 'silo') : storedOn.map(name => [siloLink(name), ' ']), isMinor: true },
   view.access.canChange && {
@@ -151,7 +152,7 @@ export default {
       recentJobs(view, { jobs: data.jobs.filter(job => /^(backup-|restore)/.test(job.kind)) }),
       card(null, summary(view, data)),
       data.spans.length > 0 && card('Times that can be restored', spans(data), stateAction(view, 'Restore to a time…', () => restoreAt(view, data), 'risky')),
-      card(null, data.backups.length > 0 ? list(view, data) : empty(data.places.some(place => place.failure) ? 'Not all silos could look for backups.' : 'No running silo has a backup.')),
+      card(null, data.backups.length > 0 ? list(view, data) : empty(data.places.some(place => place.failure) || view.status.silos.some(silo => silo.state !== 'live') ? 'Not all silos could look for backups.' : 'No running silo has a backup.')),
       data.lastGood && !data.isLastGoodListed && h('p.soft', `The last good backup, ${data.lastGood.name}, is not listed here. It was brought to another machine with the tool, or its silo does not run, or its files were moved.`),
     ],
   ],

@@ -16,14 +16,14 @@ const orders = {
   reads: (left, right) => right.readsPerSecond - left.readsPerSecond,
   states: (left, right) => (right.states ?? 0) - (left.states ?? 0),
   bytes: (left, right) => right.bytes - left.bytes,
-  lag: (left, right) => right.lag - left.lag,
+  lag: (left, right) => (right.lag ?? 0) - (left.lag ?? 0),
 };
 
+const routeOf = id => groupRoute({ family: id.slice(0, id.lastIndexOf('/')), index: Number(id.slice(id.lastIndexOf('/') + 1)) });
 const dropRoute = group => `families/${encodeURIComponent(group.family)}/drop`;
 
 async function load({ parameters: { id } }) {
-  const slash = id?.lastIndexOf('/');
-  const route = id ? groupRoute({ family: id.slice(0, slash), index: Number(id.slice(slash + 1)) }) : 'groups';
+  const route = id ? routeOf(id) : 'groups';
   const [jobs, found] = await Promise.all([get('jobs'), get(route)]);
   const recovery = found.health === 'unavailable' && await get('recovery-plans').catch(error => ({ plans: [{ group: id, description: error.message }] }));
   const drop = found.health === 'unregistered' && await get(dropRoute(found)).catch(error => ({ description: error.message }));
@@ -76,20 +76,20 @@ function replicaActions(view, group, replica, free) {
   const left = group.replicas.filter(one => !one.isLeaving).length - 1;
   const spare = group.replicas.filter(one => one !== replica && one.isWorking && !one.isLeaving).length - Math.floor(left / 2) - 1;
   return !replica.isLeaving && h('div.actions',
-    replica.role === 'follower' && action(view, 'Make leader…', () => confirm(view, {
+    replica.role === 'follower' && action(view, `Make ${silo} leader…`, () => confirm(view, {
       title: `Let ${silo} lead ${group.id}?`,
       text: 'Writes to the group pause for a moment. Leader balancing may move the leader again later.',
       verb: 'Transfer',
       run: () => post(`${route}/transfer`, { silo }),
     })),
-    free.length > 0 && action(view, 'Move…', () => confirm(view, {
+    free.length > 0 && action(view, `Move from ${silo}…`, () => confirm(view, {
       title: `Move ${group.id} away from ${silo}?`,
       text: `The chosen silo receives a copy, and the copy on ${silo} is then deleted. The group stays available, and is pinned.`,
       fields: [{ name: 'to', label: 'Move to', choices: free }],
       verb: 'Move',
       run: values => post(`${route}/move`, { from: silo, ...values }),
     })),
-    left > 0 && action(view, 'Rebuild…', () => confirm(view, {
+    left > 0 && action(view, `Rebuild on ${silo}…`, () => confirm(view, {
       title: `Rebuild the replica of ${group.id} on ${silo}?`,
       text: `The copy on ${silo} is deleted, and ${silo} then receives a new one. Meanwhile the group has one copy fewer.`,
       fields: group.audit?.result === 'disputed' ? [{ name: 'from', label: 'Silo whose replica is right', choices: group.replicas.map(one => one.silo).filter(name => name !== silo) }] : [],
@@ -98,7 +98,7 @@ function replicaActions(view, group, replica, free) {
       isDangerous: true,
       run: values => post(`${route}/rebuild`, { silo, ...values }),
     }), 'risky'),
-    left > 0 && action(view, 'Remove…', () => confirm(view, {
+    left > 0 && action(view, `Remove from ${silo}…`, () => confirm(view, {
       title: `Remove the replica of ${group.id} from ${silo}?`,
       text: [
         `The copy on ${silo} is deleted. The group keeps ${count(left, 'replica')}, and is pinned.`,
@@ -110,6 +110,13 @@ function replicaActions(view, group, replica, free) {
       run: () => post(`${route}/remove-replica`, { silo }),
     }), 'risky'));
 }
+
+export const unpin = (view, id) => confirm(view, {
+  title: `Unpin ${id}?`,
+  text: 'The autopilot may then move its replicas, and adds or removes copies to match the configured replication factor.',
+  verb: 'Unpin',
+  run: () => post(`${routeOf(id)}/unpin`),
+});
 
 const recover = (view, group, plan) => confirm(view, {
   title: `Recover ${group.id}?`,
@@ -142,12 +149,7 @@ function renderOne({ jobs, group, plan, drop }, view) {
         verb: 'Split',
         run: () => post(`${route}/split`),
       })),
-      group.isPinned && action(view, 'Unpin…', () => confirm(view, {
-        title: `Unpin ${group.id}?`,
-        text: 'The autopilot may then move its replicas, and adds or removes copies to match the configured replication factor.',
-        verb: 'Unpin',
-        run: () => post(`${route}/unpin`),
-      })),
+      group.isPinned && action(view, 'Unpin…', () => unpin(view, group.id)),
       free.length > 0 && action(view, 'Add a replica…', () => confirm(view, {
         title: `Add a replica of ${group.id}?`,
         text: 'The chosen silo receives a copy, and votes once it has caught up. The group is then pinned.',
@@ -161,6 +163,7 @@ function renderOne({ jobs, group, plan, drop }, view) {
     card(null, facts(
       ['Health', badge(group.health)],
       ['Leader', group.leader ? siloLink(group.leader) : '–'],
+      group.configured > 0 && ['Copies', `${number(group.replicas.filter(one => !one.isLeaving).length)}, of ${number(group.configured)} configured`],
       ['Term', number(group.term)],
       ['Committed index', number(group.committed)],
       ['Writes per second', number(group.writesPerSecond)],

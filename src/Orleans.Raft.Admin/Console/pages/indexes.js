@@ -69,7 +69,8 @@ const progress = index => h('div.wrap',
   index.pendingStates > 0 && h('p.soft', `${count(index.pendingStates, 'state')} pending`),
   index.reason && h('p.soft', visible(index.reason)),
   !index.isDeclared && h('p.soft', 'The answering silo does not declare it.'),
-  index.failures.slice(0, 3).map(failure => h('p.soft', visible(`${failure.grain}: ${failure.reason}`))));
+  index.failures.slice(0, 3).map(failure => h('p.soft', visible(`${failure.grain}: ${failure.reason}`))),
+  index.failures.length > 3 && h('p.soft', 'Further failures are not shown here.'));
 
 const renderList = (data, view) => [
   heading('Indexes', 'The application declares indexes in its code. Each finds the states of one grain type by their content.'),

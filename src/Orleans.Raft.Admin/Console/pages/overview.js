@@ -1,9 +1,10 @@
 import { h } from '../dom.js';
 import { get, post } from '../api.js';
-import { bytes, count, number } from '../format.js';
+import { bytes, count, date, number } from '../format.js';
 import { clusterCharts, lastHour, loadHistory } from '../history.js';
 import { action, card, confirm, href, icon, tone, withCommands } from '../parts.js';
 import { remedyButtons } from '../remedies.js';
+import { resumeButton } from './autopilot.js';
 import { diskUse, recentJobs, siloTable } from '../tables.js';
 
 const verdicts = {
@@ -58,7 +59,13 @@ const ports = view => view.status.ports?.isOpen && card('Open ports', h('p.padde
     run: () => post('ports/close'),
   }), 'risky'));
 
-function summary({ silos, groups, disk }) {
+const pause = view => view.status.autopilotPausedUntil && card('The autopilot is paused',
+  h('p.padded', `It repairs and moves nothing until ${date(view.status.autopilotPausedUntil)}.`), resumeButton(view));
+
+function summary({ silos, groups, disk, isStarting }) {
+  if (isStarting) {
+    return card(null, h('p.empty', 'The silos and the groups are not known while this silo starts.'));
+  }
   const inState = (...states) => silos.filter(silo => states.includes(silo.state)).length;
   return h('div.summary',
     card('Silos', h('div.figures',
@@ -69,7 +76,7 @@ function summary({ silos, groups, disk }) {
       figure(groups.total, 'Total', 'strong', href('groups')),
       figure(groups.underReplicated, 'Under-replicated', 'warn', href('groups', { health: 'under-replicated' })),
       figure(groups.unavailable, 'Unavailable', 'bad', href('groups', { health: 'unavailable' })))),
-    card('Disk', disk ? [
+    card(silos.every(silo => silo.disk || !silo.replicas) ? 'Disk' : 'Disks of the silos that answer', disk ? [
       h('div.figures',
         h('span.figure.strong', h('b', bytes(disk.dataBytes)), 'Data'),
         h('span.figure.strong', h('b', bytes(disk.freeBytes)), 'Free')),
@@ -87,9 +94,10 @@ export default {
     verdict(view),
     h('div', ports(view)),
     h('div', upgrade(view)),
+    h('div', pause(view)),
     summary(view.status),
     recentJobs(view, data.jobs),
-    card(null, siloTable(view.status)),
+    !view.status.isStarting && card(null, siloTable(view.status)),
     lastHour(view, data.history, clusterCharts),
   ],
 };

@@ -27,6 +27,7 @@ export default {
         { title: 'Grain type', cell: reminder => h('div.key', visible(reminder.type)), isMinor: true },
         { title: 'Reminder', cell: reminder => h('div.key', visible(reminder.name)) },
         { title: 'Period', cell: reminder => reminder.period, isNumber: true, isMinor: true },
+        reminders.some(reminder => reminder.isOrphaned) && { title: 'Use', cell: ({ isOrphaned }) => isOrphaned && h('span.badge.warn', { title: 'No silo has a class for this grain type.' }, 'Orphaned') },
         { title: 'Next due', cell: reminder => date(reminder.nextDue) },
       ]),
       cursorPager(view, reminders.length, next),

@@ -7,7 +7,7 @@ import { diskUse, recentJobs, roles, siloState, siloTable } from '../tables.js';
 
 async function load({ parameters: { name } }) {
   // The list of silos must also appear while the membership table does not answer.
-  const details = name ? get(`${siloRoute(name)}/checks`) : get('voters').catch(error => ({ problem: error.message }));
+  const details = name ? get(`${siloRoute(name)}/checks`) : get('voters').catch(error => ({ problem: error.status === 503 ? 'The voters are not known, because the membership table does not answer.' : error.message }));
   const [jobs, more, history, { links }] = await Promise.all([get('jobs'), details, name && loadHistory(name), get('links')]);
   return { jobs, history, links, ...more };
 }
@@ -18,6 +18,8 @@ const successorFields = choices => [
 ];
 
 const nonVoters = view => view.status.silos.filter(silo => silo.state === 'live' && !silo.isVoter).map(silo => silo.name);
+
+const noDrainNeeded = 'A restart or short maintenance needs no drain: stop the silo, and start it again with its data directory.';
 
 export const add = (view, silo) => confirm(view, {
   title: silo.isHolder ? `Give ${silo.name} its share?` : `Add ${silo.name}?`,
@@ -30,11 +32,11 @@ export const add = (view, silo) => confirm(view, {
 
 export const drain = (view, silo) => confirm(view, {
   title: `Drain ${silo.name}?`,
-  text: silo.drainEffect,
-  phrase: silo.name,
+  text: [silo.drainEffect, noDrainNeeded],
+  phrase: silo.drainLoss > 0 ? `lose ${silo.drainLoss} ${silo.drainLoss > 1 ? 'copies' : 'copy'}` : silo.name,
   verb: 'Drain',
   isDangerous: true,
-  run: () => post(`${siloRoute(silo.name)}/drain`),
+  run: () => post(`${siloRoute(silo.name)}/drain`, { acceptLoss: silo.drainLoss }),
 });
 
 export const remove = (view, silo) => confirm(view, {
@@ -99,7 +101,7 @@ const renderList = ({ jobs, links, voters, spares, problem }, view) => [
     { title: 'State', cell: voter => voterState(view, voter) },
     { title: 'Address', cell: voter => voter.address },
     { title: 'Data directory id', cell: voter => h('code', voter.store), isMinor: true },
-    view.access.canChange && { title: 'Actions', cell: voter => action(view, 'Replace…', () => replaceVoter(view, voter)) },
+    view.access.canChange && { title: 'Actions', cell: voter => action(view, `Replace ${voter.name}…`, () => replaceVoter(view, voter)) },
   ]) : empty(problem ?? 'There are no voters, because this cluster does not use UseRaftClustering.')),
   spares?.length > 0 && card('Spares', table(spares, spare => spare.name, [
     { title: 'Spare', cell: spare => h('b', spare.name) },
@@ -114,9 +116,9 @@ function renderOne({ jobs, history, links, canStop, canRemove }, view, silo) {
   const check = ({ isSafe, description }) => [h(`span.badge.${isSafe ? 'good' : 'warn'}`, isSafe ? 'Yes' : 'No'), h('p.soft', description)];
   return [
     heading(silo.name, silo.address,
-      silo.state === 'live' && action(view, silo.isHolder ? 'Rebalance…' : 'Add as a holder…', () => add(view, silo)),
-      (silo.isHolder || silo.replicas > 0) && action(view, 'Drain…', () => drain(view, silo), 'risky'),
-      action(view, 'Remove…', () => remove(view, silo), 'risky')),
+      silo.state === 'live' && action(view, silo.isHolder ? `Give ${silo.name} its share…` : `Add ${silo.name} as a holder…`, () => add(view, silo)),
+      (silo.isHolder || silo.replicas > 0) && action(view, `Drain ${silo.name}…`, () => drain(view, silo), 'risky'),
+      action(view, `Remove ${silo.name}…`, () => remove(view, silo), 'risky')),
     recentJobs(view, jobs),
     card(null, facts(
       ['State', badge(silo.state)],
@@ -132,7 +134,7 @@ function renderOne({ jobs, history, links, canStop, canRemove }, view, silo) {
       ['Version', silo.version ?? '–'],
       silo.waits && ['Waits for', silo.waits])),
     h('div', silo.replacement && card('Its replicas', h('p.padded', silo.replacement))),
-    card('Safety', h('div.wide', facts(['Can it be stopped now?', check(canStop)], ['Can it be shut down for good?', check(canRemove)]))),
+    card('Safety', h('div.wide', facts(['Can it be stopped now?', [check(canStop), silo.replicas > 0 && h('p.soft', noDrainNeeded)]], ['Can it be shut down for good?', check(canRemove)]))),
     h('div', own.length > 0 && card('Its links', linkTable(own))),
     lastHour(view, history, siloCharts),
   ];

@@ -1,14 +1,13 @@
 import { h } from '../dom.js';
 import { get, post, postBytes } from '../api.js';
-import { bytes, markTime, programKey, visible } from '../format.js';
-import { action, card, confirm, cursorPager, empty, facts, groupLink, heading, href, search, select, table } from '../parts.js';
+import { bytes, date, markTime, number, programKey, visible } from '../format.js';
+import { action, card, confirm, cursorPager, empty, facts, followJob, groupLink, heading, href, search, select, table } from '../parts.js';
 
 // A search of backups is a job, which hands out what it has found once.
-async function searchBackups(route, values) {
-  let job = await post(route, values);
-  while (job.state === 'running') {
-    await new Promise(resolve => setTimeout(resolve, 500));
-    job = await get(`jobs/${job.id}`);
+async function searchBackups(route, values, isCancelled) {
+  const job = await followJob(await post(route, values), isCancelled);
+  if (job.state === 'running') {
+    await post(`jobs/${job.id}/cancel`);
   }
   if (job.state !== 'succeeded') {
     throw new Error(job.message);
@@ -16,8 +15,9 @@ async function searchBackups(route, values) {
   return post(`jobs/${job.id}/state`);
 }
 
-// The last history that was read. It is not read again with the page, because that reads all backups.
-let history;
+// The last history that was read. It is not read again with the page, because that reads all backups. The tab keeps it.
+const historyKey = `orleans-raft-versions ${location.pathname}`;
+const lastHistory = () => JSON.parse(sessionStorage.getItem(historyKey));
 
 const findHistory = (view, state) => confirm(view, {
   title: 'Find the versions of a state?',
@@ -27,12 +27,18 @@ const findHistory = (view, state) => confirm(view, {
     { name: 'since', label: 'Since (optional)', placeholder: '2d' },
   ],
   verb: 'Search',
-  run: async values => {
-    history = await searchBackups('state/history', { id: state?.id, ...values });
+  onlyReads: true,
+  run: async (values, isCancelled) => {
+    const found = await searchBackups('state/history', { id: state?.id, ...values }, isCancelled);
+    sessionStorage.setItem(historyKey, JSON.stringify({ ...found, searched: new Date() }));
     return { message: 'The backups have been searched.' };
   },
-  then: () => view.parameters.history === history.state.id ? view.refresh() : view.go({ id: null, history: history.state.id }),
+  then: () => view.parameters.history === lastHistory().state.id ? view.refresh() : view.go({ id: null, history: lastHistory().state.id }),
 });
+
+const previewLength = 1000;
+const preview = json => visible(json.slice(0, previewLength))
+  + (json.length > previewLength ? `… (These are the first ${number(previewLength)} of ${number(json.length)} characters. All are restored.)` : '');
 
 function restoreVersion(view, { id }, { mark, time }) {
   let found, plan;
@@ -41,15 +47,16 @@ function restoreVersion(view, { id }, { mark, time }) {
     title: `Read the version of ${markTime(time)}?`,
     text: 'The next step shows it, and asks before it restores.',
     verb: 'Read',
-    run: async () => {
-      found = await searchBackups(`backups/${encodeURIComponent(mark)}/state`, { stateId: id });
+    onlyReads: true,
+    run: async (_, isCancelled) => {
+      found = await searchBackups(`backups/${encodeURIComponent(mark)}/state`, { stateId: id }, isCancelled);
       plan = await write({ dryRun: true });
       return { message: `Read from ${mark}.` };
     },
     then: () => confirm(view, {
       title: 'Restore this version?',
       text: [
-        found.note ?? visible(JSON.stringify(found.value).slice(0, 1000)),
+        found.note ?? preview(JSON.stringify(found.value)),
         `${plan.exists ? 'The present state is overwritten' : 'The state is created'} with these ${bytes(found.state.bytes)}. If the grain is active, it is deactivated, so that it reads them.`,
       ],
       phrase: 'restore',
@@ -61,8 +68,9 @@ function restoreVersion(view, { id }, { mark, time }) {
   });
 }
 
-const renderHistory = ({ state, versions, hasMore, unread }, view) => [
-  heading(h('span.key', visible(state.key)), `The versions of “${visible(state.name)}” in the kept backups, each with the first restore point that has it.`),
+const renderHistory = ({ state, versions, hasMore, unread, searched }, view) => [
+  heading(h('span.key', visible(state.key)), `The versions of “${visible(state.name)}” in the backups as of ${date(searched)}, each with the first restore point that has it.`,
+    action(view, 'Search again…', () => findHistory(view, state))),
   h('div', unread.map(problem => h('p.notice.warn', `Versions may be missing. ${problem}`))),
   card(null, table(versions, version => version.mark, [
     { title: 'As of', cell: version => markTime(version.time) },
@@ -73,9 +81,14 @@ const renderHistory = ({ state, versions, hasMore, unread }, view) => [
   hasMore && h('p.soft', 'Older versions are not listed.'),
 ];
 
+const renderUnsearched = ({ unsearched }, view) => [
+  heading('The versions of a state', null, action(view, 'Search…', () => findHistory(view, unsearched))),
+  card(null, empty('This tab has not searched the backups for that state yet.')),
+];
+
 async function load({ parameters: { id, history: shown, type, prefix, programKey, after } }) {
-  if (shown && shown === history?.state.id) {
-    return history;
+  if (shown) {
+    return shown === lastHistory()?.state.id ? lastHistory() : { unsearched: { id: shown } };
   }
   return id ? get('state', { id }) : Object.assign(...await Promise.all([get('state-types'), get('states', { type, prefix, programKey, after, limit: 50 })]));
 }
@@ -143,5 +156,5 @@ export default {
   needsStates: true,
   isManual: true,
   load,
-  render: (data, view) => data.versions ? renderHistory(data, view) : data.state ? renderOne(data, view) : renderList(data, view),
+  render: (data, view) => (data.unsearched ? renderUnsearched : data.versions ? renderHistory : data.state ? renderOne : renderList)(data, view),
 };

@@ -7,13 +7,21 @@ const known = cell => queue => queue.problem ? '–' : cell(queue);
 const key = text => h('div.key', visible(text));
 const laggingOf = queue => queue.problem ? visible(queue.problem) : queue.lagging.map(key);
 const refresh = view => h('button', { type: 'button', onclick: view.refresh }, 'Refresh');
-const back = h.bind(null, 'a', { href: href('streams') }, 'All streams');
+const back = h.bind(null, 'a', { href: href('streams') }, 'All queues');
 const stateOf = one => one.parkedAt ? h('span.badge.plain', 'Parked') : h(`span.badge.${one.isStuck ? 'bad' : 'warn'}`, one.isStuck ? 'Stuck' : 'Failing');
 const streamLink = one => h('a.key', { href: href('streams', { provider: one.provider, namespace: one.namespace, key: one.key }) }, visible(one.stream));
 
-async function load({ parameters: { provider, id, namespace, key, after } }) {
-  if (id || key) {
-    return id ? get('streams/event', { provider, id }) : get('streams/subscriptions', { provider, namespace, key });
+const counted = (row, field) => row[field] == null ? 'Not known' : number(row[field]) + (row[field] === row.mostCounted ? '+' : '');
+
+async function load({ parameters: { provider, id, namespace, key, after, list } }) {
+  if (id) {
+    return get('streams/event', { provider, id });
+  }
+  if (key) {
+    return Object.assign(...await Promise.all(['subscriptions', 'recent'].map(part => get(`streams/${part}`, { provider, namespace, key }))));
+  }
+  if (list) {
+    return get('streams/retained', { provider: list, after, limit: 50 });
   }
   // The queues are shown even if one of them does not answer.
   const problem = error => ({ problem: error.message });
@@ -72,13 +80,31 @@ const renderEvent = ({ delivery, publishedAt, events, requestContext, note, payl
   Object.keys(requestContext ?? {}).length > 0 && card('Request context', h('pre', JSON.stringify(requestContext, null, 2))),
 ];
 
-const renderSubscriptions = ({ subscriptions }, view) => [
-  heading('Subscriptions', back(), refresh(view)),
-  card(visible(`${view.parameters.namespace ?? ''}/${view.parameters.key}`), subscriptions.length === 0 ? empty('The stream has no subscription.') : table(subscriptions, one => one.id, [
+const renderStreams = ({ retained, next }, view) => [
+  heading(`Streams of ${visible(view.parameters.list)}`, back(), refresh(view)),
+  card(null, [
+    retained.length === 0 ? empty('No stream has a retained event.') : table(retained, one => JSON.stringify([one.namespace, one.key]), [
+      { title: 'Stream', cell: streamLink },
+      { title: 'Queue', cell: one => number(one.queue), isNumber: true, isMinor: true },
+      { title: 'Entries', cell: one => counted(one, 'entries'), isNumber: true },
+      { title: 'Lag', cell: one => counted(one, 'lag'), isNumber: true },
+    ]),
+    cursorPager(view, retained.length, next),
+  ]),
+];
+
+const renderStream = ({ subscriptions, entries, hasMore }, view) => [
+  heading(h('span.key', visible(`${view.parameters.namespace ?? ''}/${view.parameters.key}`)), back(), refresh(view)),
+  card('Subscriptions', subscriptions.length === 0 ? empty('The stream has no subscription.') : table(subscriptions, one => one.id, [
     { title: 'Subscriber', cell: one => key(one.subscriberText) },
     { title: 'Kind', cell: one => one.isImplicit ? 'Implicit' : 'Explicit' },
+    { title: 'Lag', cell: one => counted(one, 'lag'), isNumber: true },
     { title: 'Id', cell: one => key(one.id), isMinor: true },
     { title: '', cell: one => !one.isImplicit && unsubscribe(view, one.subscriberText, { ...view.parameters, id: one.id }) },
+  ])),
+  card(hasMore ? `The latest ${number(entries.length)} entries` : 'Events', entries.length === 0 ? empty('The stream has no retained event.') : table(entries, one => one.number, [
+    { title: 'Published', cell: one => [date(one.publishedAt), h('p.soft', `Number ${one.number}`)] },
+    { title: 'Events', cell: one => h('div.wrap', one.events?.map(event => h('p', h('code', visible(JSON.stringify(event.Value))))) ?? visible(one.note)) },
   ])),
 ];
 
@@ -86,7 +112,7 @@ const lookUp = (queues, view) => h('form.filters', { onsubmit: event => { event.
   h('label', 'Provider', h('select', { name: 'provider' }, [...new Set(queues.map(queue => queue.provider))].map(name => h('option', { value: name }, visible(name))))),
   h('label', 'Namespace', h('input', { name: 'namespace' })),
   h('label.grow', 'Key', h('input', { name: 'key', required: true })),
-  h('button', { style: 'align-self: end' }, 'List'));
+  h('button', { style: 'align-self: end' }, 'Show'));
 
 const renderAll = ({ queues, failing = [], letters = [], next, problem }, view) => [
   heading('Streams', 'The queues of Raft streams, and the events that their subscribers have not taken.', refresh(view)),
@@ -103,7 +129,8 @@ const renderAll = ({ queues, failing = [], letters = [], next, problem }, view) 
     { title: 'Dropped', cell: known(queue => number(queue.dropped)), isNumber: true, isMinor: true },
     { title: 'Furthest behind', cell: laggingOf },
   ])),
-  queues.length > 0 && card('Subscriptions of a stream', lookUp(queues, view)),
+  queues.length > 0 && card('Streams', lookUp(queues, view), [...new Set(queues.map(queue => queue.provider))].map(list =>
+    h('a.button', { href: href('streams', { list }) }, `List those of ${visible(list)}`))),
 ];
 
 export default {
@@ -112,8 +139,9 @@ export default {
   title: 'Streams',
   icon: 'M3 7h14l-3-3M3 12h18M3 17h14l-3 3',
   needsStates: true,
-  // Each load wakes the queues' groups.
+  // Each load wakes the queues' groups. Those with a lag are awake anyway.
   isManual: true,
+  isChanging: ({ problem, queues, subscriptions }) => problem || (queues ?? subscriptions)?.some(one => one.problem || one.lag !== 0),
   load,
-  render: (data, view) => (data.delivery ? renderEvent : data.subscriptions ? renderSubscriptions : renderAll)(data, view),
+  render: (data, view) => (data.delivery ? renderEvent : data.subscriptions ? renderStream : data.retained ? renderStreams : renderAll)(data, view),
 };

@@ -128,6 +128,7 @@ internal sealed partial class SiloStreamAdapter
         OrleansStreaming.WrapLogger(context, Summarize);
         _services.GetRequiredService<AgentCallFilter>().Add(context, agent);
         _agents[queue.Id.Index] = agent;
+        queue.Positions = agent.Positions;
         return StartPositions.AddTo(cache, cache.OpenEarliest);
     }
 

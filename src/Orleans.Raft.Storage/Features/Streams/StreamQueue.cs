@@ -40,6 +40,9 @@ internal sealed class StreamQueue
     /// <summary>Set by the <see cref="QueueMonitor"/> while this silo leads the queue and that makes no progress.</summary>
     public StalledQueue? Stall { get; set; }
 
+    /// <summary>Of this silo's latest agent for the queue; null if it has had none.</summary>
+    public SubscriberPositions? Positions { get; set; }
+
     /// <summary>Lets the group decide a command. False if its condition does not hold.</summary>
     /// <exception cref="OutcomeUnknownException">It may have been applied.</exception>
     /// <exception cref="RaftException">It was not applied.</exception>

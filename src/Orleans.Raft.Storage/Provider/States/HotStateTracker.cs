@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
 
 namespace Orleans.Raft.Storage.States;
@@ -9,20 +10,37 @@ internal readonly record struct ProviderStateId(string Provider, GrainId Grain, 
 /// Finds the states that this silo's callers use most, in a bounded table. When the table is full, its less used half is
 /// forgotten, so a state that has a notable share of the calls stays, and its counts are lower bounds. A call never
 /// waits: it is not counted if another thread has the table. Nothing is counted before the first <see cref="Take"/>.
+/// The calls for each grain type are counted separately, because a busy type need not have a busy state.
 /// </summary>
 internal sealed class HotStateTracker
 {
     /// <summary>The size of the table.</summary>
     public const int Capacity = 512;
 
+    // Any code can store states under made-up types.
+    private const int MaxTypes = 1024;
+
     private readonly Lock _gate = new();
+    private readonly ConcurrentDictionary<(string Provider, GrainType Type), long[]> _types = new();
     private readonly long[] _sorted = new long[Capacity];
     private volatile Dictionary<ProviderStateId, (long Writes, long Reads)>? _counts;
+    private int _typeCount;
 
     /// <summary>Counts a call.</summary>
     public void Record(ProviderStateId state, bool isRead)
     {
-        if (_counts is null || !_gate.TryEnter())
+        if (_counts is null)
+        {
+            return;
+        }
+
+        var type = (state.Provider, state.Grain.Type);
+        if (_types.TryGetValue(type, out var calls) || (calls = TryAdd(type)) is not null)
+        {
+            Interlocked.Increment(ref calls[isRead ? 1 : 0]);
+        }
+
+        if (!_gate.TryEnter())
         {
             return;
         }
@@ -53,6 +71,37 @@ internal sealed class HotStateTracker
             _counts = [];
             return taken;
         }
+    }
+
+    /// <summary>Returns the calls for each grain type that has had any since the last call.</summary>
+    public List<(string Provider, GrainType Type, long Writes, long Reads)> TakeTypes()
+    {
+        var taken = new List<(string, GrainType, long, long)>();
+        foreach (var (key, calls) in _types)
+        {
+            var writes = Interlocked.Exchange(ref calls[0], 0);
+            var reads = Interlocked.Exchange(ref calls[1], 0);
+            if (writes + reads > 0)
+            {
+                taken.Add((key.Provider, key.Type, writes, reads));
+            }
+            else if (_types.TryRemove(key, out _))
+            {
+                Interlocked.Decrement(ref _typeCount);
+            }
+        }
+
+        return taken;
+    }
+
+    private long[]? TryAdd((string, GrainType) type)
+    {
+        if (_typeCount < MaxTypes && _types.TryAdd(type, new long[2]))
+        {
+            Interlocked.Increment(ref _typeCount);
+        }
+
+        return _types.GetValueOrDefault(type);
     }
 
     private void ForgetHalf_Locked(Dictionary<ProviderStateId, (long Writes, long Reads)> counts)

@@ -64,6 +64,7 @@ internal static class CatalogChanges
                         IsRetired = false,
                         IsGone = false,
                         IsAdded = true,
+                        AwaitsRemoval = false,
                     }
                 );
             case CatalogStep.Retire retire:
@@ -73,8 +74,14 @@ internal static class CatalogChanges
                         IsRetired = true,
                         IsGone = false,
                         IsAdded = false,
+                        AwaitsRemoval = false,
                     }
                 );
+            case CatalogStep.AwaitRemoval drained:
+                return TryUpdate(ref catalog, drained.Silo, static silo => silo with { AwaitsRemoval = true });
+            case CatalogStep.Pause pause:
+                catalog = catalog with { PausedUntil = pause.Until };
+                return null;
             case CatalogStep.Forget forget:
                 return TryForget(ref catalog, forget.Silo);
             case CatalogStep.Recover recover:

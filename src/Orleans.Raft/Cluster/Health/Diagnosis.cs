@@ -35,9 +35,7 @@ internal static class Diagnosis
             .. OfGroups(situation),
             .. situation.Others,
             .. copies.NonHolders.Intersect(copies.Answering).Select(silo => OfNonHolder(silo, copies)),
-            .. situation.FewCopies is var (few, free) && situation.Precondition is null
-                ? free.Select(name => Finding.Degraded($"{few}.", Remedies.FewCopies(name)))
-                : [],
+            .. situation.Precondition is null ? situation.FewCopies.Where(one => !IsToldAbsent(one, situation)) : [],
         ];
 
         // Many faults silence a link, so that is shown only if it is the only one.
@@ -109,6 +107,11 @@ internal static class Diagnosis
     /// <summary>The remedy for such voters.</summary>
     public static Remedy AdviseRejected(IEnumerable<(string Silo, string Reason)> rejections) =>
         Remedies.Rejected(MessageText.List(rejections.Select(static one => one.Silo)));
+
+    // An absent silo with replicas or a vote has a finding of its own, whose remedy may need more steps.
+    private static bool IsToldAbsent(Finding finding, HealthInput situation) =>
+        finding.Kind == Remedies.SiloDown("").Kind
+        && situation.Silos.Any(silo => silo.Name == finding.Silo && OfSilo(silo, situation) is not null);
 
     private static IEnumerable<Finding> OfMajorities(HealthInput situation)
     {

@@ -63,8 +63,8 @@ internal sealed record HealthInput(ReplicaFindings Copies, IReadOnlyList<SiloHea
     public bool IsTableSilent =>
         Voters is { HasMajority: false } || (!Copies.Voters.HasLeader && LacksVoters(except: Copies.Voters.Idle));
 
-    /// <summary>Groups with fewer copies than configured, and the silos that could take one; null if there are none.</summary>
-    public (string Text, string[] Silos)? FewCopies { get; init; }
+    /// <summary>The findings of <see cref="MissingCopies"/>.</summary>
+    public IReadOnlyList<Finding> FewCopies { get; init; } = [];
 
     /// <summary>What parts above this layer have found.</summary>
     public IReadOnlyList<Finding> Others { get; init; } = [];

@@ -358,6 +358,15 @@ internal static class Remedies
             silo
         );
 
+    /// <summary>Groups have fewer copies than configured, because a drained silo had no successor.</summary>
+    public static Remedy Drained(string silo) =>
+        new(
+            "drained",
+            $"Stop no other silo. To give {silo} its copies back, run 'orleans-raft silo add {silo}' while it runs. Or start "
+                + $"another holder. To stay with fewer silos and fewer copies, run 'orleans-raft silo remove {silo}'.",
+            silo
+        );
+
     /// <summary>A replica differs from the majority, or has stopped for a reason that a restart does not remove.</summary>
     public static Remedy ReplicaDamaged(string group, string silo) =>
         new(

@@ -12,6 +12,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="settings">The silo.</param>
 /// <param name="finder">Finds the groups that are named.</param>
 /// <param name="control">Reads and changes the catalog.</param>
+/// <param name="catalogs">Has the catalog that this silo knows.</param>
 /// <param name="roster">Knows which silos are holders.</param>
 /// <param name="members">Knows which silos run.</param>
 /// <param name="peers">Fetches the replicas' state.</param>
@@ -19,11 +20,25 @@ internal sealed partial class ClusterRequests(
     RaftSiloSettings settings,
     GroupFinder finder,
     ControlGroup control,
+    CatalogView catalogs,
     SiloRoster roster,
     IClusterMembers members,
     PeerClient peers
 )
 {
+    private const int MostDescribed = 8;
+
+    /// <summary>The longest pause of the autopilot. While it lasts, no lost replica is replaced.</summary>
+    public static readonly TimeSpan LongestPause = TimeSpan.FromDays(7);
+
+    private volatile MissingCopies? _missing;
+
+    /// <summary>The groups that have too few replicas in the catalog that this silo knows; null if it knows none.</summary>
+    public MissingCopies? Missing =>
+        catalogs.Current is not { } catalog ? null
+        : _missing is { } known && ReferenceEquals(known.Catalog, catalog) ? known
+        : _missing = new(catalog, FactorOf);
+
     /// <summary>How many replicas a family's groups should have, as this silo is configured.</summary>
     public int FactorOf(string family) => settings.Families.GetValueOrDefault(family)?.ReplicationFactor ?? 0;
 
@@ -37,16 +52,46 @@ internal sealed partial class ClusterRequests(
         return request.Changes.Length;
     }
 
-    /// <summary>Takes a silo out of service. Returns how many replicas it will lose.</summary>
-    public async Task<int> RetireAsync(string silo, CancellationToken cancellationToken)
+    /// <summary>Takes a silo out of service for good. Returns how many replicas it will lose.</summary>
+    public Task<int> RetireAsync(string silo, CancellationToken cancellationToken) =>
+        RetireAsync(silo, acceptedLoss: null, cancellationToken);
+
+    /// <summary>Like a removal, but the silo still counts among the holders against which health is measured.</summary>
+    /// <param name="silo">The silo.</param>
+    /// <param name="acceptedLoss">How many groups may be left with fewer copies than configured.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public Task<int> DrainAsync(string silo, int acceptedLoss, CancellationToken cancellationToken) =>
+        RetireAsync(silo, acceptedLoss, cancellationToken);
+
+    /// <summary>Lets the autopilot only advise for a time. Zero ends the pause. Returns when it ends.</summary>
+    public async Task<DateTimeOffset> PauseAsync(TimeSpan duration, CancellationToken cancellationToken)
+    {
+        if ((await control.ReadAsync(cancellationToken)).FeatureLevel < FeatureLevels.OperatorHolds)
+        {
+            throw settings.Errors.Refused(
+                "The autopilot can be paused only when the upgrade of all silos is finished. Until then, set "
+                    + "RaftOptions.Autopilot to Advise on one holder. Nothing was changed."
+            );
+        }
+
+        var until = duration > TimeSpan.Zero ? settings.Time.GetUtcNow() + duration : default;
+        var what = duration > TimeSpan.Zero ? $"paused the autopilot until {until:u}" : "resumed the autopilot";
+        CatalogStep[] steps = [new CatalogStep.Pause(until), Record(new(StepKind.Request, $"an operator has {what}"))];
+        await control.ProposeAsync(new CatalogChange(null, [.. steps]), cancellationToken);
+        return until;
+    }
+
+    // The accepted loss is null for a removal.
+    private async Task<int> RetireAsync(string silo, int? acceptedLoss, CancellationToken cancellationToken)
     {
         var (catalog, request) = await StoreAsync(
             // A silo that has left and was forgotten is out of service already.
             catalog =>
                 catalog.BindingOf(silo) is null && members.IsDead(silo)
                     ? new()
-                    : new() { Changes = Retire(catalog, silo), Retire = silo },
-            cancellationToken
+                    : new() { Changes = RetireWithin(catalog, silo, acceptedLoss), Retire = silo },
+            cancellationToken,
+            isDrain: acceptedLoss is not null
         );
         if (request.Changes.Count(static change => change.Add.IsEmpty) is var lacking and > 0)
         {
@@ -57,7 +102,7 @@ internal sealed partial class ClusterRequests(
         return request.Changes.Length;
     }
 
-    /// <summary>Throws what <see cref="RetireAsync"/> would throw now, and changes nothing.</summary>
+    /// <summary>Throws what a removal would throw now, and changes nothing.</summary>
     public async Task CheckRetireAsync(string silo, CancellationToken cancellationToken)
     {
         var catalog = await roster.WithHolderSettingsAsync(await control.ReadAsync(cancellationToken));
@@ -143,7 +188,8 @@ internal sealed partial class ClusterRequests(
     // Plans a request from the current catalog and stores it; returns both.
     private Task<(Catalog Catalog, MetaCommand.Move Request)> StoreAsync(
         Func<Catalog, MetaCommand.Move> plan,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        bool isDrain = false
     )
     {
         return control.ChangeAsync(
@@ -158,7 +204,8 @@ internal sealed partial class ClusterRequests(
         {
             var catalog = await roster.WithHolderSettingsAsync(decided);
             var request = plan(catalog);
-            return new((catalog, request), [.. StepsOf(request), .. RecordsOf(catalog, request)]);
+            var records = RecordsOf(catalog, request, isDrain).Where(step => step.Level <= catalog.FeatureLevel);
+            return new((catalog, request), [.. StepsOf(request), .. records]);
         }
     }
 
@@ -180,17 +227,47 @@ internal sealed partial class ClusterRequests(
         }
     }
 
+    // A silo whose setting has made it give its replicas away counts as one. A worker and a removed silo don't.
+    private static bool WasMeantToHold(SiloBinding? silo) =>
+        silo is not null
+        && (
+            Holders.Includes(silo)
+            || silo is { AwaitsRemoval: true } or { IsRetired: false, HolderSetting: HolderSetting.Declines }
+        );
+
+    // One event for each group would push all others out of the list.
+    private static string Describe(ImmutableArray<PlacementChange> changes) =>
+        string.Concat(
+            changes
+                .GroupBy(static one => PlanEvent.DescribeMove(one.Add, one.Leave), static one => one.Group)
+                .Take(MostDescribed)
+                .Select(static same => $"; {(same.Count() > 1 ? "each of " : "")}{MessageText.List(same)} {same.Key}")
+        );
+
     // What the planner and its list of events learn of a request.
-    private CatalogStep[] RecordsOf(Catalog catalog, MetaCommand.Move request) =>
+    private CatalogStep[] RecordsOf(Catalog catalog, MetaCommand.Move request, bool isDrain) =>
         request switch
         {
             { Admit: { Length: > 0 } silo } =>
             [
-                Record(new(StepKind.Request, $"an operator has added {silo}") { Silo = silo }),
+                Record(
+                    new(StepKind.Request, $"an operator has added {silo}{Describe(request.Changes)}") { Silo = silo }
+                ),
             ],
             { Retire: { Length: > 0 } silo } =>
             [
-                Record(new(StepKind.Request, $"an operator has removed {silo}") { Silo = silo }),
+                .. isDrain && WasMeantToHold(catalog.BindingOf(silo))
+                    ? [new CatalogStep.AwaitRemoval(silo)]
+                    : Array.Empty<CatalogStep>(),
+                Record(
+                    new(
+                        StepKind.Request,
+                        $"an operator has {(isDrain ? "drained" : "removed")} {silo}{Describe(request.Changes)}"
+                    )
+                    {
+                        Silo = silo,
+                    }
+                ),
             ],
             { Changes: [var change] } =>
             [
@@ -244,6 +321,23 @@ internal sealed partial class ClusterRequests(
 
         bool HasStoppedThere(ReplicaReport report) =>
             (report.StoppedEntry, report.StoppedOffset) == (request.Index, request.Offset);
+    }
+
+    private ImmutableArray<PlacementChange> RetireWithin(Catalog catalog, string silo, int? acceptedLoss)
+    {
+        var changes = Retire(catalog, silo);
+        var loss = changes.Count(change =>
+            change.Add.IsEmpty
+            && catalog.PlacementOf(change.Group)!.Staying().Count()
+                <= ClusterPlanner.ConfiguredFor(catalog, change.Group, FactorOf)
+        );
+        return loss > acceptedLoss
+            ? throw settings.Errors.Refused(
+                $"No silo can take the replicas of {silo}, so {MessageText.Count(loss, "group")} would have fewer copies than "
+                    + "configured. Nothing was changed. A restart or short maintenance needs no drain. Otherwise start "
+                    + $"another holder first, or give those copies up with --accept-loss {loss}."
+            )
+            : changes;
     }
 
     private ImmutableArray<PlacementChange> Retire(Catalog catalog, string silo) =>

@@ -195,6 +195,18 @@ internal static partial class ClusterPlanner
                 placement => placement.Replicas.Select(replica => replica.Silo).ToArray()
             );
 
+    /// <summary>
+    /// The replicas that the configuration asks of a group. Those that the control group has beyond that, because it began
+    /// on more silos, don't count.
+    /// </summary>
+    public static int ConfiguredFor(Catalog catalog, RaftGroupId group, Func<string, int> configured) =>
+        group != CatalogGroups.MetaId
+            ? FactorOf(catalog, group, configured)
+            : catalog
+                .Families.Select(family => FactorOf(catalog, new RaftGroupId(family.Name, 0), configured))
+                .Append(CatalogGroups.DefaultReplicationFactor)
+                .Max();
+
     private static void RequireWilling(SiloBinding? silo, IGroupErrors errors)
     {
         if (silo is { HolderSetting: HolderSetting.Declines })
@@ -275,11 +287,7 @@ internal static partial class ClusterPlanner
     {
         if (group == CatalogGroups.MetaId)
         {
-            return catalog
-                .Families.Select(family => FactorOf(catalog, new RaftGroupId(family.Name, 0), configured))
-                .Append(CountKeptReplicas(catalog))
-                .Append(CatalogGroups.DefaultReplicationFactor)
-                .Max();
+            return Math.Max(ConfiguredFor(catalog, group, configured), CountKeptReplicas(catalog));
         }
 
         var family = catalog.Families.First(family => family.Name == group.Name);

@@ -8,11 +8,11 @@ internal static partial class ClusterPlanner
 {
     /// <summary>
     /// Whether a silo that has left, and has no replica, is deleted from the catalog. That loses nothing if the silo
-    /// would be no holder on its return anyway. So holders stay, and so do the removals of silos that are configured as
-    /// one.
+    /// would be no holder on its return anyway. So holders stay, and so do drained silos, and the removals of silos that
+    /// are configured as holders.
     /// </summary>
     public static bool IsForgotten(Catalog catalog, SiloBinding silo) =>
-        silo is { IsFounder: false, IsAdded: false, HolderSetting: not HolderSetting.Holds }
+        silo is { IsFounder: false, IsAdded: false, AwaitsRemoval: false, HolderSetting: not HolderSetting.Holds }
         && !IsUndeclaredRemoval(catalog, silo);
 
     /// <summary>

@@ -50,12 +50,6 @@ internal sealed record RaftHealth
     /// <summary>Replicas that are not caught-up voters of a group with a leader, and why.</summary>
     public IReadOnlyDictionary<string, string> NotReady { get; init; } = ImmutableDictionary<string, string>.Empty;
 
-    /// <summary>
-    /// Describes groups with fewer copies than configured although there are enough silos, and names those
-    /// silos; null if there are none. These groups work, so the silo is ready and not broken.
-    /// </summary>
-    public (string Text, string[] Silos)? FewCopies { get; init; }
-
     /// <inheritdoc cref="IServiceGate.Closure"/>
     public (string Reason, Remedy Remedy)? Closure { get; init; }
 
@@ -74,7 +68,7 @@ internal sealed record RaftHealth
     /// <summary>This silo's own faults, as it reports them to the others; null if it has none.</summary>
     public Finding? OwnFinding =>
         (IsBroken || Rejection is not null) && OwnRemedy is { } remedy
-            ? Finding.Degraded((this with { FewCopies = null, Closure = null }).Describe(), remedy)
+            ? Finding.Degraded((this with { Closure = null }).Describe(), remedy)
             : null;
 
     /// <summary>True when a restart or a human is needed.</summary>
@@ -112,7 +106,7 @@ internal sealed record RaftHealth
             return $"{first.WithoutKeys ?? first.Message} {first.Remedy}";
         }
 
-        Remedy?[] remedies = [OwnRemedy, Closure?.Remedy, .. (FewCopies?.Silos ?? []).Select(Remedies.FewCopies)];
+        Remedy?[] remedies = [OwnRemedy, Closure?.Remedy];
         string[] texts =
         [
             .. Findings.Count == 0 || ListFaults() is not [] ? [Describe()] : Array.Empty<string>(),
@@ -156,7 +150,6 @@ internal sealed record RaftHealth
             Waits is null ? null : $"it waits: {Waits}",
             NotReady.Count == 0 ? null : $"{NotReady.Count} replicas are not caught up: {behind}",
             Closure?.Reason.TrimEnd('.'),
-            FewCopies?.Text,
         ];
         return [.. findings.OfType<string>()];
     }

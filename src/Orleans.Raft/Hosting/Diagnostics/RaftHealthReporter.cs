@@ -7,14 +7,9 @@ namespace Orleans.Raft.Hosting;
 /// <summary>Finds what is wrong with Raft in this silo.</summary>
 /// <param name="silo">The silo's name.</param>
 /// <param name="raft">Its groups.</param>
-/// <param name="silos">Silos that run.</param>
 /// <param name="progress">What the silo waits for.</param>
-internal sealed class RaftHealthReporter(string silo, RaftSilo raft, SiloDirectory silos, SiloJoinProgress progress)
+internal sealed class RaftHealthReporter(string silo, RaftSilo raft, SiloJoinProgress progress)
 {
-    private const int MostAdvised = 4;
-
-    private volatile Lacking? _lacking;
-
     /// <summary>What is wrong now.</summary>
     public RaftHealth Report()
     {
@@ -64,7 +59,6 @@ internal sealed class RaftHealthReporter(string silo, RaftSilo raft, SiloDirecto
             Faulted = faulted,
             LastingFaults = lasting,
             NotReady = notReady,
-            FewCopies = DescribeFewCopies(),
         };
     }
 
@@ -83,47 +77,4 @@ internal sealed class RaftHealthReporter(string silo, RaftSilo raft, SiloDirecto
                     || placement.Replicas.Any(placed => placed.Replica == replica.Id && placed.IsLeaving)
                 )
         );
-
-    // A cluster that began on one silo keeps one copy of everything until the planner or an operator adds
-    // more. Nothing is reported while no silo could take a further copy.
-    private (string, string[])? DescribeFewCopies()
-    {
-        if (raft.Catalog.Current is not { } catalog)
-        {
-            return null;
-        }
-
-        if (_lacking is not { } lacking || !ReferenceEquals(lacking.Catalog, catalog))
-        {
-            _lacking = lacking = new Lacking(catalog, ClusterPlanner.FindLacking(catalog, raft.Requests.FactorOf));
-        }
-
-        if (lacking.Groups.Count == 0)
-        {
-            return null;
-        }
-
-        var holders = Holders.Of(catalog).Where(silos.IsActive).ToArray();
-        return Describe(lacking, holders, "although there are enough holders")
-            ?? Describe(
-                lacking,
-                [.. Holders.Eligible(catalog).Where(silos.IsActive)],
-                "although other silos run, which are not holders"
-            );
-    }
-
-    private static (string, string[])? Describe(Lacking lacking, string[] free, string remark)
-    {
-        var helped = lacking.Groups.Where(group => free.Except(group.Value).Any()).ToArray();
-        var silos = helped.SelectMany(group => free.Except(group.Value)).Distinct().Order(StringComparer.Ordinal);
-        return helped.Length == 0
-            ? null
-            : (
-                $"{helped.Length} groups have fewer copies than configured, {helped[0].Key} only on "
-                    + $"{string.Join(", ", helped[0].Value)}, {remark}: {string.Join(", ", silos)}",
-                [.. silos.Take(MostAdvised)]
-            );
-    }
-
-    private sealed record Lacking(Catalog Catalog, IReadOnlyDictionary<RaftGroupId, string[]> Groups);
 }

@@ -48,7 +48,10 @@ internal sealed partial class CallRejections(IServiceProvider services) : IGroup
 
     /// <summary>Takes the failure of a call that this silo made, and returns its cause in one line.</summary>
     public string OnFailed(Exception failure) =>
-        !IsRejection(failure) ? Shorten(failure.Message)
+        // Orleans' texts for these are addresses and internals, and the cause is the same.
+        failure is SiloUnavailableException or OrleansMessageRejectionException or ConnectionFailedException
+            ? "it is down, restarting or out of reach"
+        : !IsRejection(failure) ? Shorten(failure.Message)
         // The called silo has described the rejection already.
         : failure is RaftException ? Record(failure.Message, null).Text
         : Record($"a grain call filter rejects Raft's calls ({Describe(failure)}). {Remedy}", failure).Text;

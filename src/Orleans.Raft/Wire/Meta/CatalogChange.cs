@@ -47,6 +47,20 @@ internal abstract record CatalogStep
     /// <summary>Takes a silo out of service at an operator's request.</summary>
     internal sealed record Retire(string Silo) : CatalogStep;
 
+    /// <summary>Sets <see cref="SiloBinding.AwaitsRemoval"/>, which <see cref="Admit"/> and <see cref="Retire"/> reset.</summary>
+    internal sealed record AwaitRemoval(string Silo) : CatalogStep
+    {
+        /// <inheritdoc/>
+        public override int Level => FeatureLevels.OperatorHolds;
+    }
+
+    /// <summary>Sets <see cref="Catalog.PausedUntil"/>.</summary>
+    internal sealed record Pause(DateTimeOffset Until) : CatalogStep
+    {
+        /// <inheritdoc/>
+        public override int Level => FeatureLevels.OperatorHolds;
+    }
+
     /// <summary>Deletes a silo that has no replica from the catalog.</summary>
     internal sealed record Forget(string Silo) : CatalogStep;
 

@@ -91,6 +91,8 @@ internal static partial class MetaCodec
             CatalogStep.Move move => new() { Move = ToSchema(move.Change) },
             CatalogStep.Admit admit => new() { Admit = admit.Silo },
             CatalogStep.Retire retire => new() { Retire = retire.Silo },
+            CatalogStep.AwaitRemoval drained => new() { AwaitRemoval = drained.Silo },
+            CatalogStep.Pause pause => new() { Pause = (ulong)pause.Until.UtcTicks },
             CatalogStep.Forget forget => new() { Forget = forget.Silo },
             CatalogStep.SetControlFactor set => new() { ControlFactor = (uint)set.Factor },
             CatalogStep.Recover recover => new()
@@ -149,6 +151,8 @@ internal static partial class MetaCodec
             Schema.CatalogStep.StepOneofCase.Move => new CatalogStep.Move(ToValue(read.Move)),
             Schema.CatalogStep.StepOneofCase.Admit => new CatalogStep.Admit(read.Admit),
             Schema.CatalogStep.StepOneofCase.Retire => new CatalogStep.Retire(read.Retire),
+            Schema.CatalogStep.StepOneofCase.AwaitRemoval => new CatalogStep.AwaitRemoval(read.AwaitRemoval),
+            Schema.CatalogStep.StepOneofCase.Pause => new CatalogStep.Pause(ToTime(read.Pause)),
             Schema.CatalogStep.StepOneofCase.Forget => new CatalogStep.Forget(read.Forget),
             Schema.CatalogStep.StepOneofCase.ControlFactor => new CatalogStep.SetControlFactor(
                 read.ControlFactor.ToCount()

@@ -30,6 +30,7 @@ internal static partial class MetaCodec
             Skipped = { value.Skipped.Select(ToSchema) },
             Audits = { value.Audits.Values.OrderBy(audit => audit.Group, RaftGroupId.Order).Select(ToSchema) },
             ControlFactor = (uint)value.ControlFactor,
+            PausedUntil = (ulong)value.PausedUntil.UtcTicks,
             Targets = { value.Targets.Select(ToSchema) },
             Events = { value.Events.Select(ToSchema) },
             Dropped = { value.Dropped.Select(ToSchema) },
@@ -149,10 +150,14 @@ internal static partial class MetaCodec
                 read.Audits.Select(ToValue).Select(audit => KeyValuePair.Create(audit.Group, audit))
             ),
             ControlFactor = read.ControlFactor.ToCount(),
+            PausedUntil = ToTime(read.PausedUntil),
             Targets = [.. read.Targets.Select(ToValue)],
             Events = [.. read.Events.Select(ToValue)],
             Dropped = [.. read.Dropped.Select(ToValue)],
         };
+
+    private static DateTimeOffset ToTime(ulong ticks) =>
+        new(Math.Min(ticks.ToNumber(), DateTimeOffset.MaxValue.UtcTicks), TimeSpan.Zero);
 
     private static Schema.SiloBinding ToSchema(SiloBinding value) =>
         new()
@@ -169,6 +174,7 @@ internal static partial class MetaCodec
             IsAdded = value.IsAdded,
             Zone = value.Zone,
             IsDead = value.IsDead,
+            AwaitsRemoval = value.AwaitsRemoval,
         };
 
     private static SiloBinding ToValue(Schema.SiloBinding read) =>
@@ -187,6 +193,7 @@ internal static partial class MetaCodec
             IsAdded = read.IsAdded,
             Zone = read.Zone,
             IsDead = read.IsDead,
+            AwaitsRemoval = read.AwaitsRemoval,
         };
 
     private static Schema.CatalogFamily ToSchema(CatalogFamily value) =>
@@ -344,7 +351,7 @@ internal static partial class MetaCodec
     private static PlanEvent ToValue(Schema.PlanEvent read) =>
         new((StepKind)read.Kind.ToCount(), read.Reason)
         {
-            Time = new(Math.Min(read.Time.ToNumber(), DateTimeOffset.MaxValue.UtcTicks), TimeSpan.Zero),
+            Time = ToTime(read.Time),
             Silo = read.Silo,
             Change = read.Change is null ? null : ToValue(read.Change),
             FirstReplica = read.FirstReplica.ToNumber(),
@@ -364,11 +371,7 @@ internal static partial class MetaCodec
         };
 
     private static GroupAudit ToValue(Schema.GroupAudit read) =>
-        new(
-            ToGroup(read.Group),
-            (AuditOutcome)read.Outcome.ToCount(),
-            new(Math.Min(read.Time.ToNumber(), DateTimeOffset.MaxValue.UtcTicks), TimeSpan.Zero)
-        )
+        new(ToGroup(read.Group), (AuditOutcome)read.Outcome.ToCount(), ToTime(read.Time))
         {
             Detail = read.Detail,
             Damaged = [.. read.Damaged.Select(ToReplica)],

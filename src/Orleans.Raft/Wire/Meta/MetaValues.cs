@@ -35,6 +35,9 @@ internal sealed record SiloBinding(ReplicaId Replica, string Silo, Guid Store, l
     /// <summary>The silo has been down for so long that its replicas count as lost, and has not returned.</summary>
     public bool IsDead { get; init; }
 
+    /// <summary>An operator has drained the silo, and has neither removed nor added it since.</summary>
+    public bool AwaitsRemoval { get; init; }
+
     /// <summary>The silo took part in the cluster's bootstrap.</summary>
     public bool IsFounder => !Replica.IsNone;
 }
@@ -179,6 +182,9 @@ internal sealed record Catalog(
 
     /// <summary>The families that were dropped, one for each name.</summary>
     public ImmutableArray<DroppedFamily> Dropped { get; init; } = [];
+
+    /// <summary>Until when an operator has paused the autopilot. A time in the past means nothing.</summary>
+    public DateTimeOffset PausedUntil { get; init; }
 
     /// <summary>A family's replication factor; null while it is the one with which it was created.</summary>
     public FamilyTarget? TargetOf(string family) => Targets.FirstOrDefault(target => target.Family == family);

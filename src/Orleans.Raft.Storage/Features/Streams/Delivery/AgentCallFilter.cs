@@ -80,6 +80,15 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch, ISer
         && call.Request.GetArgument(0) is GuidId subscription
         && OrleansStreaming.IsImplicit(subscription.Guid);
 
+    // The position of a subscription that has ended would stay for good.
+    private static void SetPosition(PullingAgentContext agent, StreamId stream, Guid subscription, long next)
+    {
+        if (agent.Cache.Has(stream, subscription))
+        {
+            agent.Positions.Set(stream, subscription, next);
+        }
+    }
+
     private static Guid SubscriptionOf(IOutgoingGrainCallContext call) => ((GuidId)call.Request.GetArgument(0)!).Guid;
 
     private async Task AskAsync(IOutgoingGrainCallContext call, QueueCache cache)
@@ -134,6 +143,7 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch, ISer
         {
             var batch = (StreamBatch)call.Request.GetArgument(2)!;
             var subscription = SubscriptionOf(call);
+            SetPosition(agent, batch.StreamId, subscription, batch.FirstNumber);
             var turns = await agent.Failures.TakeTurnAsync(
                 batch.StreamId,
                 subscription,
@@ -144,6 +154,10 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch, ISer
             turns?.EndAfterAsync(attempt).Ignore();
             call.Result = await attempt;
             agent.Cache.Answers.Add(call.Result, subscription, isOfDelivery: true);
+            if (batch.HasEvents && call.Result is null)
+            {
+                SetPosition(agent, batch.StreamId, subscription, batch.Parts[^1].Number + 1);
+            }
         }
         catch (OperationCanceledException) when (agent.Cache.Stopping.IsCancellationRequested)
         {

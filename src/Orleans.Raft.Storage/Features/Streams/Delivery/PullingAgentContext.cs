@@ -20,10 +20,12 @@ internal sealed record PullingAgentContext(
 {
     public PendingRegistrations Registrations { get; } = new();
 
+    public SubscriberPositions Positions { get; } = new();
+
     /// <summary>A subscription has ended.</summary>
     public void OnLeft(StreamId stream, Guid subscription)
     {
-        Failures.Remove(stream, subscription);
+        Remove(stream, subscription);
         if (Cache.OnLeft(stream, subscription))
         {
             Forgotten.Add(Id, stream);
@@ -34,7 +36,13 @@ internal sealed record PullingAgentContext(
     public void OnForgotten(StreamId stream)
     {
         Registrations.Remove(stream);
-        Cache.OnForgotten(stream).ForEach(subscription => Failures.Remove(stream, subscription));
+        Cache.OnForgotten(stream).ForEach(subscription => Remove(stream, subscription));
         Forgotten.Add(Id, stream);
+    }
+
+    private void Remove(StreamId stream, Guid subscription)
+    {
+        Failures.Remove(stream, subscription);
+        Positions.Remove(stream, subscription);
     }
 }

@@ -45,6 +45,10 @@ internal readonly struct QueueKeys(uint hash)
     /// <summary>All rows <see cref="Letter"/>.</summary>
     public KeyRange AllLetters => KeyRange.OfPrefix(RowKey.Create(LetterTable, hash, [0]));
 
+    /// <summary>All rows <see cref="Index"/>, by stream.</summary>
+    public KeyRange AllIndexes =>
+        new(RowKey.Create(IndexTable, hash, [0]), RowKey.Create(IndexTable, hash, [byte.MaxValue]));
+
     /// <summary>The keys of a queue among a number of queues.</summary>
     public static QueueKeys Of(int queue, int queues) =>
         new((uint)(((queue * SlotMap.Count) + queues - 1) / queues) << RowKey.SlotShift);
