@@ -14,8 +14,13 @@ public sealed partial class ConsoleTests
 {
     // Holds back the answers to the requests whose address has a text, until release() is called.
     private const string Hold = """
-        const [send, held] = [window.fetch, new Promise(resolve => { window.release = () => { window.fetch = send; resolve(); }; })];
-        window.fetch = async (url, options) => { const answer = await send(url, options); await (url.includes(text) && held); return answer; };
+        const send = window.fetch;
+        const held = new Promise(resolve => { window.release = () => { window.fetch = send; resolve(); }; });
+        window.fetch = async (url, options) => {
+          const answer = await send(url, options);
+          await (url.includes(text) && held);
+          return answer;
+        };
         """;
 
     [SkippableFact]

@@ -71,7 +71,9 @@ internal sealed class StreamQueues(
         EventPayload.RequireFit(name, stream, bytes, limit);
     }
 
-    /// <summary>Rejects a stream that an implicit subscriber could never get. None is known before Orleans has started the provider.</summary>
+    /// <summary>
+    /// Rejects a stream that an implicit subscriber could never get. None is known before the provider has started.
+    /// </summary>
     /// <exception cref="RaftException">Its key does not fit the subscriber's class.</exception>
     public void RequireFittingKey(StreamId stream) => _subscribers?.RequireFittingKey(stream);
 

@@ -81,7 +81,7 @@ internal sealed class SubscriberBindings
             ? GrainId.Create(_bindings.GrainType, StandInKey)
             : grain;
 
-    /// <summary>Runs all predicates and mappers for a stream. Returns the first grain that they name, and the first error.</summary>
+    /// <summary>Runs all predicates and mappers. Returns the first grain that they name, and the first error.</summary>
     public (GrainId? Grain, MappingError? Error) Map(StreamId stream)
     {
         GrainId? grain = null;
