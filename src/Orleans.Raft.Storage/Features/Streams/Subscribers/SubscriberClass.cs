@@ -73,8 +73,9 @@ internal sealed class SubscriberBindings
     public static bool IsStandIn(GrainId grain) => grain.Key.Equals(StandInKey);
 
     /// <summary>
-    /// Null if no grain of the class subscribes to the stream. If that can't be told, the result is a <b>stand-in</b>: an id
-    /// that is never called, and whose deliveries fail with the cause (docs/safety/events.md#unmapped-streams).
+    /// Null if no grain of the class subscribes to the stream. If that can't be told, the result is a
+    /// <b>stand-in</b>: an id that is never called, and whose deliveries fail with the cause
+    /// (docs/safety/events.md#unmapped-streams).
     /// </summary>
     public GrainId? SubscriberOf(StreamId stream) =>
         Map(stream) is var (grain, error) && grain is null && error is not null
