@@ -96,7 +96,7 @@ public sealed class WorkQueueTests : IAsyncLifetime, IDisposable
     public async Task DisposeAsync()
     {
         await _stop.CancelAsync();
-        await _running;
+        await _running.WaitAsync(Until.Limit);
     }
 
     public void Dispose()
