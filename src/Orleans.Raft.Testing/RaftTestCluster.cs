@@ -43,8 +43,8 @@ public sealed class RaftTestCluster : IAsyncDisposable
     public RaftFaults Faults { get; }
 
     /// <summary>
-    /// The writes that the last <see cref="ExploreAsync"/> has seen and could not try with each fault, with the reasons.
-    /// It also prints them to the standard error.
+    /// The writes that the last <see cref="ExploreAsync"/> has seen and could not try with each fault, with the
+    /// reasons. It also prints them to the standard error.
     /// </summary>
     public IReadOnlyList<string> UnexploredWrites { get; private set; } = [];
 
@@ -93,19 +93,20 @@ public sealed class RaftTestCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Compares the state classes of all Raft providers with the samples in a file that you commit, as a silo does with
-    /// those of its cluster when it starts. With the environment variable <c>ORLEANS_RAFT_UPDATE_SAMPLES=1</c>, it adds
-    /// the samples of harmless changes to the file.
+    /// Compares the state classes of all Raft providers with their layouts in a file that you commit, as a silo does
+    /// with those of its cluster when it starts. With the environment variable <c>ORLEANS_RAFT_UPDATE_SAMPLES=1</c>, it
+    /// adds harmless changes to the file.
     /// </summary>
     /// <param name="file">A path, relative to the folder of the test project.</param>
-    /// <exception cref="InvalidOperationException">A class would misread stored states, or the file lacks its sample.</exception>
+    /// <exception cref="InvalidOperationException">A class would lose or misread stored states, or the file lacks its
+    /// layout.</exception>
     public Task VerifyStateClassesAsync(string file = "state-samples.json")
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(file);
-        return SampleFile.VerifyAsync(
+        return HistoryFile.VerifyAsync(
             Services,
             file,
-            update: Environment.GetEnvironmentVariable(SampleFile.Variable)?.Trim() is "1" or "true"
+            update: Environment.GetEnvironmentVariable(HistoryFile.Variable)?.Trim() is "1" or "true"
         );
     }
 
@@ -132,13 +133,14 @@ public sealed class RaftTestCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Deactivates the application's grains, and deletes the states, journals, reminders, events, dead letters and explicit
-    /// subscriptions. It discards undelivered events and cancels durable jobs. Other storage providers and custom state
-    /// machines keep their data.
+    /// Deactivates the application's grains, and deletes the states, journals, reminders, events, dead letters and
+    /// explicit subscriptions. It discards undelivered events and cancels durable jobs. Other storage providers and
+    /// custom state machines keep their data.
     /// </summary>
     /// <exception cref="InvalidOperationException">One of the <see cref="Faults"/> has hit nothing. The reset is
     /// complete.</exception>
-    /// <exception cref="NotSupportedException">Durable jobs were scheduled without <c>UseRaftDurableJobs</c>.</exception>
+    /// <exception cref="NotSupportedException">Durable jobs were scheduled without
+    /// <c>UseRaftDurableJobs</c>.</exception>
     public async Task ResetAsync(CancellationToken cancellationToken = default)
     {
         Faults.DiscardsEvents = true;
@@ -158,13 +160,16 @@ public sealed class RaftTestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Deactivates a grain and stores a state for it. Indexes and the change feed see that as any other write.</summary>
+    /// <summary>
+    /// Deactivates a grain and stores a state for it. Indexes and the change feed see that as any other write.
+    /// </summary>
     /// <param name="grain">The grain.</param>
     /// <param name="state">What it finds when it activates.</param>
     /// <param name="stateName">Needed only if the grain has several states of this class.</param>
     /// <param name="provider">Needed only if the grain's class does not declare the state.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="ArgumentException">The grain has no such state, or it is transactional, event-sourced or in a journal.</exception>
+    /// <exception cref="ArgumentException">The grain has no such state, or it is transactional, event-sourced or in a
+    /// journal.</exception>
     public async Task SeedStateAsync<T>(
         IAddressable grain,
         T state,
@@ -184,7 +189,9 @@ public sealed class RaftTestCluster : IAsyncDisposable
         await storage.WriteStateAsync(name, id, stored, cancellationToken);
     }
 
-    /// <summary>Reads a state as it is stored, without calling its grain. Returns the default if there is none.</summary>
+    /// <summary>
+    /// Reads a state as it is stored, without calling its grain. Returns the default if there is none.
+    /// </summary>
     /// <inheritdoc cref="SeedStateAsync" path="/*[self::exception or self::param[@name!='state']]"/>
     public async Task<T?> ReadStateAsync<T>(
         IAddressable grain,
@@ -206,7 +213,8 @@ public sealed class RaftTestCluster : IAsyncDisposable
     /// Waits until the outboxes are empty, all events of Raft streams are delivered and their handlers have ended. That
     /// includes the events which those handlers publish.
     /// </summary>
-    /// <exception cref="TimeoutException">Events remain. The message has the error of a handler that keeps failing.</exception>
+    /// <exception cref="TimeoutException">Events remain. The message has the error of a handler that keeps
+    /// failing.</exception>
     /// <exception cref="InvalidOperationException">The test holds a delivery.</exception>
     public Task DrainAsync(CancellationToken cancellationToken = default) => _data.DrainAsync(cancellationToken);
 
@@ -227,8 +235,8 @@ public sealed class RaftTestCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops a silo without warning, once the cluster has healed from earlier kills. Its replicas are lost, and its grains
-    /// can store nothing more. Unlike after a crash, the other silos learn of it at once.
+    /// Stops a silo without warning, once the cluster has healed from earlier kills. Its replicas are lost, and its
+    /// grains can store nothing more. Unlike after a crash, the other silos learn of it at once.
     /// </summary>
     /// <param name="name">The silo, such as <c>s1</c>.</param>
     /// <param name="cancellationToken">Ends the wait before the kill.</param>
@@ -246,19 +254,20 @@ public sealed class RaftTestCluster : IAsyncDisposable
         _silos.RestartAsync(cancellationToken);
 
     /// <summary>
-    /// Waits until every group has a leader, and all replicas of the running silos are up to date. After a restart, that
-    /// includes the new replicas.
+    /// Waits until every group has a leader, and all replicas of the running silos are up to date. After a restart,
+    /// that includes the new replicas.
     /// </summary>
     /// <exception cref="TimeoutException">It has not. The message names what is missing.</exception>
     public Task WaitUntilHealedAsync(CancellationToken cancellationToken = default) =>
         _silos.WaitUntilHealedAsync(cancellationToken);
 
     /// <summary>
-    /// Runs a story without faults, and then once with each fault for each of its writes, deliveries, answers, and grains'
-    /// requests for reminders, durable jobs and events. Every run begins with <see cref="ResetAsync"/> and ends with the check.
+    /// Runs a story without faults, and then once with each fault for each of its writes, deliveries, answers, and
+    /// grains' requests for reminders, durable jobs and events. Every run begins with <see cref="ResetAsync"/> and ends
+    /// with the check.
     /// </summary>
-    /// <param name="story">What the application's callers do. If it throws an <see cref="OrleansException"/> after a fault,
-    /// they have given up, and the check still runs.</param>
+    /// <param name="story">What the application's callers do. If it throws an <see cref="OrleansException"/> after a
+    /// fault, they have given up, and the check still runs.</param>
     /// <param name="check">Throws if an invariant is broken. It runs when the events have drained, and again after the
     /// grains with a state have crashed. So it must change nothing.</param>
     /// <param name="arrange">Runs before the story, without faults. Seed states and reset your fakes here. May be
@@ -267,7 +276,8 @@ public sealed class RaftTestCluster : IAsyncDisposable
     /// <param name="cancellationToken">Ends the exploration.</param>
     /// <returns>The plans that were run, all of which have passed.</returns>
     /// <exception cref="RaftExplorationException">A run has failed. The exception has its plan.</exception>
-    /// <exception cref="InvalidOperationException">The story has no write or delivery, or does not repeat them.</exception>
+    /// <exception cref="InvalidOperationException">The story has no write or delivery, or does not repeat
+    /// them.</exception>
     public Task<IReadOnlyList<string>> ExploreAsync(
         Func<Task> story,
         Func<Task> check,
@@ -293,7 +303,8 @@ public sealed class RaftTestCluster : IAsyncDisposable
     }
 
     /// <summary>Runs a story once, with the faults of a plan.</summary>
-    /// <param name="plan">A plan as <see cref="ExploreAsync"/> prints it, such as <c>cart/c1 write 2: Conflict</c>.</param>
+    /// <param name="plan">A plan as <see cref="ExploreAsync"/> prints it, such as <c>cart/c1 write 2:
+    /// Conflict</c>.</param>
     /// <param name="story">As for <see cref="ExploreAsync"/>.</param>
     /// <param name="check">As for <see cref="ExploreAsync"/>.</param>
     /// <param name="arrange">As for <see cref="ExploreAsync"/>.</param>

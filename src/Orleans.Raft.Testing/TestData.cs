@@ -32,13 +32,15 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
                 when named is []
                     && grainClass is not null
                     && DeclaredStates.KindOfStored(typeof(T)) is StateKind.Persistent
-                    && DeclaredStates.KindOf(grainClass, stateName ?? grainClass.FullName!, provider)
+                    && DeclaredStates.KindOf(grainClass, stateName ?? DeclaredStates.ViewNameOf(grainClass), provider)
                         is not StateKind.Persistent
                             and var kind => throw Refuse(kind),
             [] when named is [] && stateName is not null && provider is not null => (stateName, provider),
             _ => throw new ArgumentException(
                 $"The grain {grain} does not declare exactly one such state of the type {typeof(T).Name}. It declares "
                     + $"[{string.Join(", ", all.Select(static one => $"{one.Type.Name} '{one.Name}' in '{one.Provider}'"))}]. "
+                    + ""
+                    + ""
                     + "Pass the state's name, and also the provider for a state that is not listed."
             ),
         };
@@ -48,7 +50,8 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
 
         ArgumentException Refuse(StateKind kind) =>
             new(
-                $"The state of {grain} is {kind.Describe()}, so Orleans stores it inside a record of its own. Call the grain instead."
+                $"The state of {grain} is {kind.Describe()}, so Orleans stores it inside a record of its own. "
+                    + "Call the grain instead."
             );
     }
 
@@ -76,7 +79,8 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
             if (!await journals.TryDeleteAllAsync(cancellationToken))
             {
                 throw new NotSupportedException(
-                    $"A reset cannot delete the durable jobs in the journal storage '{journals.Name}', because Orleans also "
+                    $"A reset cannot delete the durable jobs in the journal storage '{journals.Name}', "
+                        + "because Orleans also "
                         + "keeps them in memory. Add them with UseRaftDurableJobs, or start a new cluster instead."
                 );
             }

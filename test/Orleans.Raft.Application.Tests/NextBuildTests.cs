@@ -27,7 +27,7 @@ public sealed class NextBuildTests(ITestOutputHelper output)
 
             Choose("Harmful");
             var refusal = await rig.DeployAsync([1, 2, 3], IsWholeAsync);
-            Assert.Contains("where Shop.Card.Number was stored as one, it would read", refusal);
+            Assert.Contains("Shop.Card.Number was stored as number", refusal);
             Assert.Equal(["s2", "s3"], rig.Running.Select(static silo => silo.Name));
 
             Choose("First");

@@ -11,8 +11,8 @@ namespace Orleans.Raft.Tidy;
 /// <param name="Name">As on that page.</param>
 /// <param name="Folder">Its path below <c>src</c>.</param>
 /// <param name="Namespaces">Those that it declares, separated by blanks.</param>
-/// <param name="Arrows">The layers and libraries that it may use, separated by blanks. <c>Hosting.Api</c> stands for what
-/// Hosting declares in the <see cref="Shared"/> namespaces, such as its exceptions and options.</param>
+/// <param name="Arrows">The layers and libraries that it may use, separated by blanks. <c>Hosting.Api</c> stands for
+/// what Hosting declares in the <see cref="Shared"/> namespaces, such as its exceptions and options.</param>
 internal sealed record Layer(string Name, string Folder, string Namespaces, string Arrows)
 {
     private const string Hosts = "Microsoft.Extensions Microsoft.AspNetCore Orleans";
@@ -86,7 +86,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         new("Expiry", $"{Storage}/Features/Expiry", $"{Storage}.Expiry", $"{OnRows} States Indexes Outbox"),
         // Other storages have stored the full name of MoveMarker.
         new("Moves", $"{Storage}/Features/Moves", $"{Storage}.Moves {Storage}.Provider", $"{OnRows} States Indexes"),
-        new("Releases", $"{Storage}/Features/Releases", $"{Storage}.Releases", $"{OnRows} States Moves"),
+        new("Releases", $"{Storage}/Features/Releases", $"{Storage}.Releases", $"{OnRows} States Indexes Moves"),
         new(
             "Provider",
             $"{Storage}/Provider",
@@ -109,7 +109,8 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Clustering",
             $"{Storage}/Clustering",
             $"{Storage}.Clustering",
-            $"Core Abstractions Wire Replication Cluster Hosting.Api Client Internals EngineHosting Google.Protobuf {Hosts}"
+            "Core Abstractions Wire Replication Cluster Hosting.Api Client Internals EngineHosting "
+                + $"Google.Protobuf {Hosts}"
         ),
         new(
             "SingleActivation",
@@ -127,14 +128,16 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Admin",
             "Orleans.Raft.Admin",
             "Orleans.Raft.Admin",
-            $"Abstractions Wire Replication Cluster Hosting Client Metadata Records Backup Rows Reminders Streams States Indexes Expiry "
+            "Abstractions Wire Replication Cluster Hosting Client Metadata Records Backup Rows Reminders "
+                + "Streams States Indexes Expiry "
                 + $"Internals Moves Provider Clustering Engine.Api SingleActivation.Api {Hosts}"
         ),
         new(
             "Testing",
             "Orleans.Raft.Testing",
             "Orleans.Raft.Testing",
-            $"Abstractions Wire Hosting Client Metadata Records Backup Rows Reminders Streams States Indexes Outbox Releases Provider "
+            "Abstractions Wire Hosting Client Metadata Records Backup Rows Reminders Streams States Indexes "
+                + "Outbox Releases Provider "
                 + $"Internals SingleActivation {Hosts}"
         ),
         new("Aspire", "Orleans.Raft.Aspire", "Aspire.Hosting Aspire.Hosting.ApplicationModel", "Microsoft.Extensions"),

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Admin;
@@ -22,6 +23,7 @@ internal sealed class StateRoutes : IAdminRoutes
             new("GET", "state", AdminRights.States, GetAsync),
             new("POST", "state/clear", AdminRights.States | AdminRights.Change, ClearAsync),
             new("POST", "state/rewrite", AdminRights.States | AdminRights.Change, RewriteAsync),
+            new("POST", "state/accept-loss", AdminRights.States | AdminRights.Change, AcceptLossAsync),
         ];
 
     /// <summary>The warning that the other reading of a key has a state too; null if it has none.</summary>
@@ -187,12 +189,14 @@ internal sealed class StateRoutes : IAdminRoutes
             [var only] => only,
             [] => throw new AdminException(
                 404,
-                $"No grain of the type '{type}' has such a state. 'orleans-raft state types' lists the types and the names."
+                $"No grain of the type '{type}' has such a state. 'orleans-raft state types' lists the types "
+                    + "and the names."
             ),
             _ => throw new AdminException(
                 400,
                 $"The grain type '{type}' has several kinds of states: "
-                    + $"{MessageText.List(kinds.Select(one => $"'{one.Name}' in {one.Provider}"))}. Give the name and the provider."
+                    + $"{MessageText.List(kinds.Select(one => $"'{one.Name}' in {one.Provider}"))}. Give the "
+                    + "name and the provider."
             ),
         };
         var catalog = call.Silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(kind.Provider);
@@ -204,10 +208,29 @@ internal sealed class StateRoutes : IAdminRoutes
                 job.Aftermath = "Run it again for the remaining states.";
                 var progress = new RewriteProgress(job);
                 var done = await catalog.RewriteAsync(GrainType.Create(type), kind.Name, progress, job.Token);
+                progress.Advice = ((RaftStorageCatalog)catalog).FindObsolete(GrainType.Create(type), kind.Name);
                 progress.Report(done);
                 job.SetResult(new { Rewritten = done.Written, done.Kept });
             }
         );
+    }
+
+    private static async Task<object?> AcceptLossAsync(AdminCall call)
+    {
+        var change = call.Required("change");
+        var isKnown = false;
+        foreach (var store in StateStore.Select(call.Silo.Services, call.Optional("provider")))
+        {
+            var catalog = call.Silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(store.Provider);
+            isKnown |= await ((RaftStorageCatalog)catalog).AcceptLossAsync(change, call.Aborted);
+        }
+
+        return isKnown
+            ? new { Message = $"The values that {change} names are lost with the next write of their states." }
+            : throw new AdminException(
+                404,
+                $"No release has stored what '{change}' names. Copy the name from the error, with the part after the @."
+            );
     }
 
     private static async Task<(StateStore Store, StateId Id, RaftStateRecord Record)> FindAsync(
@@ -243,11 +266,13 @@ internal sealed class StateRoutes : IAdminRoutes
 
     private sealed class RewriteProgress(Job job) : IProgress<RaftImportProgress>
     {
+        public string? Advice { get; set; }
+
         public void Report(RaftImportProgress value) =>
             job.Report(
                 value.Read,
                 total: 0,
-                $"Rewrote {MessageText.Count(value.Written, "state")}, and {value.Kept} had the present serializer already."
+                $"Rewrote {MessageText.Count(value.Written, "state")}, and {value.Kept} had the present form already. {Advice}".TrimEnd()
             );
     }
 }

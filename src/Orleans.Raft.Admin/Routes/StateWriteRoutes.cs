@@ -9,8 +9,9 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Admin;
 
 /// <summary>
-/// Writes one grain state, from JSON or from the bytes that a backup has. The state is the request's body, which is never
-/// logged. With the argument <c>dryRun</c>, a route makes all its checks and describes the state that it would replace.
+/// Writes one grain state, from JSON or from the bytes that a backup has. The state is the request's body, which is
+/// never logged. With the argument <c>dryRun</c>, a route makes all its checks and describes the state that it would
+/// replace.
 /// </summary>
 internal sealed class StateWriteRoutes : IAdminRoutes
 {
@@ -44,7 +45,10 @@ internal sealed class StateWriteRoutes : IAdminRoutes
         var writer = current is null
             ? await serializers.ChooseAsync(call.Aborted)
             : serializers.Of(current.SerializerId);
-        var state = StateFromJson.For(type, writer, call.Silo.Services).Convert(given, current?.Payload);
+        var isSameVersion = writer.Version == writer.For(type).Version;
+        var state = StateFromJson
+            .For(type, writer.For(type), call.Silo.Services)
+            .Convert(given, isSameVersion ? current?.Payload : null);
         return await WriteAsync(call, choice, target, state, "written");
     }
 
@@ -80,8 +84,10 @@ internal sealed class StateWriteRoutes : IAdminRoutes
             // Serializers and the state's own constructors and properties may throw anything.
             throw new AdminException(
                 409,
-                $"The grain could not read this state as {declared.Type}, so nothing was written. If that type has changed, "
-                    + $"deploy a version that reads the former one, or write the state as JSON. The cause: {exception.Message}"
+                $"The grain could not read this state as {declared.Type}, so nothing was written. If that "
+                    + "type has changed, "
+                    + "deploy a version that reads the former one, or write the state as JSON. The cause: "
+                    + $"{exception.Message}"
             );
         }
     }
@@ -163,7 +169,8 @@ internal sealed class StateWriteRoutes : IAdminRoutes
             ? choice.Single(matching.Count > 0 ? matching : found)
             : throw new AdminException(
                 409,
-                $"No class of the grain type '{choice.Type}' in this silo declares such a state with [PersistentState] or "
+                $"No class of the grain type '{choice.Type}' in this silo declares such a state with "
+                    + "[PersistentState] or "
                     + "Grain<TState> in a Raft provider, so the JSON cannot be checked against its type. Nothing was "
                     + "written. Use a silo that has the class, or restore the state from a backup."
             );

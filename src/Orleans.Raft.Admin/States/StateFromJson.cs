@@ -10,9 +10,9 @@ namespace Orleans.Raft.Admin;
 
 /// <summary>
 /// Turns JSON, in the form that <see cref="StateJson"/> shows, into the bytes of a state. JSON can hold less than
-/// Orleans' serializer does, and a person who edits one value must not lose another unnoticed. So it rejects a type that
-/// JSON cannot hold, a stored state that would not come back from its own JSON, and JSON of which the bytes would not keep
-/// every value (docs/safety/console.md#states-by-hand).
+/// Orleans' serializer does, and a person who edits one value must not lose another unnoticed. So it rejects a type
+/// that JSON cannot hold, a stored state that would not come back from its own JSON, and JSON of which the bytes would
+/// not keep every value (docs/safety/console.md#states-by-hand).
 /// </summary>
 internal abstract class StateFromJson
 {
@@ -28,7 +28,7 @@ internal abstract class StateFromJson
 
     private sealed class Typed<T>(StateSerializer writer, IServiceProvider services) : StateFromJson
     {
-        private readonly IGrainStorageSerializer _serializer = writer.Serializer;
+        private readonly IGrainStorageSerializer _serializer = writer;
         private readonly JsonSerializerOptions _options = StateJson.OptionsToRead(
             (id, type) =>
                 (IAddressable)
@@ -46,8 +46,8 @@ internal abstract class StateFromJson
         {
             // The JSON of such a serializer is shown as it is stored, and so it is read by that serializer.
             var isStoredAsJson =
-                writer.SerializerId != SerializerId.Binary
-                && StateJson.TryParse(current ?? Try(() => _serializer.Serialize(0))?.ToMemory() ?? default)
+                !writer.SerializerId.IsBinary
+                && StateJson.TryParse(current ?? Try(() => writer.Serializer.Serialize(0))?.ToMemory() ?? default)
                     is not null;
             if (!isStoredAsJson && (JsonRoundTripCheck.WhyUnfit(typeof(T)) ?? WhyUnfit(current)) is { } reason)
             {
@@ -74,7 +74,8 @@ internal abstract class StateFromJson
             return JsonInput.FindLoss(given, kept, IsKnown) is { } loss
                 ? throw new AdminException(
                     400,
-                    $"The JSON does not survive the round trip through {typeof(T)}: {loss}. Nothing was written. Correct "
+                    $"The JSON does not survive the round trip through {typeof(T)}: {loss}. Nothing was "
+                        + "written. Correct "
                         + "that member, or remove it if the type computes it or does not store it."
                 )
                 : new SerializedState(writer.SerializerId, payload);

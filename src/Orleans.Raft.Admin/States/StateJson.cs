@@ -12,8 +12,8 @@ namespace Orleans.Raft.Admin;
 internal sealed record DeclaredState(string Name, string Provider, Type Type);
 
 /// <summary>
-/// Turns a stored state into JSON. A payload that is JSON already is shown as it is. Any other payload does not name its
-/// type, so the type is taken from the grain class that declares the state.
+/// Turns a stored state into JSON. A payload that is JSON already is shown as it is. Any other payload does not name
+/// its type, so the type is taken from the grain class that declares the state.
 /// </summary>
 internal static class StateJson
 {
@@ -45,7 +45,7 @@ internal static class StateJson
     {
         var type = FindDeclared(grain).FirstOrDefault(state => state.Name == record.StateName)?.Type
             ?? FindTransactional(grain, record.StateName);
-        if (record.SerializerId != SerializerId.Binary && TryParse(record.Payload) is { } stored)
+        if (!record.SerializerId.IsBinary && TryParse(record.Payload) is { } stored)
         {
             return (stored, type, null);
         }

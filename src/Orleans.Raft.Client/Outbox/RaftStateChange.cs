@@ -5,14 +5,17 @@ using Orleans.Storage;
 namespace Orleans.Raft;
 
 /// <summary>
-/// An event of the change feed: one write or clear in a Raft grain storage that has the option <c>ChangeFeedProvider</c>.
-/// The changes of a state are in their stream exactly once, and in the order in which they were applied.
+/// An event of the change feed: one write or clear in a Raft grain storage that has the option
+/// <c>ChangeFeedProvider</c>. The changes of a state are in their stream exactly once, and in the order in which they
+/// were applied.
 /// </summary>
 [GenerateSerializer, Immutable, Alias("Orleans.Raft.StateChange")]
 [SerializationCallbacks(typeof(OnDeserializedCallbacks))]
 public sealed class RaftStateChange : IOnDeserialized
 {
-    /// <summary>With a grain type's name after it, the namespace of that type's <see cref="StreamOf">stream</see>.</summary>
+    /// <summary>
+    /// With a grain type's name after it, the namespace of that type's <see cref="StreamOf">stream</see>.
+    /// </summary>
     public const string NamespacePrefix = "raft-changes.";
 
     // The id of Orleans' binary serializer.
@@ -59,7 +62,9 @@ public sealed class RaftStateChange : IOnDeserialized
     [Id(3)]
     public RaftStateChangeKind Kind { get; }
 
-    /// <summary>The ETag that the change gave the state. It may be null after a clear with <c>DeleteStateOnClear</c>.</summary>
+    /// <summary>
+    /// The ETag that the change gave the state. It may be null after a clear with <c>DeleteStateOnClear</c>.
+    /// </summary>
     [Id(4)]
     public string? ETag { get; }
 
@@ -72,15 +77,17 @@ public sealed class RaftStateChange : IOnDeserialized
     internal StateWrapper? Wrapper { get; init; }
 
     /// <summary>The stream that gets the changes of a grain type by default. Its key is <c>all</c>.</summary>
-    /// <param name="grainType">The type, such as <c>GrainType.Create("order")</c> for a class <c>OrderGrain</c>.</param>
+    /// <param name="grainType">The type, such as <c>GrainType.Create("order")</c> for a class
+    /// <c>OrderGrain</c>.</param>
     public static StreamId StreamOf(GrainType grainType) => StreamId.Create($"{NamespacePrefix}{grainType}", "all");
 
     /// <summary>The written state; the default value after a clear.</summary>
-    /// <typeparam name="T">The type that the grain declares. For a transactional or event-sourced state that is refused:
-    /// use the class in which Orleans stores it, such as <c>TransactionalStateRecord&lt;TState&gt;</c>.</typeparam>
-    /// <exception cref="InvalidOperationException">This process is a client, or lacks the storage provider, and the state
-    /// is not in Orleans' binary format. Use the overload that takes a serializer.</exception>
-    public T? GetState<T>() => Kind is RaftStateChangeKind.Cleared ? default : GetState<T>(FindSerializer());
+    /// <typeparam name="T">The type that the grain declares. For a transactional or event-sourced state that is
+    /// refused: use the class in which Orleans stores it, such as
+    /// <c>TransactionalStateRecord&lt;TState&gt;</c>.</typeparam>
+    /// <exception cref="InvalidOperationException">This process is a client, or lacks the storage provider, and the
+    /// state is not in Orleans' binary format. Use the overload that takes a serializer.</exception>
+    public T? GetState<T>() => Kind is RaftStateChangeKind.Cleared ? default : GetState<T>(FindSerializer<T>());
 
     /// <summary>The written state, read with a given serializer; the default value after a clear.</summary>
     /// <typeparam name="T">As for <see cref="GetState{T}()"/>.</typeparam>
@@ -103,13 +110,15 @@ public sealed class RaftStateChange : IOnDeserialized
     /// <inheritdoc/>
     void IOnDeserialized.OnDeserialized(DeserializationContext context) => _services = context.ServiceProvider;
 
-    private IGrainStorageSerializer FindSerializer() =>
-        _serializer == Binary && _services is not null
+    private IGrainStorageSerializer FindSerializer<T>() =>
+        _serializer == (Binary | (uint)(StateVersions.Of<T>() - 1) << StateVersions.Shift) && _services is not null
             ? new OrleansGrainStorageSerializer(_services.GetRequiredService<Serializer>())
             : _services?.GetKeyedService<ISerializersById>(StorageName)?.SerializerOf(_serializer)
                 ?? throw new InvalidOperationException(
-                    $"The state '{StateName}' of grain {GrainId} is not in Orleans' binary format, and this process has no "
-                        + $"Raft grain storage '{StorageName}' that could read it. Pass its serializer to {nameof(GetState)}."
+                    $"The state '{StateName}' of grain {GrainId} is not in Orleans' binary format of that "
+                        + "version of its class, and this process has no "
+                        + $"Raft grain storage '{StorageName}' that could read it. Pass its serializer to "
+                        + $"{nameof(GetState)}."
                 );
 }
 

@@ -33,6 +33,9 @@ internal sealed class RaftGrainStorage(
     /// <summary>Discards the changes of failed writes; null if no grain uses this instance directly.</summary>
     public FailedWriteGuard? Guard { get; init; }
 
+    /// <summary>The names under which states are stored.</summary>
+    public required StoredNames Names { get; init; }
+
     /// <summary>The states whose last write or clear has an unknown outcome.</summary>
     public InDoubtWrites InDoubt => inDoubt;
 
@@ -47,11 +50,11 @@ internal sealed class RaftGrainStorage(
         // The grain may change its state during a wait, so all of it is read before the first one.
         attachment ??= seams.Attachments.Begin(id);
         var annotation = seams.Annotator.Annotate(id, state);
-        var (serializer, payload) = await codec.SerializeAsync(id, state, cancellationToken);
+        var serialized = await codec.SerializeAsync(id, state, cancellationToken);
         var expectation = WritePrecondition.Parse(state.ETag);
 
         var location = await LocateAsync(id, cancellationToken);
-        var command = GrainCommand.Write(location, OperationIds.Next(serializer), expectation, payload);
+        var command = await codec.CommandAsync(id, location, serialized, expectation, cancellationToken);
         command = await (annotation?.AddToAsync(command, cancellationToken) ?? new(command));
         await (attachment?.PrepareAsync(command, cancellationToken) ?? default);
 
@@ -118,8 +121,8 @@ internal sealed class RaftGrainStorage(
         var expectation = WritePrecondition.Parse(state.ETag);
         var location = await LocateAsync(id, cancellationToken);
 
-        // After an unknown outcome, only a tombstone can tell whether the attachment was stored. It stays if a first write
-        // in doubt could otherwise still apply, and store its attachment again.
+        // After an unknown outcome, only a tombstone can tell whether the attachment was stored. It stays if a first
+        // write in doubt could otherwise still apply, and store its attachment again.
         var mayDelete =
             options.DeleteStateOnClear && !(attachment is { FollowsInDoubt: true } && expectation.AcceptsAbsence);
         var deletes = mayDelete && attachment is not { HasStagedData: true };
@@ -134,7 +137,8 @@ internal sealed class RaftGrainStorage(
         );
         answer.Require(answer.Result is GrainResult.Cleared, id, location);
 
-        // If the clear left no record, a first write in doubt may still land; the next write must accept that record too.
+        // If the clear left no record, a first write in doubt may still land; the next write must accept that record
+        // too.
         state.ETag = expectation.AfterReading(answer.Record).ToETag();
         if (mayDelete && !deletes)
         {
@@ -151,7 +155,7 @@ internal sealed class RaftGrainStorage(
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    ) => GuardStoreAsync(new(grainId, stateName), grainState, isClear: false, cancellationToken);
+    ) => GuardStoreAsync(Names.IdOf(grainId, stateName), grainState, isClear: false, cancellationToken);
 
     /// <inheritdoc/>
     public Task ReadStateAsync<T>(
@@ -161,9 +165,10 @@ internal sealed class RaftGrainStorage(
         CancellationToken cancellationToken
     )
     {
-        var read = router.RejectEarly(grainId, stateName, isRead: true)
-            ?? seams.Attachments.TryReadAsync(this, new(grainId, stateName), grainState, cancellationToken)
-            ?? ReadAsync(new(grainId, stateName), grainState, staged: null, cancellationToken);
+        var id = Names.IdOf(grainId, stateName);
+        var read = router.RejectEarly(grainId, id.StateName, isRead: true)
+            ?? seams.Attachments.TryReadAsync(this, id, grainState, cancellationToken)
+            ?? ReadAsync(id, grainState, staged: null, cancellationToken);
         return Guard?.WatchReadAsync(grainId, grainState, read) ?? read;
     }
 
@@ -173,7 +178,7 @@ internal sealed class RaftGrainStorage(
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    ) => GuardStoreAsync(new(grainId, stateName), grainState, isClear: true, cancellationToken);
+    ) => GuardStoreAsync(Names.IdOf(grainId, stateName), grainState, isClear: true, cancellationToken);
 
     /// <inheritdoc/>
     public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>

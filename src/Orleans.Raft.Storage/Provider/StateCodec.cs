@@ -19,13 +19,15 @@ internal sealed partial class StateCodec(
     GroupRouter router,
     StateSerializers serializers,
     IActivatorProvider activators,
-    IPayloadEncoder encoder,
+    ProviderSeams seams,
     ILogger logger
 )
 {
     private const int LargeStatePercent = 80;
 
-    /// <summary>The error of the binary serializer about a class without attributes, with the state and the remedy.</summary>
+    /// <summary>
+    /// The error of the binary serializer about a class without attributes, with the state and the remedy.
+    /// </summary>
     public static CodecNotFoundException WithRemedy<T>(
         CodecNotFoundException exception,
         string state,
@@ -33,7 +35,8 @@ internal sealed partial class StateCodec(
     ) =>
         new(
             $"State {state} can't be stored by provider '{provider}': {exception.Message} Put "
-                + $"[GenerateSerializer] on {typeof(T)} and on the types of its members, and [Id(…)] on the members; or let "
+                + $"[GenerateSerializer] on {typeof(T)} and on the types of its members, and [Id(…)] on the "
+                + "members; or let "
                 + $"the provider write JSON, by {nameof(RaftGrainStorageOptions)}."
                 + $"{nameof(RaftGrainStorageOptions.GrainStorageSerializer)}. Nothing was written."
         );
@@ -41,7 +44,9 @@ internal sealed partial class StateCodec(
     /// <summary>The state of a grain that has none stored.</summary>
     public T Create<T>() => activators.GetActivator<T>().Create();
 
-    /// <summary>Serializes a state before the first await, and returns the bytes with the serializer that wrote them.</summary>
+    /// <summary>
+    /// Serializes a state before the first await, and returns the bytes with the serializer that wrote them.
+    /// </summary>
     /// <exception cref="RaftException">It is too large.</exception>
     public async ValueTask<(SerializerId Serializer, ReadOnlyMemory<byte> Payload)> SerializeAsync<T>(
         RaftStateId id,
@@ -56,8 +61,8 @@ internal sealed partial class StateCodec(
             (writer, data) =
                 state is GrainState<SerializedState> { State: { } bytes }
                     ? (serializers.Of(bytes.SerializerId), bytes.Payload)
-                : serializers.Writer is { } known ? (known, known.Serialize(state.State))
-                : await serializers.ChooseAndSerializeAsync(state.State, cancellationToken);
+                : serializers.Writer is { } known ? (known.For<T>(), Checked(id, state.State, known.For<T>()))
+                : await ChooseAndSerializeAsync(id, state.State, cancellationToken);
         }
         catch (CodecNotFoundException exception)
         {
@@ -74,6 +79,40 @@ internal sealed partial class StateCodec(
         return (writer.SerializerId, Limited(data, id));
     }
 
+    /// <summary>The command that writes a serialized state.</summary>
+    /// <exception cref="RaftException">The state must not be written.</exception>
+    public async ValueTask<GrainCommand> CommandAsync(
+        RaftStateId id,
+        StateLocation location,
+        (SerializerId Serializer, ReadOnlyMemory<byte> Payload) state,
+        WritePrecondition expectation,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            var (payload, layout) = await seams.Classes.AdmitAsync(
+                id,
+                location,
+                state.Serializer,
+                state.Payload,
+                cancellationToken
+            );
+            payload = payload.Length > state.Payload.Length ? Limited(new(payload), id) : payload;
+            return GrainCommand.Write(
+                location,
+                OperationIds.Next(state.Serializer).WithLayout(layout),
+                expectation,
+                payload
+            );
+        }
+        catch (Exception exception) when (IsPermanent(exception))
+        {
+            LogUnserializable(exception, name, id.GrainId.Type, id.StateName, id.GrainId);
+            throw;
+        }
+    }
+
     /// <summary>The state in a record; a new one if there is no record, or the state was cleared.</summary>
     public async ValueTask<T> DeserializeAsync<T>(
         RaftStateId id,
@@ -82,7 +121,8 @@ internal sealed partial class StateCodec(
         CancellationToken cancellationToken
     )
     {
-        await (found is { Exists: true } ? serializers.Gate.PassAsync(cancellationToken) : default);
+        // Even the absence of a state may be wrong, if its kind was renamed.
+        await serializers.Gate.PassAsync(cancellationToken);
         try
         {
             return found is { Exists: true } record
@@ -100,6 +140,19 @@ internal sealed partial class StateCodec(
     private static bool IsPermanent(Exception exception) =>
         exception
             is not (OperationCanceledException or TimeoutException or RaftUnavailableException or RaftBusyException);
+
+    private Task<(StateSerializer, BinaryData)> ChooseAndSerializeAsync<T>(
+        RaftStateId id,
+        T state,
+        CancellationToken cancellationToken
+    ) => serializers.ChooseAndSerializeAsync<T>(candidate => Checked(id, state, candidate), cancellationToken);
+
+    private BinaryData Checked<T>(RaftStateId id, T state, StateSerializer writer)
+    {
+        var payload = writer.Serialize(state);
+        seams.Classes.CheckValues(id, state, writer, payload);
+        return payload;
+    }
 
     private ReadOnlyMemory<byte> Limited(BinaryData payload, RaftStateId id)
     {
@@ -138,12 +191,17 @@ internal sealed partial class StateCodec(
             );
         }
 
-        encoder.OnRead(id, record, plain);
+        seams.Encoder.OnRead(id, record, plain);
         var serializerId = plain.Serializer;
         var serializer = serializerId.IsNone
             ? await serializers.OfUnmarkedAsync(location, plain.Bytes, options.ReadMode, cancellationToken)
             : serializers.Of(serializerId);
-        var state = serializer.Serializer.Deserialize<T>(new BinaryData(plain.Bytes)) ?? Create<T>();
+        await seams.Classes.CheckReadAsync(
+            id,
+            new(serializer.SerializerId, record.Operation.Layout, plain.Bytes),
+            cancellationToken
+        );
+        var state = serializer.Deserialize<T>(new BinaryData(plain.Bytes)) ?? Create<T>();
         if (serializerId.IsNone)
         {
             serializers.Confirm(serializer, location);

@@ -17,6 +17,7 @@ internal sealed class StateCommand : IRemoteCommand
         isOptional: true
     );
     private readonly Argument<string> _rewritten = Word("type", "The grain type, as 'state types' lists it.");
+    private readonly Argument<string> _change = Word("change", "As the error names it, such as Shop.Line.Note@5f03a1.");
     private readonly Argument<string> _key = Word(
         "key",
         "The grain's key, as 'state list' shows it: an integer is hexadecimal. See --program-key.",
@@ -85,16 +86,23 @@ internal sealed class StateCommand : IRemoteCommand
             ),
             commands.Make(
                 "rewrite",
-                "Writes the states of a grain type again with the provider's present serializer.",
+                "Writes the states of a grain type again, with the present serializer and version of their class.",
                 [_rewritten, _name, _provider, commands.NoWait],
                 RewriteAsync
+            ),
+            commands.Make(
+                "accept-loss",
+                "Lets the running release drop or misread the values of another, which an error has named.",
+                [_change, _provider, commands.Yes],
+                AcceptLossAsync
             ),
             commands.Make("clear", "Deletes a state.", [.. one, commands.Yes], ClearAsync),
             OrphanDrop.Make(
                 commands,
                 "drop",
                 "states",
-                "Deletes the states of a grain type that no silo has, or with --name those that its class no longer declares.",
+                "Deletes the states of a grain type that no silo has, or with --name those that its class no "
+                    + "longer declares.",
                 _name,
                 _provider,
                 Text("--give-up", "TYPE or TYPE/NAME, to delete states that the application may open at run time.")
@@ -146,7 +154,8 @@ internal sealed class StateCommand : IRemoteCommand
         var state = plan["state"]!;
         await session.ConfirmAsync(
             plan.Is("exists")
-                ? $"The state {NameOf(state)} ({state["bytes"]} bytes, ETag {state["etag"]}) will be overwritten with {source}."
+                ? $"The state {NameOf(state)} ({state["bytes"]} bytes, ETag {state["etag"]}) will be "
+                    + $"overwritten with {source}."
                 : $"The state {NameOf(state)} does not exist, and will be created from {source}.",
             "If the grain is active, it is deactivated, so that it reads the new state."
         );
@@ -305,7 +314,8 @@ internal sealed class StateCommand : IRemoteCommand
             session,
             "state/restore",
             Convert.FromBase64String(found.Text("payload")),
-            $"the {found["state"]!["bytes"]} bytes that the backup {backup["name"]} has as of {RestorePointTime.Show((DateTimeOffset)backup["time"]!)}",
+            $"the {found["state"]!["bytes"]} bytes that the backup {backup["name"]} has as of "
+                + $"{RestorePointTime.Show((DateTimeOffset)backup["time"]!)}",
             [("id", found["state"]!.Text("id")), (SerializerId, found.Text(SerializerId))]
         );
     }
@@ -390,6 +400,22 @@ internal sealed class StateCommand : IRemoteCommand
                 )
                 .Select(field => KeyValuePair.Create(field.Key, field.Value?.DeepClone()))
         );
+
+    private async Task<int> AcceptLossAsync(Session session)
+    {
+        var change = session.Get(_change);
+        await session.ConfirmAsync(
+            $"Each state loses its values of {change} with its next write. Only a backup can bring them back."
+        );
+        return session.Show(
+            await session.Client.PostAsync(
+                "state/accept-loss",
+                ("change", change),
+                ("provider", session.Get(_provider))
+            ),
+            done => session.Line(done.Text("message"))
+        );
+    }
 
     private async Task<int> ClearAsync(Session session)
     {

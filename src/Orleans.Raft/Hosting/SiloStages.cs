@@ -30,7 +30,9 @@ internal static class SiloStages
 
     // RuntimeGrainServices: Orleans reads the membership table, and Raft's endpoint begins to answer.
 
-    /// <summary>Joins the Raft cluster. The silo is not in membership yet, so no other has seen one that has to go.</summary>
+    /// <summary>
+    /// Joins the Raft cluster. The silo is not in membership yet, so no other has seen one that has to go.
+    /// </summary>
     public const int Join = RuntimeGrainServices + 50;
 
     // AfterRuntimeGrainServices: the silo is in the membership table. ApplicationServices: other providers start.
@@ -39,13 +41,16 @@ internal static class SiloStages
     public const int UseOtherStorages = ApplicationServices + 1;
 
     /// <summary>
-    /// Compares the silo with the others, which show by now, while it can still refuse to start. In a stop, its last grain
-    /// is gone.
+    /// Compares the silo with the others, which show by now, while it can still refuse to start. In a stop, its last
+    /// grain is gone.
     /// </summary>
     public const int CheckCluster = BecomeActive - 10;
 
     /// <summary>Refuses a release that would misread stored states, while no grain can be placed here.</summary>
     public const int CheckRelease = BecomeActive - 5;
+
+    /// <summary>A release is recorded once its silo is active, or a write waits for that.</summary>
+    public const int RecordRelease = CheckRelease + 1;
 
     /// <summary>Waits for the lease of single activation.</summary>
     public const int AwaitLease = BecomeActive - 1;

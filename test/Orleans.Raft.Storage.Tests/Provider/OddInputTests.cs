@@ -134,7 +134,7 @@ public sealed class OddInputTests
     public async Task A_state_of_no_bytes_exists()
     {
         var storage = Create(new NothingSerializer());
-        var state = new GrainState<Cart>(new Cart("x"));
+        var state = new GrainState<Cart>();
         await storage.WriteStateAsync("s", Grain, state);
         var read = new GrainState<Cart>();
         await storage.ReadStateAsync("s", Grain, read);
@@ -142,15 +142,16 @@ public sealed class OddInputTests
         Assert.Equal(state.ETag, read.ETag);
         Assert.NotNull(read.State);
         await Assert.ThrowsAsync<InconsistentStateException>(() =>
-            storage.WriteStateAsync("s", Grain, new GrainState<Cart>(new Cart("y")))
+            storage.WriteStateAsync("s", Grain, new GrainState<Cart>())
         );
     }
 
     [Fact]
     public async Task A_read_that_the_serializer_cannot_take_leaves_the_callers_state_as_it_was()
     {
-        var state = new GrainState<Cart>(new Cart("mine"));
+        var state = new GrainState<Cart>();
         await Create(new NothingSerializer()).WriteStateAsync("s", Grain, state);
+        state.State = new Cart("mine");
         var etag = state.ETag;
         await Assert.ThrowsAsync<FormatException>(() =>
             Create(new NothingSerializer { FailsToRead = true }).ReadStateAsync("s", Grain, state)

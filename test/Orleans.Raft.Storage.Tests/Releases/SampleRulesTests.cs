@@ -226,7 +226,10 @@ public sealed class SampleRulesTests
                 "values": [{ "text": "1", "bytes": "4 1 BQ==", "isLarge": false }, { "text": "2", "bytes": "4 1 CQ==", "isLarge": false }] }],
               "isPartial": false, "isRolledBack": false }] }] }
             """;
-        var samples = JsonSerializer.Deserialize<ReleaseHistory>(Stored, ReleaseHistory.Json)!.Of("wallet", "s");
+        var samples = JsonSerializer
+            .Deserialize<ReleaseHistory>(Stored, ReleaseHistory.Json)!
+            .Of(new("wallet", "s"))
+            .Samples;
 
         Assert.Equal("", ProblemsOf(Compare(samples, typeof(Wallet), Binary)));
         Assert.Contains("it would read 0", ProblemsOf(Compare(samples, typeof(Wallet.AsRecord), Binary)));
@@ -241,8 +244,8 @@ public sealed class SampleRulesTests
         foreach (var release in releases)
         {
             Assert.Equal("", ProblemsOf(last));
-            var stored = ReleaseHistory.Decode(ReleaseHistory.Empty.With("g", "s", last.Samples).Encode());
-            last = Compare(stored.Of("g", "s"), release, serializer);
+            var stored = ReleaseHistory.Decode(ReleaseHistory.Empty.With(new("g", "s", last.Samples)).Encode());
+            last = Compare(stored.Of(new("g", "s")).Samples, release, serializer);
         }
 
         return last;

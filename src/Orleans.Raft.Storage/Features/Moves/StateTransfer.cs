@@ -14,10 +14,13 @@ internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvide
     private readonly StateRecords _records = new(move.Router, move.Serializers);
 
     private string ForeignRow =>
-        $"'{move.Other.Name}' does not have what the move has last seen there. It has lost a write, another program has "
+        $"'{move.Other.Name}' does not have what the move has last seen there. It has lost a write, another "
+        + "program has "
         + "written the row, or another state shares it";
 
-    /// <summary>Copies a state that a grain uses, if its group needs that. Returns what the group has afterwards.</summary>
+    /// <summary>
+    /// Copies a state that a grain uses, if its group needs that. Returns what the group has afterwards.
+    /// </summary>
     /// <exception cref="RaftException">The state could not be copied.</exception>
     public async Task<MovedRecord> EnsureAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
     {
@@ -82,7 +85,12 @@ internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvide
     ) =>
         await type.ReadAsync(move.Other, id, cancellationToken) is { Exists: true } source
             ? StateMoveOutcome.Present(
-                Serialize(id, type, await move.Serializers.ChooseAsync(cancellationToken), source).Length
+                Serialize(
+                    id,
+                    type,
+                    (await move.Serializers.ChooseAsync(cancellationToken)).For(type.Type),
+                    source
+                ).Length
             )
             : StateMoveOutcome.Absent;
 
@@ -151,7 +159,9 @@ internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvide
         return StateMoveOutcome.Present(0);
     }
 
-    /// <summary>Writes a pending state to the other storage. It stays pending if either storage changes meanwhile.</summary>
+    /// <summary>
+    /// Writes a pending state to the other storage. It stays pending if either storage changes meanwhile.
+    /// </summary>
     public async Task<StateMoveOutcome> MirrorAsync(
         RaftStateId id,
         StateClass type,
@@ -211,7 +221,8 @@ internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvide
             return copy.Exists && copy.ETag != written.ETag
                 ? StateMoveOutcome.Pending
                 : throw new RaftException(
-                    $"It was written and read back, and {difference}. Make that storage's serializer store it, or add it to "
+                    $"It was written and read back, and {difference}. Make that storage's serializer store "
+                        + "it, or add it to "
                         + $"RaftGrainStorageOptions.{nameof(IMoveOptions.TransientMembers)}."
                 );
         }
@@ -270,7 +281,9 @@ internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvide
         return StateMoveOutcome.Present(record.StateBytes);
     }
 
-    /// <summary>Stores the other storage's version of a state, as a grain's write would. Counts it if it was stored.</summary>
+    /// <summary>
+    /// Stores the other storage's version of a state, as a grain's write would. Counts it if it was stored.
+    /// </summary>
     public async Task<StateMoveOutcome> FetchAsync(
         RaftStateId id,
         StateClass type,
@@ -296,7 +309,7 @@ internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvide
             return StateMoveOutcome.Uncounted;
         }
 
-        var writer = await move.Serializers.ChooseAsync(cancellationToken);
+        var writer = (await move.Serializers.ChooseAsync(cancellationToken)).For(type.Type);
         var expected = found.Record is { } record
             ? WritePrecondition.Exactly(record.Version)
             : WritePrecondition.Absent;
@@ -430,7 +443,7 @@ internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvide
             return StateMoveOutcome.Absent;
         }
 
-        var writer = await move.Serializers.ChooseAsync(cancellationToken);
+        var writer = (await move.Serializers.ChooseAsync(cancellationToken)).For(type.Type);
         var operation = MoveETags.CopyOf(source.ETag, writer.SerializerId);
         var command = source.Exists
             ? GrainCommand.Write(
@@ -470,7 +483,8 @@ internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvide
             ? type.Deserialize(state)
             : null;
 
-    // With a new object, since the other storage's serializer may have filled the lazy members of one that it has written.
+    // With a new object, since the other storage's serializer may have filled the lazy members of one that it has
+    // written.
     private async Task<string?> FindDifferenceAsync(
         RaftStateId id,
         StateClass type,

@@ -29,7 +29,9 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
     private readonly ConcurrentDictionary<GrainType, KeyKind> _keys = new();
     private readonly ConcurrentDictionary<GrainType, bool> _doubted = new();
 
-    /// <summary>The declared states, and those that grain classes show for any provider, except generic classes.</summary>
+    /// <summary>
+    /// The declared states, and those that grain classes show for any provider, except generic classes.
+    /// </summary>
     public IReadOnlyList<RaftMovedState> All =>
         field ??= [
             .. from state in move.States
@@ -108,7 +110,8 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
                     + $"with {declare}<TState>(\"{type}[[int]]\", \"{name}\"). {leave}"
             : type is NoType
                 ? $"No grain class of this silo shows a state '{name}' that reads this row. If a grain has it, declare "
-                    + $"that with {declare}<TState>(\"TYPE\", \"{name}\"), where TYPE is what GetGrainId().Type prints. {leave}"
+                    + $"that with {declare}<TState>(\"TYPE\", \"{name}\"), where TYPE is what GetGrainId().Type "
+                    + $"prints. {leave}"
             : $"No grain class of this silo shows a state '{name}' for the grain type '{type}'. Declare its class with "
                 + $"{nameof(RaftMove)}.{declare}<TState>(\"{type}\", \"{name}\")"
                 + (
@@ -190,7 +193,7 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
         if (EventSourcedStateOf(grain, services) is { } log)
         {
             yield return (
-                grain.FullName!,
+                DeclaredStates.ViewNameOf(grain),
                 log,
                 OrDefault(grain.GetCustomAttribute<StorageProviderAttribute>()?.ProviderName)
             );

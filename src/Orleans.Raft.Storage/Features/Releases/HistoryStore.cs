@@ -8,8 +8,8 @@ namespace Orleans.Raft.Storage.Releases;
 internal sealed record StoredHistory(ReleaseHistory History, RecordVersion? Version);
 
 /// <summary>
-/// Keeps a provider's <see cref="ReleaseHistory"/> in one record of its own groups, under the reserved grain type that every
-/// release leaves out of its listings. So it needs no feature level, and outlasts a rollback.
+/// Keeps a provider's <see cref="ReleaseHistory"/> in one record of its own groups, under the reserved grain type that
+/// every release leaves out of its listings. So it needs no feature level, and outlasts a rollback.
 /// </summary>
 internal sealed class HistoryStore(GroupRouter router)
 {
@@ -45,15 +45,30 @@ internal sealed class HistoryStore(GroupRouter router)
         return answer.Result is GrainResult.Written;
     }
 
+    /// <summary>Changes the history, and repeats that if another silo has done so too.</summary>
+    public async Task ChangeAsync(Func<ReleaseHistory, ReleaseHistory> change, CancellationToken cancellationToken)
+    {
+        StoredHistory found;
+        ReleaseHistory next;
+        do
+        {
+            found = await ReadAsync(RaftReadOptions.Linearizable, cancellationToken);
+            next = change(found.History);
+        } while (!ReferenceEquals(next, found.History) && !await TryReplaceAsync(found, next, cancellationToken));
+    }
+
     /// <summary>The records of the existing states of one kind.</summary>
     public async IAsyncEnumerable<KeyedRecord> ListAsync(
-        DeclaredKind state,
+        KindName state,
         RaftReadOptions options,
         [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
         // A listing begins after a key, and a grain's key may be empty.
-        var prefix = RecordKey.Create(GrainId.Create(state.GrainType, default(IdSpan)), state.StateName);
+        var prefix = RecordKey.Create(
+            GrainId.Create(GrainType.Create(state.GrainType), default(IdSpan)),
+            state.StateName
+        );
         byte[] before = [.. prefix[..^1], (byte)(prefix[^1] - 1), byte.MaxValue];
         var owners = await router.OwnersAsync(cancellationToken);
         var listing = GrainPage.ListingOf(owners, Platform.Current.Limit(PageBytes), options, IsBeyond);
@@ -79,7 +94,10 @@ internal sealed class HistoryStore(GroupRouter router)
         var listing = GrainPage.ListingOf(owners, Platform.Current.Limit(PageBytes), RaftReadOptions.Linearizable);
         await foreach (var (_, item) in listing.ReadAsync(SlotMap.All, default, cancellationToken))
         {
-            if (item.Record.Serializer == serializer && RecordKey.TryParse(item.Key.Span, out var grain, out var name))
+            if (
+                item.Record.Serializer.IsVersionOf(serializer)
+                && RecordKey.TryParse(item.Key.Span, out var grain, out var name)
+            )
             {
                 yield return new(grain, name);
             }
@@ -88,6 +106,6 @@ internal sealed class HistoryStore(GroupRouter router)
 
     private static ReadOnlyMemory<byte> PayloadOf(GrainRecord record) =>
         record.Open(out var plain) is { } damage
-            ? throw new RaftException($"The samples of the state classes, version {record.Version}: {damage}.")
+            ? throw new RaftException($"The history of the state classes, version {record.Version}: {damage}.")
             : plain.Bytes;
 }

@@ -5,15 +5,91 @@ using System.Text.Json.Serialization;
 
 namespace Orleans.Raft.Storage.Releases;
 
-/// <summary>The samples of one kind of state that stored states may still need, oldest first.</summary>
-internal sealed record KindSamples(string GrainType, string StateName, ClassSample[] Samples);
+/// <summary>A kind of state: all states of one name in the grains of one type.</summary>
+internal readonly record struct KindName(string GrainType, string StateName)
+{
+    /// <inheritdoc/>
+    public override string ToString() => $"{GrainType}/{StateName}";
+}
+
+/// <summary>How releases have stored one kind of state.</summary>
+/// <param name="GrainType">The grain's type.</param>
+/// <param name="StateName">The state's name.</param>
+/// <param name="Samples">Those of serializers without a <see cref="Contract"/>, and those of 0.6.0, oldest
+/// first.</param>
+internal sealed record KindHistory(string GrainType, string StateName, ClassSample[] Samples)
+{
+    /// <summary>Of one serializer, the last has started last.</summary>
+    public StateLayout[]? Layouts { get; init; }
+
+    [JsonIgnore]
+    public StateLayout[] AllLayouts => Layouts ?? [];
+
+    [JsonIgnore]
+    public KindName Name => new(GrainType, StateName);
+
+    /// <summary>Whether it has the same samples and layouts, with the same findings.</summary>
+    public bool IsSameAs(KindHistory other) =>
+        Samples.SequenceEqual(other.Samples, ReferenceEqualityComparer.Instance)
+        && AllLayouts.Select(Summary).SequenceEqual(other.AllLayouts.Select(Summary));
+
+    /// <summary>The history after the states of a backup have come into the cluster.</summary>
+    /// <remarks>
+    /// The backup's samples and layouts count as older, and what either side has not found must be searched again.
+    /// </remarks>
+    public KindHistory After(KindHistory restored)
+    {
+        var older = restored
+            .AllLayouts.ExceptBy(AllLayouts.Select(static one => one.Tag), static one => one.Tag)
+            .ToList();
+        return this with
+        {
+            Samples = restored.Samples.All(sample =>
+                Samples.Any(one => one.IsSameAs(sample) && (sample.IsJudged || !one.IsJudged))
+            )
+                ? Samples
+                : [.. restored.Samples, .. Samples.Where(one => !restored.Samples.Any(one.IsSameAs))],
+            Layouts = older is [] && Layouts is null ? null : [.. older, .. AllLayouts.Select(Merged)],
+        };
+
+        StateLayout Merged(StateLayout own) =>
+            Array.Find(restored.AllLayouts, one => one.Tag == own.Tag) is { } same
+                ? own with
+                {
+                    Parent = own.Parent == 0 && older.Exists(one => one.Tag == same.Parent) ? same.Parent : own.Parent,
+                    Unneeded = own.Unneeded?.Intersect(same.Unneeded ?? []).ToArray(),
+                    Accepted = same.Accepted is null ? own.Accepted : [.. same.Accepted.Union(own.Accepted ?? [])],
+                }
+                : own;
+    }
+
+    private static string Summary(StateLayout one) =>
+        $"{one.Tag} {one.Parent} {string.Join(' ', one.Unneeded ?? [])}; {string.Join(' ', one.Accepted ?? [])}";
+}
 
 /// <summary>A serializer that may have written states of a grain type.</summary>
 internal sealed record StateWriter(string GrainType, uint Serializer);
 
-/// <summary>The samples of all kinds of state of one provider. The cluster and backups have it as JSON in Brotli.</summary>
-internal sealed record ReleaseHistory(KindSamples[] Kinds)
+/// <summary>A release that silos have run last.</summary>
+/// <param name="Id">See <see cref="Release.IdOf(States.StateSerializer, IEnumerable{string})"/>.</param>
+/// <param name="Kinds">The kinds of state that it has.</param>
+/// <param name="Silos">The silos, the latest last.</param>
+internal sealed record SiloRelease(string Id, KindName[] Kinds, string[] Silos)
 {
+    /// <inheritdoc cref="SelectorCheck.Codes"/>
+    public string[]? Selectors { get; init; }
+}
+
+/// <summary>
+/// What the releases of an application have recorded for one provider. The cluster and backups have it as JSON in
+/// Brotli.
+/// </summary>
+internal sealed record ReleaseHistory(KindHistory[] Kinds)
+{
+    // Workers may have a new name at each start.
+    private const int MaxReleases = 16;
+    private const int MaxSilos = 512;
+
     public static ReleaseHistory Empty { get; } = new([]);
 
     public static JsonSerializerOptions Json { get; } =
@@ -29,6 +105,12 @@ internal sealed record ReleaseHistory(KindSamples[] Kinds)
 
     /// <summary>What <see cref="SerializerCheck"/> has recorded; null for nothing.</summary>
     public StateWriter[]? Writers { get; init; }
+
+    /// <summary>What <see cref="SelectorCheck"/> has recorded; null for nothing.</summary>
+    public string[]? Selectors { get; init; }
+
+    /// <summary>The latest last.</summary>
+    public SiloRelease[]? Releases { get; init; }
 
     [JsonIgnore]
     public StateWriter[] AllWriters => Writers ?? [];
@@ -50,22 +132,24 @@ internal sealed record ReleaseHistory(KindSamples[] Kinds)
         return bytes.ToArray();
     }
 
-    public ClassSample[] Of(string grainType, string stateName) =>
-        Array.Find(Kinds, kind => kind.GrainType == grainType && kind.StateName == stateName)?.Samples ?? [];
+    public bool Has(KindName name) => Array.Exists(Kinds, kind => kind.Name == name);
 
-    /// <summary>The history with other samples for one kind; this very object if they are the same.</summary>
-    public ReleaseHistory With(string grainType, string stateName, ClassSample[] samples) =>
-        samples.SequenceEqual(Of(grainType, stateName), ReferenceEqualityComparer.Instance)
+    public KindHistory Of(KindName name) =>
+        Array.Find(Kinds, kind => kind.Name == name) ?? new(name.GrainType, name.StateName, []);
+
+    /// <summary>The history with another of one kind; this very object if that is the same.</summary>
+    public ReleaseHistory With(KindHistory kind) =>
+        Has(kind.Name) && kind.IsSameAs(Of(kind.Name))
             ? this
             : this with
             {
                 Kinds =
                 [
                     .. Kinds
-                        .Where(kind => kind.GrainType != grainType || kind.StateName != stateName)
-                        .Append(new(grainType, stateName, samples))
-                        .OrderBy(static kind => kind.GrainType, StringComparer.Ordinal)
-                        .ThenBy(static kind => kind.StateName, StringComparer.Ordinal),
+                        .Where(other => other.Name != kind.Name)
+                        .Append(kind)
+                        .OrderBy(static one => one.GrainType, StringComparer.Ordinal)
+                        .ThenBy(static one => one.StateName, StringComparer.Ordinal),
                 ],
             };
 
@@ -73,17 +157,34 @@ internal sealed record ReleaseHistory(KindSamples[] Kinds)
     public ReleaseHistory WithWriters(IEnumerable<StateWriter> writers) =>
         writers.ToHashSet() is var all && all.SetEquals(AllWriters) ? this : this with { Writers = [.. all] };
 
-    /// <summary>The history after the states of a backup have come into the cluster. Their samples count as older.</summary>
+    public SiloRelease? ReleaseOf(string silo) => Releases?.FirstOrDefault(one => one.Silos.Contains(silo));
+
+    /// <summary>The history in which a silo runs a release; this very object if it does.</summary>
+    public ReleaseHistory WithSilo(string silo, SiloRelease release)
+    {
+        var others = (Releases ?? [])
+            .Where(one => one.Id != release.Id)
+            .Select(one => one with { Silos = [.. one.Silos.Except([silo])] })
+            .Where(static one => one.Silos is not []);
+        var peers = Releases?.FirstOrDefault(one => one.Id == release.Id)?.Silos ?? [];
+        return peers.Contains(silo)
+            ? this
+            : this with
+            {
+                Releases =
+                [
+                    .. others.TakeLast(MaxReleases),
+                    release with
+                    {
+                        Silos = [.. peers.TakeLast(MaxSilos), silo],
+                    },
+                ],
+            };
+    }
+
+    /// <summary>The history after the states of a backup have come into the cluster.</summary>
     public ReleaseHistory After(ReleaseHistory restored) =>
         restored.Kinds.Aggregate(WithWriters(AllWriters.Concat(restored.AllWriters)), static (history, kind) =>
-        {
-            var own = history.Of(kind.GrainType, kind.StateName);
-            return kind.Samples.All(sample => own.Any(sample.IsSameAs))
-                ? history
-                : history.With(
-                    kind.GrainType,
-                    kind.StateName,
-                    [.. kind.Samples, .. own.Where(one => !kind.Samples.Any(one.IsSameAs))]
-                );
-        });
+            history.With(history.Of(kind.Name).After(kind))
+        );
 }

@@ -8,19 +8,16 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Releases;
 
-/// <summary>Finds the stored states whose serializer this release lacks (docs/safety/states.md#state-samples).</summary>
+/// <summary>
+/// Finds the stored states whose serializer this release lacks (docs/safety/states.md#state-samples).
+/// </summary>
 /// <remarks>
-/// A sample shows a missing serializer only for its own kind of state. Generic grains, states that are opened at run time
-/// and Orleans' own grains have none. So the history also has, for each grain type, the serializers that may have written
-/// its states. A silo that lacks one of them searches all states once. It is refused if one needs that serializer, and
-/// otherwise removes the entries. Orleans' binary serializer is always available, and has no entries.
+/// A layout shows a missing serializer only for its own kind of state. Generic grains, states that are opened at run
+/// time and Orleans' own grains have none. So the history also has, for each grain type, the serializers that may have
+/// written its states. A silo that lacks one of them searches all states once. It is refused if one needs that
+/// serializer, and otherwise removes the entries. Orleans' binary serializer is always available, and has no entries.
 /// </remarks>
-internal sealed class SerializerCheck(
-    ReleaseSamples release,
-    StateSerializers serializers,
-    ISet<string> acceptedLosses,
-    IServiceProvider services
-)
+internal sealed class SerializerCheck(Release release, IServiceProvider services)
 {
     private HashSet<string> GrainTypes =>
         field ??= [
@@ -29,7 +26,14 @@ internal sealed class SerializerCheck(
             select $"{services.GetRequiredService<GrainTypeResolver>().GetGrainType(grain)}",
         ];
 
-    /// <summary>The history if these serializers may have written states of any grain type that this silo has.</summary>
+    /// <summary>
+    /// The name by which the loss of the states of a grain type is accepted that a serializer has written.
+    /// </summary>
+    public static string IdOf(string grainType, SerializerId serializer) => $"{grainType}@{serializer.Value:x5}";
+
+    /// <summary>
+    /// The history if these serializers may have written states of any grain type that this silo has.
+    /// </summary>
     public ReleaseHistory Add(ReleaseHistory history, IEnumerable<SerializerId> used) =>
         history.WithWriters(
             history.AllWriters.Concat(
@@ -40,11 +44,11 @@ internal sealed class SerializerCheck(
             )
         );
 
-    /// <summary>Adds its result to that of the samples.</summary>
-    /// <param name="check">The result of the samples.</param>
+    /// <summary>Adds its result to that of the classes.</summary>
+    /// <param name="check">The result of the classes.</param>
     /// <param name="writer">The serializer with which this release writes.</param>
     /// <param name="writtenBy">Lists the stored states that a serializer has written.</param>
-    public async Task<ReleaseCheck> CheckAsync(
+    public async Task CheckAsync(
         ReleaseCheck check,
         StateSerializer writer,
         Func<SerializerId, IAsyncEnumerable<RaftStateId>> writtenBy
@@ -52,39 +56,35 @@ internal sealed class SerializerCheck(
     {
         if (check.Refusal is not null)
         {
-            return check;
+            return;
         }
 
         var missing = check
             .History.AllWriters.Where(one =>
-                GrainTypes.Contains(one.GrainType) && serializers.Find(new(one.Serializer)) is null
+                GrainTypes.Contains(one.GrainType) && release.Serializers.Find(new(one.Serializer)) is null
             )
             .ToArray();
         foreach (var serializer in missing.Select(static one => new SerializerId(one.Serializer)).Distinct())
         {
-            await foreach (var state in writtenBy(serializer).Where(IsNeeded))
+            await foreach (var state in writtenBy(serializer).Where(one => IsNeeded(one, serializer)))
             {
-                return check with { Refusal = Explain(state, serializer) };
+                check.Refusals.Add(Explain(state, serializer));
+                return;
             }
         }
 
         var history = check.History.WithWriters(check.History.AllWriters.Except(missing));
-        return check with { History = Add(history, [writer.SerializerId]) };
+        check.History = Add(history, [writer.SerializerId]);
     }
 
     private static string ClassOf(RaftStateId state) => $"{GrainClasses.DefinitionOf(state.GrainId.Type)}";
 
-    private bool IsNeeded(RaftStateId state) =>
+    private bool IsNeeded(RaftStateId state, SerializerId serializer) =>
         GrainTypes.Contains(ClassOf(state))
-        && !acceptedLosses.Contains(ClassOf(state))
-        && !release.States.Any(one =>
-            one.GrainType == state.GrainId.Type
-            && one.StateName == state.StateName
-            && acceptedLosses.Contains(StateShapes.NameOf(one.Class))
-        );
+        && !release.Options.AcceptStateLoss.Contains(IdOf(ClassOf(state), serializer));
 
     private static string Explain(RaftStateId state, SerializerId serializer) =>
         $"State {state} was written by {serializer}, which this silo does not have.{Environment.NewLine}"
         + $"  - Register that serializer again as IGrainStorageSerializer, under any key.{Environment.NewLine}"
-        + $"  - Or give such states up: add \"{ClassOf(state)}\" to RaftGrainStorageOptions.AcceptStateLoss.";
+        + $"  - Or give such states up: {Release.HowToAccept([IdOf(ClassOf(state), serializer)])}.";
 }

@@ -4,21 +4,15 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>
-/// Writes the stored states of one kind again with the provider's present serializer, while their grains run
-/// (docs/safety/states.md#rewritten-states). Each is read back first, and replaces only the version that was read.
+/// Writes the stored states of one kind again with the present serializer and version of their class, while their
+/// grains run (docs/safety/states.md#rewritten-states). Each is read back first, and replaces only the version that was
+/// read.
 /// </summary>
-internal sealed class StateRewriter(
-    string provider,
-    ReleaseSamples release,
-    GroupRouter router,
-    StateSerializers serializers,
-    ICollection<string> transient,
-    int maxStateSize
-)
+internal sealed class StateRewriter(Release release, GroupRouter router, PayloadGuard guard, int maxStateSize)
 {
-    private readonly StateRecords _records = new(router, serializers);
+    private readonly StateRecords _records = new(router, release.Serializers);
 
-    /// <summary>Rewrites the states that another serializer has written.</summary>
+    /// <summary>Rewrites the states that another serializer has written, or that are of another version.</summary>
     public async Task<RaftImportProgress> RewriteAsync(
         GrainType grainType,
         string stateName,
@@ -26,19 +20,39 @@ internal sealed class StateRewriter(
         CancellationToken cancellationToken
     )
     {
-        var state = release.States.FirstOrDefault(one => one.GrainType == grainType && one.StateName == stateName)
+        var state = release.Kinds.FirstOrDefault(one => one.GrainType == grainType && one.StateName == stateName)
             ?? throw new ArgumentException(
-                $"No grain class of this silo shows a state '{stateName}' of the grain type '{grainType}' in '{provider}'. It has: "
-                    + $"{string.Join(", ", release.States.Select(static one => $"'{one.StateName}' of '{one.GrainType}'"))}."
+                $"No grain class of this silo shows a state '{stateName}' of the grain type '{grainType}' in "
+                    + $"'{release.Provider}'. It has: "
+                    + $"{string.Join(", ", release.Kinds.Select(static one => $"'{one.StateName}' of '{one.GrainType}'"))}."
             );
-        var writer = await serializers.ChooseAsync(cancellationToken);
-        var listed = new HistoryStore(router).ListAsync(state, RaftReadOptions.Linearizable, cancellationToken);
+        var writer = (await release.Serializers.ChooseAsync(cancellationToken)).For(state.Stored);
+        var listed = new HistoryStore(router).ListAsync(state.Name, RaftReadOptions.Linearizable, cancellationToken);
         return await ImportRun.RunAsync(
             listed,
             (item, stopping) => RewriteAsync(state, item, writer, stopping),
             progress,
             cancellationToken
         );
+    }
+
+    /// <summary>What the application may remove once all states of a kind are rewritten; null for nothing.</summary>
+    public string? FindObsolete(GrainType grainType, string stateName)
+    {
+        var conversions = release.Serializers.Conversions;
+        var stored = release.Kinds.First(one => one.GrainType == grainType && one.StateName == stateName).Stored;
+        string[] classes =
+        [
+            .. conversions
+                .VersionsOf(stored)
+                .Skip(1)
+                .Select(one => StateShapes.NameOf(StateVersions.ClassIn(conversions.ClassOf(stored, one)!))),
+        ];
+        return classes is [] ? null
+            : conversions.WrittenVersionOf(stored) != StateVersions.Of(stored)
+                ? $"They are stored as {classes[0]}, because the conversion has a way back."
+            : $"If all silos run this release, {string.Join(" and ", classes)} and the conversion can go. Only "
+                + "older backups still need them.";
     }
 
     private async Task<ImportOutcome> RewriteAsync(
@@ -58,13 +72,20 @@ internal sealed class StateRewriter(
             var stored = (
                 await _records.ToRecordAsync(location.Group.Id, new(item.Key, record), Current, cancellationToken)
             )!;
-            var operation = OperationId.RewriteOf(record.Version, writer.SerializerId);
-            var command = GrainCommand.Write(
-                location,
-                operation,
-                WritePrecondition.Exactly(record.Version),
-                Convert(state, stored, writer)
+            await guard.CheckReadAsync(
+                id,
+                new(stored.SerializerId, record.Operation.Layout, stored.Payload),
+                cancellationToken
             );
+            var (payload, _) = await guard.AdmitAsync(
+                id,
+                location,
+                writer.SerializerId,
+                Convert(state, stored, writer),
+                cancellationToken
+            );
+            var operation = OperationId.RewriteOf(record.Version, writer.SerializerId);
+            var command = GrainCommand.Write(location, operation, WritePrecondition.Exactly(record.Version), payload);
             var answer = await router.ProposeAsync(
                 location,
                 router.Pack(command) with
@@ -83,7 +104,8 @@ internal sealed class StateRewriter(
                 attempt < ImportRun.MaxAttempts
                     ? await router.ReadAsync(location, Current, cancellationToken)
                     : throw new RaftException(
-                        $"State {id} keeps being written with another serializer. Deploy the new one to all silos first."
+                        $"State {id} keeps being written with another serializer or version. Deploy this "
+                            + "release to all silos first."
                     );
         }
 
@@ -93,8 +115,8 @@ internal sealed class StateRewriter(
     private byte[] Convert(DeclaredKind state, RaftStateRecord stored, StateSerializer writer)
     {
         var id = new RaftStateId(stored.GrainId, stored.StateName);
-        var source = TypedSerializer.For(state.Stored, serializers.Of(stored.SerializerId).Serializer);
-        var target = TypedSerializer.For(state.Stored, writer.Serializer);
+        var source = TypedSerializer.For(state.Stored, release.Serializers.Of(stored.SerializerId));
+        var target = TypedSerializer.For(state.Stored, writer);
         byte[] payload;
         SortedDictionary<string, string> changed;
         try
@@ -104,25 +126,29 @@ internal sealed class StateRewriter(
             changed = StateComparison.FindChanged(
                 source.Read(stored.Payload),
                 target.Read(payload.ToArray()),
-                transient
+                release.Options.TransientMembers
             );
         }
         catch (Exception exception)
         {
             throw new RaftException(
-                $"State {id} was not rewritten, because {writer.SerializerId} can't write it and read it back: {exception.Message}",
+                $"State {id} was not rewritten, because {writer.SerializerId} can't write it and read it "
+                    + $"back: {exception.Message}",
                 exception
             );
         }
 
         return changed.Count > 0
                 ? throw new RaftException(
-                    $"State {id} was not rewritten, because {writer.SerializerId} would lose or change {string.Join(", ", changed.Keys)}. Make it "
-                        + "store that. If a member is not meant to be stored, add its name to RaftGrainStorageOptions.TransientMembers."
+                    $"State {id} was not rewritten, because {writer.SerializerId} would lose or change "
+                        + $"{string.Join(", ", changed.Keys)}. Make it "
+                        + "store that. If a member is not meant to be stored, add its name to "
+                        + "RaftGrainStorageOptions.TransientMembers."
                 )
             : payload.Length > maxStateSize
                 ? throw new RaftException(
-                    $"State {id} was not rewritten, because it would have {payload.Length} bytes. Raise RaftGrainStorageOptions.MaxStateSize."
+                    $"State {id} was not rewritten, because it would have {payload.Length} bytes. Raise "
+                        + "RaftGrainStorageOptions.MaxStateSize."
                 )
             : payload;
     }

@@ -2,6 +2,7 @@ using System.Collections;
 using System.Collections.Concurrent;
 using System.Reflection;
 using System.Runtime.CompilerServices;
+using System.Text.Json.Serialization;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Releases;
@@ -14,6 +15,8 @@ namespace Orleans.Raft.Storage.Releases;
 /// <param name="transient">Members that are not meant to be stored.</param>
 internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICollection<string> transient)
 {
+    private const int MaxTypes = 1000;
+
     // The types of the values that constructors take from the clock or from chance.
     private static readonly Type[] Volatile =
     [
@@ -48,8 +51,93 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
     /// <summary>The members of an object, with those of its bases; null if the type is no object.</summary>
     public FieldInfo[]? FieldsOf(Type type) => IsObject(type) ? _fields.GetOrAdd(type, FindFields) : null;
 
-    /// <summary>The classes whose objects a member of a type can hold, as far as they can be found and created.</summary>
+    /// <summary>
+    /// The classes whose objects a member of a type can hold, as far as they can be found and created.
+    /// </summary>
     public Type[] ClassesOf(Type type) => IsObject(type) ? _classes.GetOrAdd(type, FindClasses) : [];
+
+    /// <summary>
+    /// The subclasses of a class or an interface. For <c>object</c>, all classes that Orleans can serialize.
+    /// </summary>
+    public IEnumerable<Type> SubclassesOf(Type type) =>
+        type == typeof(object)
+            ? assemblies
+                .SelectMany(assembly => _types.GetOrAdd(assembly, FindTypes))
+                .Where(static one =>
+                    one is { IsAbstract: false, ContainsGenericParameters: false }
+                    && one.IsDefined(typeof(GenerateSerializerAttribute))
+                    && MayBeStored(one)
+                )
+            : ClassesOf(type).Where(one => one != type);
+
+    /// <summary>False for what the generator adds to an application, and for exceptions.</summary>
+    public static bool MayBeStored(Type type) =>
+        StateComparison.IsOfApplication(type)
+        && !type.IsAssignableTo(typeof(Exception))
+        && !type.IsAssignableTo(typeof(Serialization.Invocation.IInvokable))
+        && type.Assembly.GetName().Name
+            is not ("Orleans.Raft" or "Orleans.Raft.Storage" or "Orleans.Raft.Client" or "Orleans.Raft.Admin");
+
+    /// <summary>False if an attribute or an option says that a field is transient.</summary>
+    public bool IsMeantToBeStored(FieldInfo field) =>
+        !IsIgnored(field) && !transient.Contains(StateComparison.FullNameOf(field));
+
+    /// <summary>The members in a state that an attribute excludes.</summary>
+    public IEnumerable<string> IgnoredIn(Type state)
+    {
+        var seen = new HashSet<Type>();
+        for (var open = new Queue<Type>([state]); open.TryDequeue(out var next) && seen.Count < MaxTypes; )
+        {
+            var fields =
+                seen.Add(next) && IsObject(next)
+                    ? DeclaredStates
+                        .BasesOf(next)
+                        .Prepend(next)
+                        .SelectMany(static one => one.GetFields(StateComparison.Own))
+                        .ToList()
+                    : [];
+            fields
+                .Where(static one => !IsIgnored(one))
+                .Select(static one => one.FieldType)
+                .Concat(next.GenericTypeArguments)
+                .Concat(next.IsArray ? [next.GetElementType()!] : [])
+                .Except(seen)
+                .ToList()
+                .ForEach(open.Enqueue);
+            foreach (var field in fields.Where(IsIgnored))
+            {
+                yield return StateComparison.FullNameOf(field);
+            }
+        }
+    }
+
+    private static bool IsIgnored(FieldInfo field) =>
+        field
+            .GetCustomAttributes()
+            .Concat(
+                field.Name.StartsWith('<')
+                    ? field
+                        .DeclaringType!.GetProperty(StateComparison.NameOf(field), StateComparison.Own)
+                        ?.GetCustomAttributes()
+                        ?? []
+                    : []
+            )
+            .Any(static one =>
+                one is not JsonIgnoreAttribute { Condition: not JsonIgnoreCondition.Always }
+                && one.GetType().Name
+                    is nameof(NonSerializedAttribute)
+                        or nameof(JsonIgnoreAttribute)
+                        or "IgnoreDataMemberAttribute"
+            );
+
+    // The finalizer of an object with made-up members could throw, which would end the process.
+    public static bool OwnsResources(Type type) =>
+        type.IsAssignableTo(typeof(IDisposable))
+        || type.IsAssignableTo(typeof(IAsyncDisposable))
+        || (
+            type.GetMethod("Finalize", StateComparison.Own & ~BindingFlags.DeclaredOnly, [])?.DeclaringType is { } owner
+            && owner != typeof(object)
+        );
 
     /// <summary>A collection with some elements; null if there is no known way to create one of that type.</summary>
     public object? CreateCollection(Type type, params object[] elements) =>
@@ -166,9 +254,7 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
         [
             .. type.BaseType is { } parent ? FieldsOf(parent) ?? [] : [],
             .. type.GetFields(StateComparison.Own)
-                .Where(field =>
-                    !SampleStateBuilder.IsIgnored(field) && !transient.Contains(StateComparison.FullNameOf(field))
-                )
+                .Where(IsMeantToBeStored)
                 .OrderBy(static field => field.Name, StringComparer.Ordinal),
         ];
 
@@ -186,7 +272,7 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
                 .Where(static one =>
                     one is { IsAbstract: false, ContainsGenericParameters: false }
                     && IsObject(one)
-                    && !SampleStateBuilder.OwnsResources(one)
+                    && !OwnsResources(one)
                 ),
         ];
 }

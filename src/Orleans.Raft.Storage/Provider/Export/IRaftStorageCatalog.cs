@@ -76,11 +76,11 @@ public interface IRaftStorageCatalog
     /// <param name="progress">Reported to after each state; may be null.</param>
     /// <param name="cancellationToken">Ends the copy in the middle.</param>
     /// <exception cref="RaftException">A state would lose a member that is not among
-    /// <see cref="Configuration.RaftGrainStorageOptions.TransientMembers"/>, is too large, or a group could not take it.
-    /// The states that were copied until then are complete.</exception>
+    /// <see cref="Configuration.RaftGrainStorageOptions.TransientMembers"/>, is too large, or a group could not take
+    /// it. The states that were copied until then are complete.</exception>
     /// <exception cref="Serialization.CodecNotFoundException">The class needs <c>[GenerateSerializer]</c>.</exception>
-    /// <exception cref="ArgumentException">The grains' class declares the name in another case, or it declares only other
-    /// names and the source has none of the states.</exception>
+    /// <exception cref="ArgumentException">The grains' class declares the name in another case, or it declares only
+    /// other names and the source has none of the states.</exception>
     Task<RaftImportProgress> ImportAsync<T>(
         IGrainStorage source,
         string stateName,
@@ -90,9 +90,9 @@ public interface IRaftStorageCatalog
     );
 
     /// <summary>
-    /// Copies all states of one grain type and name to any other grain storage, and replaces what that has for them. Each
-    /// is read back from there and compared. This provider is not changed, so an interrupted copy can be run again. Stop
-    /// all writes to both providers first.
+    /// Copies all states of one grain type and name to any other grain storage, and replaces what that has for them.
+    /// Each is read back from there and compared. This provider is not changed, so an interrupted copy can be run
+    /// again. Stop all writes to both providers first.
     /// </summary>
     /// <typeparam name="T">Type of the state, as the grain declares it.</typeparam>
     /// <param name="target">The other grain storage: a keyed service under its provider's name.</param>
@@ -108,8 +108,8 @@ public interface IRaftStorageCatalog
     /// <exception cref="RaftException">The target has lost a member that is not among
     /// <see cref="Configuration.RaftGrainStorageOptions.TransientMembers"/>, a state has no trace here, or a group
     /// could not answer.</exception>
-    /// <exception cref="ArgumentException">This provider has no such state at all, in which case the target is unchanged,
-    /// or one of <paramref name="imported"/> has another grain type.</exception>
+    /// <exception cref="ArgumentException">This provider has no such state at all, in which case the target is
+    /// unchanged, or one of <paramref name="imported"/> has another grain type.</exception>
     Task<RaftImportProgress> ExportToAsync<T>(
         IGrainStorage target,
         GrainType grainType,
@@ -188,16 +188,17 @@ public interface IRaftStorageCatalog
     );
 
     /// <summary>
-    /// Writes the stored states of one kind again with the provider's present serializer, while their grains run. Those
-    /// that it has written already count as <see cref="RaftImportProgress.Kept"/>. Repeat the call if it was interrupted.
+    /// Writes the stored states of one kind again with the present serializer and version of their class, while their
+    /// grains run. Those that have this form already count as <see cref="RaftImportProgress.Kept"/>. Repeat the call if
+    /// it was interrupted.
     /// </summary>
     /// <param name="grainType">The type of a grain class of this silo.</param>
     /// <param name="stateName">A state that this class keeps in the provider.</param>
     /// <param name="progress">Reported to after each state; may be null.</param>
     /// <param name="cancellationToken">Ends it in the middle.</param>
     /// <exception cref="ArgumentException">No grain class of this silo shows such a state.</exception>
-    /// <exception cref="RaftException">The serializer would lose a member of a state, or a group did not answer. That state
-    /// is unchanged.</exception>
+    /// <exception cref="RaftException">The serializer would lose a member of a state, or a group did not answer. That
+    /// state is unchanged.</exception>
     Task<RaftImportProgress> RewriteAsync(
         GrainType grainType,
         string stateName,

@@ -34,8 +34,8 @@ internal sealed class RaftStorageCatalog(
     /// <summary>Copies states from and to other kinds of grain storage.</summary>
     public required StateCopier Foreign { get; init; }
 
-    /// <summary>Judges the samples of the state classes in a backup.</summary>
-    public required ReleaseGuard Guard { get; init; }
+    /// <summary>Judges the history of the state classes in a backup.</summary>
+    public required HistoryChanges History { get; init; }
 
     /// <summary>Converts states to the present serializer.</summary>
     public required StateRewriter Rewriter { get; init; }
@@ -115,7 +115,7 @@ internal sealed class RaftStorageCatalog(
         Cluster.EmptiedGroups.EnterRestore();
         var backup = new BackupReader(source);
         await backup.CheckAsync(cancellationToken);
-        await (source.CanSeek ? RestoreSamplesAsync() : Task.CompletedTask);
+        await (source.CanSeek ? RestoreHistoryAsync() : Task.CompletedTask);
         await (Expiry?.PauseForRestoreAsync(cancellationToken) ?? Task.CompletedTask);
         var counts = await ImportAsync(
             backup.ReadAsync(provider, cancellationToken),
@@ -124,15 +124,15 @@ internal sealed class RaftStorageCatalog(
             cancellationToken
         );
 
-        // Such a stream shows its samples too late to refuse anything now. The next start judges them.
+        // Such a stream shows its history too late to refuse anything now. The next start judges it.
         await (
             source.CanSeek || backup.Metadata.IsEmpty
                 ? Task.CompletedTask
-                : Guard.RestoreAsync(ReleaseHistory.Decode(backup.Metadata), cancellationToken)
+                : History.RestoreAsync(ReleaseHistory.Decode(backup.Metadata), cancellationToken)
         );
         return counts;
 
-        async Task RestoreSamplesAsync()
+        async Task RestoreHistoryAsync()
         {
             if (backup.Metadata.IsEmpty)
             {
@@ -140,9 +140,9 @@ internal sealed class RaftStorageCatalog(
             }
 
             var start = source.Position;
-            var samples = await Guard.CheckBackupAsync(backup.Metadata, ReadAgain, cancellationToken);
+            var samples = await History.CheckBackupAsync(backup.Metadata, ReadAgain, cancellationToken);
             source.Position = start;
-            await Guard.RestoreAsync(samples, cancellationToken);
+            await History.RestoreAsync(samples, cancellationToken);
 
             IAsyncEnumerable<RaftStateRecord> ReadAgain()
             {
@@ -158,6 +158,13 @@ internal sealed class RaftStorageCatalog(
         var (history, _) = await new HistoryStore(router).ReadAsync(RaftReadOptions.Linearizable, cancellationToken);
         return [.. history.Kinds.Select(static kind => GrainType.Create(kind.GrainType))];
     }
+
+    /// <inheritdoc cref="HistoryChanges.AcceptLossAsync"/>
+    public Task<bool> AcceptLossAsync(string change, CancellationToken cancellationToken) =>
+        History.AcceptLossAsync(change, cancellationToken);
+
+    /// <inheritdoc cref="StateRewriter.FindObsolete"/>
+    public string? FindObsolete(GrainType grainType, string stateName) => Rewriter.FindObsolete(grainType, stateName);
 
     /// <inheritdoc/>
     public Task<RaftImportProgress> RewriteAsync(

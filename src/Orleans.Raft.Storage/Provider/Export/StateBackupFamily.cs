@@ -22,7 +22,8 @@ internal sealed class StateBackupFamily(
     TimeProvider time
 ) : RecordBackupFamily(provider, "states", time)
 {
-    // Not the router's, which grains keep current: an overtaken restore could then revive the states that they have cleared.
+    // Not the router's, which grains keep current: an overtaken restore could then revive the states that they have
+    // cleared.
     private readonly PurgeFenceCache _approvedFences = new();
 
     /// <inheritdoc/>
@@ -33,7 +34,9 @@ internal sealed class StateBackupFamily(
         await FamilyMetadata.FindStatesAsync(router, cancellationToken) is [];
 
     /// <inheritdoc/>
-    /// <remarks>The queues have continued since the backup, and may no longer know which of its events they have taken.</remarks>
+    /// <remarks>
+    /// The queues have continued since the backup, and may no longer know which of its events they have taken.
+    /// </remarks>
     public override async Task<GroupOfRecord?> FindGroupsAsync(CancellationToken cancellationToken)
     {
         var owners = await router.OwnersAsync(cancellationToken);
@@ -59,10 +62,10 @@ internal sealed class StateBackupFamily(
         CancellationToken cancellationToken
     )
     {
-        var samples = await catalog.Guard.CheckBackupAsync(metadata, records, cancellationToken);
+        var samples = await catalog.History.CheckBackupAsync(metadata, records, cancellationToken);
         return () =>
             RetryAsync(
-                () => catalog.Guard.RestoreAsync(samples, cancellationToken),
+                () => catalog.History.RestoreAsync(samples, cancellationToken),
                 static _ => Task.CompletedTask,
                 cancellationToken
             );

@@ -72,12 +72,15 @@ internal sealed partial class StateCopier(
                 return ImportOutcome.Absent;
             }
 
-            var payload = Serialize(state.State, target.Writer, $"'{stateName}' of grain {grain}");
-            return await target.Import.WriteAsync(new(grain, stateName, target.Writer.SerializerId, payload), stopping);
+            var writer = target.Writer.For<T>();
+            var payload = Serialize(state.State, writer, $"'{stateName}' of grain {grain}");
+            return await target.Import.WriteAsync(new(grain, stateName, writer.SerializerId, payload), stopping);
         }
     }
 
-    /// <summary>Copies states out, and clears those in the target that were imported and have been cleared here.</summary>
+    /// <summary>
+    /// Copies states out, and clears those in the target that were imported and have been cleared here.
+    /// </summary>
     public async Task<RaftImportProgress> ExportAsync<T>(
         IRaftStorageCatalog source,
         (IGrainStorage Storage, GrainType GrainType, string StateName) target,
@@ -170,7 +173,7 @@ internal sealed partial class StateCopier(
         try
         {
             payload = writer.Serialize(state);
-            copy = writer.Serializer.Deserialize<T>(payload);
+            copy = writer.Deserialize<T>(payload);
         }
         catch (CodecNotFoundException exception)
         {
@@ -179,7 +182,8 @@ internal sealed partial class StateCopier(
         catch (Exception exception)
         {
             throw new RaftException(
-                $"State {id} was not imported, because the serializer of provider '{provider}', {writer.SerializerId}, cannot "
+                $"State {id} was not imported, because the serializer of provider '{provider}', "
+                    + $"{writer.SerializerId}, cannot "
                     + $"write it and read it back: {exception.Message}",
                 exception
             );
@@ -188,7 +192,8 @@ internal sealed partial class StateCopier(
         return StateComparison.FindChanged(state, copy, options.TransientMembers) is { Count: > 0 } changed
             ? throw new RaftException(
                 $"State {id} was not imported, because provider '{provider}' would lose or change "
-                    + $"{string.Join(", ", changed.Keys)}. Orleans' binary serializer needs [Id(…)] on each member, and skips "
+                    + $"{string.Join(", ", changed.Keys)}. Orleans' binary serializer needs [Id(…)] on each "
+                    + "member, and skips "
                     + "those with [NonSerialized]. Correct the class, or give the provider the source's serializer, by "
                     + $"{nameof(RaftGrainStorageOptions)}.{nameof(options.GrainStorageSerializer)}. {DeclareTransient} "
                     + "Then try again."

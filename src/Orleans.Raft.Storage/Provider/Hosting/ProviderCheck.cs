@@ -6,6 +6,7 @@ using Orleans.Configuration;
 using Orleans.Providers;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
 using Orleans.Serialization.Serializers;
@@ -15,15 +16,18 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>Reports at the start the mistakes that would otherwise show only when data is missing.</summary>
 /// <remarks>
-/// Those of state classes are warnings, because a grain class may never be used. A provider that a later registration has
-/// replaced stops the start, because its grains would store their states where no backup of Raft has them.
+/// A class that can't be serialized is a warning, because it may never be used, and its writes fail. A provider that a
+/// later registration has replaced stops the start, because its grains would store their states where no backup of Raft
+/// has them.
 /// </remarks>
 internal sealed partial class ProviderCheck(string name, IServiceProvider services)
     : ILifecycleParticipant<ISiloLifecycle>
 {
     private readonly ILogger _logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
 
-    /// <summary>Whether the provider was created. A storage that wraps it creates it, and one that replaces it does not.</summary>
+    /// <summary>
+    /// Whether the provider was created. A storage that wraps it creates it, and one that replaces it does not.
+    /// </summary>
     public bool IsCreated { get; set; }
 
     public static void Add(IServiceCollection services, string name)
@@ -73,7 +77,8 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
 
     private string Replaced(IGrainStorage? storage) =>
         $"Raft grain storage '{name}' is not used, because a later registration of that name has replaced it with "
-        + $"{storage?.GetType()}. Any states that its grains have stored are there. To keep that storage, register it before "
+        + $"{storage?.GetType()}. Any states that its grains have stored are there. To keep that storage, "
+        + "register it before "
         + "AddRaftStreams, and remove any AddRaftGrainStorage with this name. To use Raft, remove that registration.";
 
     private void CheckClasses()
@@ -113,52 +118,29 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
 
     private void CheckClass<T>(Type grain, RaftGrainStorageOptions options)
     {
-        var serializer = options.SiloSerializer ?? options.GrainStorageSerializer;
-        var sample = new SampleStateBuilder();
+        var release = services.GetRequiredKeyedService<Release>(name);
+        var writer = release.Serializers.LikelyWriter.For<T>();
+        if (options.Move is not null)
+        {
+            // A move in refuses each write that loses a member, also one that an attribute excludes.
+            var ignored = options.Move.IsOutward ? [] : release.Shapes.IgnoredIn(typeof(T));
+            ignored.Except(options.TransientMembers).ToList().ForEach(member => LogUndeclared(name, member));
+            release.ContractOf(writer)?.FaultsOf(typeof(T)).ToList().ForEach(fault => LogLosing(name, fault));
+        }
+
         try
         {
-            if (sample.Create(typeof(T)) is not T state)
-            {
-                return;
-            }
-
-            var copy = serializer.Deserialize<T>(serializer.Serialize(state));
-            if (options.Move is { IsOutward: false })
-            {
-                // A move in refuses each write that loses a member, also one that an attribute excludes.
-                sample
-                    .Ignored.Except(options.TransientMembers)
-                    .ToList()
-                    .ForEach(member => LogUndeclared(name, member));
-            }
-
-            sample.Ignored.UnionWith(options.TransientMembers);
-            if (StateComparison.FindChanged(state, copy, sample.Ignored) is { Count: > 0 } lost)
-            {
-                LogLosing(name, typeof(T), grain, string.Join(", ", lost.Keys), SerializerId.NameOf(serializer));
-            }
+            writer.Deserialize<T>(
+                writer.Serialize(services.GetRequiredService<IActivatorProvider>().GetActivator<T>().Create())
+            );
         }
         catch (Exception exception)
         {
-            // Any other error may come from the made-up values, which the class's own code can reject.
-            var isCertain = exception is CodecNotFoundException || !CanStoreNew<T>(serializer);
-            var level = isCertain ? LogLevel.Warning : LogLevel.Debug;
-            LogUnserializable(level, name, typeof(T), grain, SerializerId.NameOf(serializer), exception.Message);
-        }
-    }
-
-    private bool CanStoreNew<T>(IGrainStorageSerializer serializer)
-    {
-        try
-        {
-            var state = services.GetRequiredService<IActivatorProvider>().GetActivator<T>().Create();
-            serializer.Deserialize<T>(serializer.Serialize(state));
-            return true;
-        }
-        catch (Exception)
-        {
-            // The caller reports the first error.
-            return false;
+            // Any other error may come from the empty state, which the class's own code can reject.
+            var level = exception is CodecNotFoundException or NotSupportedException
+                ? LogLevel.Warning
+                : LogLevel.Debug;
+            LogUnserializable(level, name, typeof(T), grain, SerializerId.NameOf(writer.Serializer), exception.Message);
         }
     }
 
@@ -183,7 +165,8 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
     [LoggerMessage(
         EventId = 71,
         Message = "Raft grain storage '{Name}' cannot write and read back a {State}, the state of {Grain}, with "
-            + "{Serializer}: {Reason} Orleans' binary serializer needs [GenerateSerializer] on the class and on the types "
+            + "{Serializer}: {Reason} Orleans' binary serializer needs [GenerateSerializer] on the class and "
+            + "on the types "
             + "of its members. To keep the class as it is, set RaftGrainStorageOptions.GrainStorageSerializer."
     )]
     private partial void LogUnserializable(
@@ -195,12 +178,6 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
         string reason
     );
 
-    [LoggerMessage(
-        EventId = 72,
-        Level = LogLevel.Warning,
-        Message = "Raft grain storage '{Name}' would lose members of {State}, the state of {Grain}: {Members}. They "
-            + "differ after a write and a read with {Serializer}. Orleans' binary serializer needs [Id] on each member. If "
-            + "a member is not meant to be stored, add its name to RaftGrainStorageOptions.TransientMembers."
-    )]
-    private partial void LogLosing(string name, Type state, Type grain, string members, string serializer);
+    [LoggerMessage(72, LogLevel.Warning, "Raft grain storage '{Name}' would refuse states during its move: {Fault}")]
+    private partial void LogLosing(string name, string fault);
 }

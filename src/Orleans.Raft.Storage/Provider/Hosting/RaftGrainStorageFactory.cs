@@ -40,7 +40,12 @@ internal static class RaftGrainStorageFactory
         var own = options.GrainStorageSerializer;
         return new StateSerializers(
             name,
-            new ConfiguredSerializers(own, own == options.DefaultSerializer, options.SiloSerializer),
+            new ConfiguredSerializers(
+                own,
+                own == options.DefaultSerializer,
+                options.SiloSerializer,
+                options.Conversions
+            ),
             services.GetRequiredKeyedService<GroupRouter>(name),
             services,
             services.GetRequiredService<ILogger<RaftGrainStorage>>()
@@ -73,23 +78,25 @@ internal static class RaftGrainStorageFactory
             new IndexAnnotator(services.GetRequiredKeyedService<LocalIndexes>(name), serializers),
             new StatePacker(name, router, services.GetRequiredService<BaseCache>(), meter),
             ExpiryOf(services, name, options),
-            services.GetService<IWriteInterceptor>()
+            services.GetService<IWriteInterceptor>(),
+            services.GetRequiredKeyedService<PayloadGuard>(name)
         );
-        var codec = new StateCodec(name, options, router, serializers, activators, seams.Encoder, logger);
+        var codec = new StateCodec(name, options, router, serializers, activators, seams, logger);
         var inDoubt = new InDoubtWrites(router);
         var proposer = new CommandProposer(router, inDoubt, seams, logger);
         services.GetKeyedService<ProviderCheck>(name)?.IsCreated = true;
         return new RaftGrainStorage(options, router, codec, proposer, inDoubt, seams, ClusterMetadataStore.Of(services))
         {
+            Names = new(services),
             Guard = isGuarded ? GuardOf(services, outbox) : null,
         };
     }
 
-    /// <summary>Creates the samples of the provider's state classes.</summary>
-    public static ReleaseSamples CreateSamples(IServiceProvider services, string name)
+    /// <summary>Creates what knows the provider's state classes.</summary>
+    public static Release CreateRelease(IServiceProvider services, string name)
     {
         var (options, _, serializers) = PartsOf(services, name);
-        return new ReleaseSamples(name, options, serializers, services);
+        return new Release(name, options, serializers, services);
     }
 
     /// <summary>Creates what enumerates the provider's states.</summary>
@@ -100,18 +107,12 @@ internal static class RaftGrainStorageFactory
         var time = SiloTime.Of(services);
         var declared = services.GetRequiredKeyedService<LocalIndexes>(name).Declared;
         var reader = services.GetRequiredKeyedService<IIndexReader>(name);
+        var release = services.GetRequiredKeyedService<Release>(name);
         return new RaftStorageCatalog(name, router, serializers, texts, options.MaxStateSize, time, declared, reader)
         {
             Foreign = ForeignOf(services, name, options),
-            Guard = services.GetRequiredKeyedService<ReleaseGuard>(name),
-            Rewriter = new(
-                name,
-                services.GetRequiredKeyedService<ReleaseSamples>(name),
-                router,
-                serializers,
-                options.TransientMembers,
-                options.MaxStateSize
-            ),
+            History = new(release, router),
+            Rewriter = new(release, router, services.GetRequiredKeyedService<PayloadGuard>(name), options.MaxStateSize),
             RequireWhole = () => MoveHost.RequireWhole(services, name),
             Expiry = ExpiryOf(services, name, options),
         };

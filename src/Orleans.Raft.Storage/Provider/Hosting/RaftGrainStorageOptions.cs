@@ -3,6 +3,7 @@ using Orleans.Raft;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Releases;
+using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
 namespace Orleans.Configuration;
@@ -119,14 +120,16 @@ public sealed class RaftGrainStorageOptions
     /// Chooses the stream for the changes of a state, from the grain's id and the state's name, or returns null to
     /// leave the state out of the change feed. It must always give the same result for a state, on all silos.
     /// </summary>
-    /// <value>Null by default, which means <see cref="RaftStateChange.StreamOf"/>: one stream for each grain type.</value>
+    /// <value>Null by default, which means <see cref="RaftStateChange.StreamOf"/>: one stream for each grain
+    /// type.</value>
     public Func<GrainId, string, StreamId?>? ChangeFeedStream { get; set; }
 
     /// <summary>
     /// How many bytes of committed events may wait in one group for one queue of a stream provider. From then on,
     /// writes with events for that queue get a <see cref="RaftBusyException"/>. Writes during the delivery of a
-    /// stream's event may go on up to four times this, or four times <see cref="MaxStateSize"/> if that is more. If a restore
-    /// or a split leaves more than that, the limits count from the smallest size that the backlog has had since.
+    /// stream's event may go on up to four times this, or four times <see cref="MaxStateSize"/> if that is more. If a
+    /// restore or a split leaves more than that, the limits count from the smallest size that the backlog has had
+    /// since.
     /// </summary>
     /// <value>48 MiB by default; 1 KiB to 256 MiB.</value>
     public int MaxOutboxBytes { get; set; } = 48 << 20;
@@ -139,18 +142,18 @@ public sealed class RaftGrainStorageOptions
     public IList<RaftIndex> Indexes { get; } = [];
 
     /// <summary>
-    /// Members of state classes that are not meant to be stored, such as caches. If any other member is lost, the silo
-    /// warns at its start, and a copy from or to another kind of grain storage is refused. Each is its class's full name
+    /// Members of state classes that are not meant to be stored, such as caches. If any other member would be lost, the
+    /// silo does not start, or the write fails. An attribute such as <c>[NonSerialized]</c> says the same, except for a
+    /// copy from or to another kind of grain storage. Each is its class's full name
     /// and its own, as those messages show it: <c>Shop.Cart.Total</c>. This does not change what a serializer stores.
     /// </summary>
     /// <value>Empty by default.</value>
     public ISet<string> TransientMembers { get; } = new HashSet<string>(StringComparer.Ordinal);
 
     /// <summary>
-    /// State classes that may change although their stored states are then misread. Without an entry, such a release does
-    /// not start. Each is the class's full name, as that error shows it: <c>Shop.Cart</c>. The stored values are lost with
-    /// each state's next write. Remove the entry after the deployment, because it also accepts every later change. A grain
-    /// type accepts that its states can't be read for lack of their serializer.
+    /// Changes that a release may make although stored values are then lost or misread. Without an entry, it does not
+    /// start. Each names one change, as that error shows it: <c>Shop.Cart.Total@5f03a1</c>. It may be removed once all
+    /// silos run the release.
     /// </summary>
     /// <value>Empty by default.</value>
     public ISet<string> AcceptStateLoss { get; } = new HashSet<string>(StringComparer.Ordinal);
@@ -177,13 +180,57 @@ public sealed class RaftGrainStorageOptions
 
     RaftMove? IMoveOptions.Move => Move;
 
+    RaftMove? IReleaseOptions.Move => Move;
+
+    /// <summary>The declared conversions.</summary>
+    internal List<StateConversion> Conversions { get; } = [];
+
     /// <summary>
-    /// Declares that this provider takes over the states of another grain storage while the application runs. That storage
-    /// serves all calls until <see cref="IRaftMoveManagement.StartAsync"/>. Declare it on all silos, and remove it when
-    /// the move is finished. It excludes indexes, expiry, the outbox, the change feed and a backing storage.
+    /// Declares how the states of an earlier class become those of its successor. They are converted when they are
+    /// read, and stored as the successor by their next write, or by <see cref="IRaftStorageCatalog.RewriteAsync"/>.
+    /// Conversions may follow each other. For a transactional or event-sourced grain, name its state or the base class
+    /// of its events.
+    /// </summary>
+    /// <typeparam name="TOld">The class as it has stored the states.</typeparam>
+    /// <typeparam name="TNew">Its successor, with a higher <see cref="RaftStateVersionAttribute"/>.</typeparam>
+    /// <param name="convert">Converts a state. It must depend on nothing else, because it runs at each read.</param>
+    /// <param name="back">
+    /// If it is given, states are still stored as <typeparamref name="TOld"/>, so that silos of the previous release
+    /// can read them. A write fails if that would lose a value. Remove it with the next deployment.
+    /// </param>
+    /// <exception cref="ArgumentException">The version is not higher, or the successor has a conversion
+    /// already.</exception>
+    public void AddConversion<TOld, TNew>(Func<TOld, TNew> convert, Func<TNew, TOld>? back = null)
+    {
+        ArgumentNullException.ThrowIfNull(convert);
+        if (StateVersions.Of<TNew>() <= StateVersions.Of<TOld>())
+        {
+            throw new ArgumentException(
+                $"Stored states would not tell {typeof(TNew)} from {typeof(TOld)}. Give the former "
+                    + $"[RaftStateVersion({StateVersions.Of<TOld>() + 1})]."
+            );
+        }
+
+        if (Conversions.Exists(static one => one.To == typeof(TNew)))
+        {
+            throw new ArgumentException(
+                $"{typeof(TNew)} has a conversion already. Convert each class to the next one."
+            );
+        }
+
+        Conversions.Add(
+            new(typeof(TOld), typeof(TNew), old => convert((TOld)old), back is null ? null : state => back((TNew)state))
+        );
+    }
+
+    /// <summary>
+    /// Declares that this provider takes over the states of another grain storage while the application runs. That
+    /// storage serves all calls until <see cref="IRaftMoveManagement.StartAsync"/>. Declare it on all silos, and remove
+    /// it when the move is finished. It excludes indexes, expiry, the outbox, the change feed and a backing storage.
     /// </summary>
     /// <param name="provider">The name under which the old storage is now registered.</param>
-    /// <param name="listStates">Lists all states of the old storage, in any order. It may be called several times.</param>
+    /// <param name="listStates">Lists all states of the old storage, in any order. It may be called several
+    /// times.</param>
     /// <returns>The declaration, to which state classes can be added.</returns>
     public RaftMove MoveFrom(
         string provider,
@@ -191,8 +238,9 @@ public sealed class RaftGrainStorageOptions
     ) => Move = new(provider, isOutward: false, listStates);
 
     /// <summary>
-    /// Declares that this provider hands its states over to another grain storage while the application runs. Raft serves
-    /// all calls until <see cref="IRaftMoveManagement.FinishAsync"/>. It excludes what <see cref="MoveFrom"/> does.
+    /// Declares that this provider hands its states over to another grain storage while the application runs. Raft
+    /// serves all calls until <see cref="IRaftMoveManagement.FinishAsync"/>. It excludes what <see cref="MoveFrom"/>
+    /// does.
     /// </summary>
     /// <param name="provider">The name under which the new storage is registered.</param>
     /// <param name="listStates">Lists all states of the new storage, which must have none that Raft lacks.</param>

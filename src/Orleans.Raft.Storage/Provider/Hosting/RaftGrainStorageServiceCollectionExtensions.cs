@@ -92,7 +92,14 @@ public static class RaftGrainStorageServiceCollectionExtensions
             provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name)
         );
         ProviderCheck.Add(services, name);
-        services.AddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateSamples(provider, name));
+        services.AddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateRelease(provider, name));
+        services.AddKeyedSingleton(name, (provider, _) =>
+            new PayloadGuard(
+                provider.GetRequiredKeyedService<Release>(name),
+                provider.GetRequiredKeyedService<GroupRouter>(name),
+                provider
+            )
+        );
         services.AddKeyedSingleton(name, (provider, _) => new ReleaseGuard(name, provider));
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
             provider.GetRequiredKeyedService<ReleaseGuard>(name)
@@ -168,7 +175,8 @@ public static class RaftGrainStorageServiceCollectionExtensions
                     () => monitor.Get(name).Groups,
                     options.BackingStorageName is null
                         ? null
-                        : $"the provider has a backing storage ({nameof(options.BackingStorageName)}), which rules out splits"
+                        : $"the provider has a backing storage ({nameof(options.BackingStorageName)}), which "
+                            + "rules out splits"
                 )
                 {
                     IsRestoring = () => ClusterMetadataStore.IsRestoring(provider),

@@ -37,7 +37,7 @@ internal sealed class DefaultRaftPlacement(IServiceProvider services) : IGrainPr
         }
         else if (grainClass.GetInterface(EventSourced) is not null)
         {
-            yield return Of(grainClass.FullName!, provider);
+            yield return Of(States.DeclaredStates.ViewNameOf(grainClass), provider);
         }
 
         // Reads the names by reflection, since [TransactionalState] has them too, and is of another package.

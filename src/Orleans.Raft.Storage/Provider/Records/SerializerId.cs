@@ -9,13 +9,15 @@ namespace Orleans.Raft.Storage.Records;
 /// Identifies the serializer that wrote a payload. The 20-bit number is stored in the write's
 /// operation id, so it takes no extra space and older releases preserve it. 0 comes from releases without
 /// serializer ids; 1 to 15 are for Orleans' serializers and packed states; higher values are hashes of the serializer's
-/// name. Serializer ids are on disk and must never change.
+/// name. A later version of a state class changes the upper 8 bits. Serializer ids are on disk and must never change.
 /// </summary>
 internal readonly record struct SerializerId(uint Value)
 {
     /// <summary>Bits of a serializer id.</summary>
     public const int Bits = 20;
 
+    // Clients have the same number, for the change feed.
+    private const int VersionShift = 12;
     private const uint FirstOfNames = 16;
 
     /// <summary>Orleans' binary serializer, the provider's default.</summary>
@@ -24,10 +26,23 @@ internal readonly record struct SerializerId(uint Value)
     /// <summary>Stands in for the serializer of a packed payload, which names the real one itself.</summary>
     public static SerializerId Packed { get; } = new(15);
 
+    /// <summary>Whether it is the binary serializer's, for any version.</summary>
+    public bool IsBinary => IsVersionOf(Binary);
+
+    public bool IsSystemTextJson => IsVersionOf(new(3));
+
     public bool IsPacked => this == Packed;
 
     /// <summary>True for what was written before serializers were recorded.</summary>
     public bool IsNone => Value == 0;
+
+    /// <summary>The id of this serializer for a version of a state class.</summary>
+    public SerializerId In(int version) => new(Value ^ ((uint)(version - 1) << VersionShift));
+
+    public bool IsVersionOf(SerializerId first) => (Value ^ first.Value) % (1 << VersionShift) == 0;
+
+    /// <summary>The version for which <see cref="In"/> gives this id.</summary>
+    public int VersionOf(SerializerId first) => (int)((Value ^ first.Value) >> VersionShift) + 1;
 
     /// <summary>The id of a serializer: by its <c>[Alias]</c> if it has one, else by its type's full name.</summary>
     public static SerializerId Of(IGrainStorageSerializer serializer) =>
@@ -45,9 +60,9 @@ internal readonly record struct SerializerId(uint Value)
 
     /// <inheritdoc/>
     public override string ToString() =>
-        Value switch
+        (Value % (1 << VersionShift)) switch
         {
-            0 => "a serializer that was not recorded",
+            _ when IsNone => "a serializer that was not recorded",
             1 => nameof(OrleansGrainStorageSerializer),
             2 => nameof(JsonGrainStorageSerializer),
             3 => nameof(SystemTextJsonGrainStorageSerializer),

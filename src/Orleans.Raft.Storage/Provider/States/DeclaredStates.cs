@@ -51,8 +51,8 @@ internal static class DeclaredStates
     }
 
     /// <summary>
-    /// The kind of a state. It is persistent unless the class shows otherwise, because any grain can create a persistent
-    /// state with a factory from its services.
+    /// The kind of a state. It is persistent unless the class shows otherwise, because any grain can create a
+    /// persistent state with a factory from its services.
     /// </summary>
     /// <param name="grainClass">The grain's class.</param>
     /// <param name="stateName">The state's name.</param>
@@ -83,7 +83,9 @@ internal static class DeclaredStates
             _ => StateKind.Persistent,
         };
 
-    /// <summary>The class in which Orleans stores a state; null if it has none, or if the grain's class does not show it.</summary>
+    /// <summary>
+    /// The class in which Orleans stores a state; null if it has none, or if the grain's class does not show it.
+    /// </summary>
     public static StateWrapper? WrapperOf(Type? grainClass, string stateName, string provider) =>
         grainClass is null ? null
         : Find(grainClass, stateName, provider) is { IsTransactional: true } shown ? new(shown.Type.Name, null)
@@ -92,6 +94,12 @@ internal static class DeclaredStates
             is { GenericTypeArguments: [var view, var entry] }
             ? new(view.Name, entry.Name)
         : null;
+
+    /// <summary>The name under which the state of an event-sourced class is stored.</summary>
+    public static string ViewNameOf(Type grainClass) =>
+        grainClass.GetCustomAttribute<RaftStoredNameAttribute>() is { } stored
+            ? stored.Name + grainClass.FullName![grainClass.FullName!.Split('[')[0].Length..]
+            : grainClass.FullName!;
 
     public static bool HasStateFactory(Type grainClass) =>
         ParametersOf(grainClass).Any(static one => one.ParameterType == typeof(IPersistentStateFactory));
@@ -110,7 +118,7 @@ internal static class DeclaredStates
             .FirstOrDefault(one => one.Name == stateName && (provider is null || one.Provider == provider));
 
     private static bool IsView(Type grainClass, string stateName) =>
-        stateName == grainClass.FullName && IsEventSourced(grainClass);
+        stateName == ViewNameOf(grainClass) && IsEventSourced(grainClass);
 
     private static bool HasCustomStorage(Type grainClass) =>
         grainClass.GetInterfaces().Any(static type => type.Name == "ICustomStorageInterface`2");
@@ -123,7 +131,7 @@ internal static class DeclaredStates
     private static IEnumerable<ParameterInfo> ParametersOf(Type grainClass) =>
         grainClass.GetConstructors().SelectMany(static constructor => constructor.GetParameters());
 
-    private static IEnumerable<Type> BasesOf(Type type)
+    public static IEnumerable<Type> BasesOf(Type type)
     {
         for (var parent = type.BaseType; parent is not null; parent = parent.BaseType)
         {

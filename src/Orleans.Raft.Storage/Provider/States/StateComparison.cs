@@ -37,7 +37,13 @@ internal sealed class StateComparison
     /// <param name="original">The state.</param>
     /// <param name="copy">What was read back.</param>
     /// <param name="transient">Members that are not compared, named in the same way.</param>
-    public static SortedDictionary<string, string> FindChanged<T>(T original, T copy, ICollection<string> transient)
+    /// <param name="isLenient">Whether two members may get a copy each of an object that they have shared.</param>
+    public static SortedDictionary<string, string> FindChanged<T>(
+        T original,
+        T copy,
+        ICollection<string> transient,
+        bool isLenient = false
+    )
     {
         var comparison = new StateComparison(transient);
         var changed = new SortedDictionary<string, string>(StringComparer.Ordinal);
@@ -46,7 +52,7 @@ internal sealed class StateComparison
         {
             var remark =
                 !comparison.MayMatch(Present(next.Original), Present(next.Copy), next.Place) ? ""
-                : comparison.IsNoLongerShared(next.Original, next.Copy)
+                : !isLenient && comparison.IsNoLongerShared(next.Original, next.Copy)
                     ? ", an object that it shares with another member"
                 : null;
             if (remark is not null && !changed.ContainsKey(next.Place.Member))
@@ -63,6 +69,8 @@ internal sealed class StateComparison
 
     /// <summary>Whether a type is neither of .NET nor of Orleans.</summary>
     public static bool IsOfApplication(Type type) => !IsOfDotNet(type) && !Shape.IsOfOrleans(type);
+
+    public static bool IsOfOrleans(Type type) => Shape.IsOfOrleans(type);
 
     private static string NameOf(Type type) =>
         (type.IsGenericType ? type.GetGenericTypeDefinition() : type).FullName!.Replace('+', '.');
@@ -296,7 +304,9 @@ internal sealed class StateComparison
 
         public PropertyInfo? Comparer { get; }
 
-        /// <summary>The fields to compare. Those of .NET and Orleans have no name, as they count for their holder.</summary>
+        /// <summary>
+        /// The fields to compare. Those of .NET and Orleans have no name, as they count for their holder.
+        /// </summary>
         public List<(FieldInfo Field, string? Name)> Fields { get; }
 
         public static bool IsOfOrleans(Type type) => ProductOf(type) == OrleansProduct;

@@ -2,9 +2,14 @@ using Orleans.Raft.Storage.Records;
 
 namespace Orleans.Raft.Storage.States;
 
-/// <summary>Turns the records of a provider's groups into the states that listings, exports and queries return.</summary>
+/// <summary>
+/// Turns the records of a provider's groups into the states that listings, exports and queries return.
+/// </summary>
 internal sealed class StateRecords(GroupRouter router, StateSerializers serializers)
 {
+    /// <inheritdoc cref="StateSerializers.Gate"/>
+    public ReleaseGate Gate => serializers.Gate;
+
     /// <summary>Null for a family metadata row, which is not a grain's state.</summary>
     /// <exception cref="RaftException">The record is damaged, or its serializer could not be found out.</exception>
     public async ValueTask<RaftStateRecord?> ToRecordAsync(

@@ -13,22 +13,6 @@ using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.States;
 
-/// <summary>A serializer with its id.</summary>
-internal sealed record StateSerializer(SerializerId SerializerId, IGrainStorageSerializer Serializer)
-{
-    public StateSerializer(IGrainStorageSerializer serializer)
-        : this(SerializerId.Of(serializer), serializer) { }
-
-    /// <summary>What the provider's default serializer writes with; null for any other.</summary>
-    public Serializer? Binary { get; init; }
-
-    /// <summary>
-    /// Serializes a state. The default serializer would give the same bytes, but in an array that it keeps doubling.
-    /// </summary>
-    public BinaryData Serialize<T>(T state) =>
-        Binary is { } binary ? new BinaryData(binary.SerializeToArray(state)) : Serializer.Serialize(state);
-}
-
 /// <summary>
 /// Chooses the serializer for writing a provider's states, and finds the serializer for reading each state. The writer
 /// follows from the options and, for the silo's serializer, from whether the provider already had states when that was
@@ -63,25 +47,43 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
         _logger = logger;
         _metadata = new FamilyMetadata(router);
         _wrappers = new StateWrappers(services);
+        Conversions = new(configured.Conversions ?? []);
         _own = new StateSerializer(configured.Own)
         {
+            Conversions = Conversions,
             Binary = configured.IsDefault ? services.GetRequiredService<Serializer>() : null,
         };
-        _silo = configured.Silo is { } silo ? new StateSerializer(silo) : null;
+        _silo = configured.Silo is { } silo ? new StateSerializer(silo) { Conversions = Conversions } : null;
         _writer = _silo is null ? _own : null;
         _registered = new Lazy<StateSerializer[]>(FindRegistered);
-        Gate = new ReadGate(provider, SiloTime.Of(services));
+        var time = SiloTime.Of(services);
+        Gate = new(
+            "This silo has not yet compared its state classes with those that wrote the states of "
+                + $"'{provider}', so nothing was read.",
+            time
+        );
+        WriteGate = new(
+            $"This silo has not yet recorded how it stores the states of '{provider}', so nothing was written.",
+            time
+        );
     }
 
-    /// <summary>Must be passed before a stored state is deserialized.</summary>
-    public ReadGate Gate { get; }
+    /// <summary>Must be passed before a state is given to the application.</summary>
+    public ReleaseGate Gate { get; }
+
+    /// <summary>Must be passed before a state is written whose class the release shows.</summary>
+    public ReleaseGate WriteGate { get; }
+
+    public StateConversions Conversions { get; }
 
     /// <summary>
     /// The serializer that writes; null until <see cref="ChooseAsync"/> has read the provider's groups.
     /// </summary>
     public StateSerializer? Writer => _writer;
 
-    /// <summary>The serializer that writes, or the one that is chosen unless the provider has states of another.</summary>
+    /// <summary>
+    /// The serializer that writes, or the one that is chosen unless the provider has states of another.
+    /// </summary>
     public StateSerializer LikelyWriter => _writer ?? _silo!;
 
     /// <summary>The serializer that writes.</summary>
@@ -116,15 +118,18 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
     /// beforehand.
     /// </summary>
     public async Task<(StateSerializer Writer, BinaryData Payload)> ChooseAndSerializeAsync<T>(
-        T state,
+        Func<StateSerializer, BinaryData> serialize,
         CancellationToken cancellationToken
     )
     {
-        var drafts = _registered.Value.ToDictionary(serializer => serializer, serializer => Draft(serializer, state));
+        var drafts = _registered.Value.ToDictionary(
+            serializer => serializer,
+            serializer => Draft(serializer.For<T>(), serialize)
+        );
         var writer = await ChooseAsync(cancellationToken);
         var (payload, failure) = drafts[writer];
         failure?.Throw();
-        return (writer, payload!);
+        return (writer.For<T>(), payload!);
     }
 
     /// <summary>
@@ -162,18 +167,19 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
         _wrappers
             .Find(_provider, record.GrainId.Type, record.StateName)
             ?.RequireReadableAs(typeof(T), record.GrainId, record.StateName);
-        return Of(record.SerializerId).Serializer.Deserialize<T>(new BinaryData(record.Payload));
+        return Of(record.SerializerId).Deserialize<T>(new BinaryData(record.Payload));
     }
 
     /// <inheritdoc/>
-    public IGrainStorageSerializer SerializerOf(uint serializerId) => Of(new SerializerId(serializerId)).Serializer;
+    public IGrainStorageSerializer SerializerOf(uint serializerId) => Of(new SerializerId(serializerId));
 
     /// <summary>The serializer that wrote a state.</summary>
     /// <exception cref="RaftException">It is not registered in this silo.</exception>
     public StateSerializer Of(SerializerId serializerId) =>
         Find(serializerId)
         ?? throw new RaftException(
-            $"Raft grain storage '{_provider}': states were written by {serializerId}, which this silo does not have. Register "
+            $"Raft grain storage '{_provider}': states were written by {serializerId}, which this silo does "
+                + "not have. Register "
                 + $"it with the silo's services as {nameof(IGrainStorageSerializer)}, under any key; a class that was "
                 + $"renamed gets its former full name as [Alias]. Registered are "
                 + $"{string.Join(", ", _registered.Value.Select(Describe))}."
@@ -186,7 +192,13 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
     public StateSerializer? Find(SerializerId serializerId) =>
         serializerId == _own.SerializerId ? _own
         : serializerId == _silo?.SerializerId ? _silo
-        : Array.Find(_registered.Value, serializer => serializer.SerializerId == serializerId);
+        : Array.Find(_registered.Value, serializer => serializer.SerializerId == serializerId)
+            ?? (
+                Array.Find(_registered.Value, serializer => serializerId.IsVersionOf(serializer.SerializerId))
+                    is { } first
+                    ? first.In(serializerId.VersionOf(first.SerializerId))
+                    : null
+            );
 
     /// <summary>The serializer that wrote a state that has no serializer id, as earlier releases left them.</summary>
     public async ValueTask<StateSerializer> OfUnmarkedAsync(
@@ -261,13 +273,14 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
                     .GetServices<IGrainStorageSerializer>()
                     .Concat(_services.GetKeyedServices<IGrainStorageSerializer>(KeyedService.AnyKey))
                     .Append(new OrleansGrainStorageSerializer(_services.GetRequiredService<Serializer>()))
-                    .Select(serializer => new StateSerializer(serializer))
+                    .Select(serializer => new StateSerializer(serializer) { Conversions = Conversions })
             )
             .DistinctBy(serializer => (serializer.SerializerId, SerializerId.NameOf(serializer.Serializer)))
             .ToArray();
         return all.GroupBy(serializer => serializer.SerializerId).FirstOrDefault(same => same.Count() > 1) is { } twins
             ? throw new RaftException(
-                $"Raft grain storage '{_provider}': the serializers {string.Join(" and ", twins.Select(Describe))} have the "
+                $"Raft grain storage '{_provider}': the serializers "
+                    + $"{string.Join(" and ", twins.Select(Describe))} have the "
                     + "same id. Give the newer one an [Alias]."
             )
             : all;
@@ -276,11 +289,14 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
     private static string Describe(StateSerializer serializer) =>
         $"{SerializerId.NameOf(serializer.Serializer)} ({serializer.SerializerId.Value:x5})";
 
-    private static (BinaryData? Payload, ExceptionDispatchInfo? Failure) Draft<T>(StateSerializer serializer, T state)
+    private static (BinaryData? Payload, ExceptionDispatchInfo? Failure) Draft(
+        StateSerializer serializer,
+        Func<StateSerializer, BinaryData> serialize
+    )
     {
         try
         {
-            return (serializer.Serializer.Serialize(state), null);
+            return (serialize(serializer), null);
         }
         catch (Exception exception)
         {
@@ -310,9 +326,12 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
 /// <summary>The serializers that a provider's options name.</summary>
 /// <param name="Own">The provider's own.</param>
 /// <param name="IsDefault">Whether the provider has made that one for itself, since it was given none.</param>
-/// <param name="Silo">The one that was chosen for all grain storages of the silo, if the provider was given none.</param>
+/// <param name="Silo">The one that was chosen for all grain storages of the silo, if the provider was given
+/// none.</param>
+/// <param name="Conversions">The conversions of state classes.</param>
 internal sealed record ConfiguredSerializers(
     IGrainStorageSerializer Own,
     bool IsDefault,
-    IGrainStorageSerializer? Silo
+    IGrainStorageSerializer? Silo,
+    IReadOnlyList<StateConversion>? Conversions = null
 );

@@ -21,7 +21,7 @@ internal sealed class StateWrappers(IServiceProvider services)
             ? DeclaredStates
                 .StatesOf(grain)
                 .Select(static one => one.Name)
-                .Union([grain.FullName!])
+                .Union([DeclaredStates.ViewNameOf(grain)])
                 .ToDictionary(static name => name, name => DeclaredStates.WrapperOf(grain, name, key.Provider))
             : [];
 }

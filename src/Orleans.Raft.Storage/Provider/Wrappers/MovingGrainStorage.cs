@@ -50,7 +50,10 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         CancellationToken cancellationToken
     )
     {
-        var read = RunAsync(new Call<T>(Operation.Read, new(grainId, stateName), grainState), cancellationToken);
+        var read = RunAsync(
+            new Call<T>(Operation.Read, raft.Names.IdOf(grainId, stateName), grainState),
+            cancellationToken
+        );
         return Guard?.WatchReadAsync(grainId, grainState, read) ?? read;
     }
 
@@ -60,7 +63,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    ) => StoreAsync(new Call<T>(Operation.Write, new(grainId, stateName), grainState), cancellationToken);
+    ) => StoreAsync(new Call<T>(Operation.Write, raft.Names.IdOf(grainId, stateName), grainState), cancellationToken);
 
     /// <inheritdoc/>
     public Task ClearStateAsync<T>(
@@ -68,7 +71,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    ) => StoreAsync(new Call<T>(Operation.Clear, new(grainId, stateName), grainState), cancellationToken);
+    ) => StoreAsync(new Call<T>(Operation.Clear, raft.Names.IdOf(grainId, stateName), grainState), cancellationToken);
 
     private static Task PassAsync<T>(
         IGrainStorage storage,
@@ -109,8 +112,10 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
                         + $"{PauseLimit}. Nothing was done. "
                         + (
                             move.State.Epoch == 0
-                                ? $"A Raft cluster has taken over the states of '{move.Other.Name}', and this silo knows "
-                                    + "of no such move. If this cluster was restored from a backup that was taken after "
+                                ? $"A Raft cluster has taken over the states of '{move.Other.Name}', and this "
+                                    + "silo knows "
+                                    + "of no such move. If this cluster was restored from a backup that was "
+                                    + "taken after "
                                     + "the move had finished, remove MoveFrom. Otherwise run 'orleans-raft move back'."
                                 : "'orleans-raft move status' shows what the switch waits for."
                         )
@@ -131,7 +136,8 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
 
             if (
                 call.Operation is Operation.Write
-                && (await move.Serializers.ChooseAsync(cancellationToken)).SerializerId != call.Snapshot?.SerializerId
+                && (await move.Serializers.ChooseAsync(cancellationToken)).For<T>().SerializerId
+                    != call.Snapshot?.SerializerId
             )
             {
                 // It began during the switch, Raft would lose one of its members, or another serializer was chosen.
@@ -169,7 +175,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
     {
         var phase = move.State.Phase;
         var state = call.State.State;
-        var writer = move.Serializers.LikelyWriter;
+        var writer = move.Serializers.LikelyWriter.For<T>();
         if (
             phase is RaftMovePhase.InOther
             && move.Other.IsHeld
@@ -186,7 +192,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
             return
                 phase is RaftMovePhase.Moving or RaftMovePhase.InRaft
                 || StateComparison
-                    .FindChanged(state, writer.Serializer.Deserialize<T>(payload), move.Options.TransientMembers)
+                    .FindChanged(state, writer.Deserialize<T>(payload), move.Options.TransientMembers)
                     .Count == 0
                 ? new(writer.SerializerId, payload)
                 : null;
@@ -227,11 +233,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         }
 
         SortedDictionary<string, string> FindLost(T? state, BinaryData payload) =>
-            StateComparison.FindChanged(
-                state,
-                writer.Serializer.Deserialize<T>(payload),
-                move.Options.TransientMembers
-            );
+            StateComparison.FindChanged(state, writer.Deserialize<T>(payload), move.Options.TransientMembers);
     }
 
     private async Task<bool> TryRaftAsync<T>(Call<T> call, CancellationToken cancellationToken)
@@ -247,7 +249,8 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
             var found = await move.Transfer.EnsureAsync(call.Id, StateClass.Of<T>(), cancellationToken);
             if (!found.Gate.IsServing)
             {
-                // The ETag cannot be translated yet, and would conflict with a copy that is stored before the next attempt.
+                // The ETag cannot be translated yet, and would conflict with a copy that is stored before the next
+                // attempt.
                 return false;
             }
 
@@ -361,7 +364,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
 
         var passed = new GrainState<T>(
             call.Snapshot is { } bytes
-                ? move.Serializers.Of(bytes.SerializerId).Serializer.Deserialize<T>(bytes.Payload)!
+                ? move.Serializers.Of(bytes.SerializerId).Deserialize<T>(bytes.Payload)!
                 : call.State.State!
         )
         {

@@ -27,6 +27,8 @@ public sealed class RaftExpiry : RaftIndex
         _read = read;
     }
 
+    internal override IEnumerable<Delegate> Selectors => _selector is null ? [] : [_selector];
+
     internal override TimeSpan? Lifetime => _span;
 
     internal override bool CountsFromLastWrite => _selector is null;

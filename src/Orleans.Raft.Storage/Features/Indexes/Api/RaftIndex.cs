@@ -41,6 +41,9 @@ public abstract class RaftIndex
 
     internal ImmutableArray<RaftIndexColumn> Columns { get; }
 
+    /// <summary>The functions that give its values.</summary>
+    internal abstract IEnumerable<Delegate> Selectors { get; }
+
     /// <summary>The span of an expiry; null for an index.</summary>
     internal virtual TimeSpan? Lifetime => null;
 

@@ -30,6 +30,8 @@ public sealed class RaftIndex<TState> : RaftIndex
     /// <summary>The index's name.</summary>
     public string Name => GivenName!;
 
+    internal override IEnumerable<Delegate> Selectors => _selectors;
+
     /// <summary>Adds a column in ascending order. An index may have 8 columns.</summary>
     /// <typeparam name="TValue">One of the types that <see cref="RaftIndexBuilder{TState}.On"/> takes.</typeparam>
     /// <param name="selector">Selects the column's value.</param>

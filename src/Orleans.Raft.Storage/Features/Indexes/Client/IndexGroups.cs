@@ -17,6 +17,9 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
 
     public string Provider => provider;
 
+    /// <summary>Holds queries back until the selectors are known to fit the entries.</summary>
+    public ReleaseGate Gate => records.Gate;
+
     /// <summary>How long a request may take, and the time by which that is measured.</summary>
     public (TimeSpan Timeout, TimeProvider Time) Budget => catalog.BudgetOf(provider);
 
@@ -102,7 +105,9 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
             cancellationToken
         );
 
-    /// <summary>The stored indexes of a name and version. There are several if the columns were changed without it.</summary>
+    /// <summary>
+    /// The stored indexes of a name and version. There are several if the columns were changed without it.
+    /// </summary>
     public async Task<StoredIndex[]> FindAsync(string name, int version, CancellationToken cancellationToken)
     {
         return

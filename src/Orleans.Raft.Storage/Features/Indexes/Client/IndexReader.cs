@@ -5,7 +5,9 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Indexes;
 
-/// <summary>Answers the queries of one provider: cuts an <see cref="IndexScan"/> into pages, and waits for short builds.</summary>
+/// <summary>
+/// Answers the queries of one provider: cuts an <see cref="IndexScan"/> into pages, and waits for short builds.
+/// </summary>
 /// <param name="groups">The provider's groups.</param>
 /// <param name="indexes">What this silo declares.</param>
 /// <param name="metadataStore">Keeps queries away during a restore; null where there is no catalog.</param>
@@ -180,21 +182,22 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
         return query.Filter?.Invoke(state) is false ? null : hit with { State = state };
     }
 
-    private async ValueTask<(StoredIndex, LocalIndex?)> FindAsync(
-        IndexQuery query,
-        CancellationToken cancellationToken
-    ) =>
-        indexes.Find(query.Index, query.Version) is { } local
+    private async ValueTask<(StoredIndex, LocalIndex?)> FindAsync(IndexQuery query, CancellationToken cancellationToken)
+    {
+        await groups.Gate.PassAsync(cancellationToken);
+        return indexes.Find(query.Index, query.Version) is { } local
             ? (local.Stored, (LocalIndex?)local)
             : await groups.FindAsync(query.Index, query.Version, cancellationToken) switch
             {
                 [] => throw groups.NoSuchIndex(query.Index, query.Version),
                 [var only] => (only, default(LocalIndex)),
                 _ => throw new ArgumentException(
-                    $"Index '{query.Index}' (version {query.Version}) has different columns in different groups. Send the "
+                    $"Index '{query.Index}' (version {query.Version}) has different columns in different "
+                        + "groups. Send the "
                         + "query to a silo whose configuration declares the index."
                 ),
             };
+    }
 
     private async Task<T> WhenReadyAsync<T>(
         StoredIndex index,
@@ -211,7 +214,8 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
         )
         {
             throw new RaftException(
-                $"The index '{index.Name}' is declared for the grain type {type}, which lacks its type arguments, so a query would "
+                $"The index '{index.Name}' is declared for the grain type {type}, which lacks its type "
+                    + "arguments, so a query would "
                     + "find no state. Declare an index for each class with its arguments, such as Box<int>."
             );
         }

@@ -10,8 +10,10 @@ namespace Orleans.Raft.Storage.Releases;
 /// <remarks>These records are stored as JSON, in the cluster, in backups and in applications' repositories.</remarks>
 /// <param name="Class">The name of the class.</param>
 /// <param name="Serializer">The id of the serializer that wrote the states.</param>
-/// <param name="Wrapper">The class in which Orleans stores a transactional or event-sourced state; otherwise empty.</param>
-/// <param name="First">The first of the serialized states. Each <see cref="SampledValue"/> is a difference from it.</param>
+/// <param name="Wrapper">The class in which Orleans stores a transactional or event-sourced state; otherwise
+/// empty.</param>
+/// <param name="First">The first of the serialized states. Each <see cref="SampledValue"/> is a difference from
+/// it.</param>
 /// <param name="Members">The members that the serializer has stored and read back.</param>
 internal sealed record ClassSample(string Class, uint Serializer, string Wrapper, byte[] First, SampledMember[] Members)
 {
@@ -20,6 +22,12 @@ internal sealed record ClassSample(string Class, uint Serializer, string Wrapper
 
     /// <summary>Whether an earlier release has started since this one last did.</summary>
     public bool IsRolledBack { get; init; }
+
+    /// <summary>
+    /// Whether a release has read it rightly, and has recorded a layout in its place. It stays for silos of 0.6.0.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsJudged { get; init; }
 
     /// <summary>The paths of its members, and of each enum value and subclass that they can have.</summary>
     [JsonIgnore]
@@ -34,7 +42,9 @@ internal sealed record ClassSample(string Class, uint Serializer, string Wrapper
             Members.Any(member => member.Type == SampledMember.Subclasses && member.Values.Any(one => one.Text == name))
         );
 
-    /// <summary>Whether it has a member or an enum value, in these subclasses if it knows them under their names.</summary>
+    /// <summary>
+    /// Whether it has a member or an enum value, in these subclasses if it knows them under their names.
+    /// </summary>
     public bool Has(string path, string[] within) =>
         within is not [] && HasSubclasses(within)
             ? Members.Any(member =>
@@ -107,7 +117,8 @@ internal sealed record SampledMember(string Path, string Name, string Type, Samp
 
 /// <summary>A serialized state in which one member has one value.</summary>
 /// <param name="Text">The value, as <see cref="SimpleValues.TextOf"/> writes it.</param>
-/// <param name="Bytes">How many bytes it shares with the first state at its start and its end, and those between.</param>
+/// <param name="Bytes">How many bytes it shares with the first state at its start and its end, and those
+/// between.</param>
 /// <param name="IsLarge">Whether it is a number that a narrower type can't hold.</param>
 internal sealed record SampledValue(string Text, string Bytes, bool IsLarge = false)
 {

@@ -179,12 +179,13 @@ internal sealed class SampleReader(
         }
 
         var parent = string.Concat(steps[..removedAt]);
-        if (sample.Serializer == SerializerId.Binary.Value)
+        if (new SerializerId(sample.Serializer).IsBinary)
         {
             if (!HasOwnSetters(owner) && changed.Find(Follows) is { Path: { } other } garbled)
             {
                 _reading.Problems.Add(
-                    $"where {member.Name} was stored as {Show(first.Value.Text)}, it would read {Show(garbled.First)} into {other.TrimStart('.')}"
+                    $"where {member.Name} was stored as {Show(first.Value.Text)}, it would read "
+                        + $"{Show(garbled.First)} into {other.TrimStart('.')}"
                 );
             }
         }

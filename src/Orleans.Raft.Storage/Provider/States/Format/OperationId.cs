@@ -11,12 +11,15 @@ namespace Orleans.Raft.Storage.States;
 /// it; the group's sessions deduplicate them (docs/safety/commands.md#sessions).
 /// </summary>
 /// <param name="Process">A random number drawn once per process; not a name, because a name recurs after a
-/// restart.</param>
+/// restart. A grain's write has its <see cref="Layout"/> in the lower half.</param>
 /// <param name="Number">The low 44 bits count the process's operations, from 1; the rest is the
 /// <see cref="Serializer"/>.</param>
 internal readonly record struct OperationId(ulong Process, ulong Number)
 {
     private const int CounterBits = 64 - SerializerId.Bits;
+
+    // The lower half of a process number is the tag of a layout if it begins with this byte.
+    private const uint LayoutMark = 0xa7;
 
     /// <summary>Bytes of <see cref="OperationIdFormat"/>.</summary>
     public const int Size = 2 * sizeof(ulong);
@@ -29,8 +32,24 @@ internal readonly record struct OperationId(ulong Process, ulong Number)
     public SerializerId Serializer => new((uint)(Number >> CounterBits));
 
     /// <summary>
-    /// Names an operation that stores the content of a version in another form. It has a hash of that version, and a number
-    /// that no process reaches.
+    /// The tag of the layout with which the payload was written; 0 if it has none. Now and then, an operation without
+    /// one seems to have a tag that no layout has.
+    /// </summary>
+    public uint Layout => LowerHalf >> 24 == LayoutMark ? LowerHalf : 0;
+
+    private uint LowerHalf => unchecked((uint)Process);
+
+    /// <summary>The tag of a layout with a hash.</summary>
+    public static uint LayoutTagOf(uint hash) => (LayoutMark << 24) | (hash >> 8);
+
+    /// <summary>
+    /// The same operation with a tag. What the tag replaces is added to the counter, so the id stays as unique.
+    /// </summary>
+    public OperationId WithLayout(uint tag) => tag == 0 ? this : new((Process >> 32 << 32) | tag, Number + LowerHalf);
+
+    /// <summary>
+    /// Names an operation that stores the content of a version in another form. It has a hash of that version, and a
+    /// number that no process reaches.
     /// </summary>
     public static OperationId RewriteOf(RecordVersion version, SerializerId serializer)
     {

@@ -8,13 +8,17 @@ namespace Orleans.Raft.Storage.States;
 /// <param name="Annotator">Derives data from a state when it is written. Indexes attach here.</param>
 /// <param name="Encoder">Chooses the form in which a payload is sent. Compression and patches attach here.</param>
 /// <param name="FirstRead">May remove a state before its grain gets it. Expiry attaches here.</param>
-/// <param name="Interceptor">Stands between the provider and its groups. The faults of a test cluster attach here.</param>
+/// <param name="Interceptor">Stands between the provider and its groups. The faults of a test cluster attach
+/// here.</param>
+/// <param name="Classes">May refuse a read or a write, or add to a payload. The guard on releases attaches
+/// here.</param>
 internal sealed record ProviderSeams(
     IAttachmentSource Attachments,
     IWriteAnnotator Annotator,
     IPayloadEncoder Encoder,
     IFirstReadFilter? FirstRead,
-    IWriteInterceptor? Interceptor
+    IWriteInterceptor? Interceptor,
+    IClassGuard Classes
 );
 
 /// <summary>A grain storage that is a Raft provider, or passes its calls on to one.</summary>

@@ -6,12 +6,12 @@ using Xunit;
 
 namespace Orleans.Raft.Testing.Tests;
 
-public sealed class SampleFileTests
+public sealed class HistoryFileTests
 {
     private const string Variable = "ORLEANS_RAFT_UPDATE_SAMPLES";
 
     [Fact]
-    public async Task A_file_of_samples_is_asked_for_accepted_and_finds_a_change_in_each_kind_of_state()
+    public async Task A_file_of_layouts_is_asked_for_accepted_and_finds_a_change_in_each_kind_of_state()
     {
         var file = Path.Combine(Path.GetTempPath(), $"samples-{Guid.NewGuid():N}.json");
         await using var test = await RaftTestCluster.StartAsync(1, static silo =>
@@ -33,12 +33,18 @@ public sealed class SampleFileTests
             // As if the earlier release had stored each of the two members where the other is now.
             await File.WriteAllTextAsync(
                 file,
-                text.Replace(".Left", ".Other").Replace(".Right", ".Left").Replace(".Other", ".Right")
+                text.Replace("\"Left", "\"Other")
+                    .Replace("\"Right", "\"Left")
+                    .Replace("\"Other", "\"Right")
+                    .Replace("\"tag\": 2", "\"tag\": 1")
             );
             var error = await ErrorAsync();
             Assert.All(["'plain'", "'transactional'", typeof(SampledJournalGrain).FullName!], name =>
                 Assert.Contains(name, error)
             );
+
+            await File.WriteAllTextAsync(file, text.Replace("\"plain\"", "\"former\""));
+            Assert.Contains("[PersistentState(\"former\")]", await ErrorAsync());
 
             await File.WriteAllTextAsync(file, $"<<<<<<< HEAD\n{text}");
             Assert.Contains("conflict in a merge", await ErrorAsync());

@@ -1,16 +1,17 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Releases;
-using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Testing;
 
 /// <summary>
-/// Compares a silo's state classes with the samples in a file, as the silo does with those of its cluster. The file stands
-/// for production, so every kind of state in it counts as stored.
+/// Compares a silo's state classes with the history in a file, as the silo does with that of its cluster. The file
+/// stands for production, so every kind of state in it counts as stored.
 /// </summary>
-internal static class SampleFile
+internal static class HistoryFile
 {
+    private const string Silo = "production";
+
     public const string Variable = "ORLEANS_RAFT_UPDATE_SAMPLES";
 
     public static async Task VerifyAsync(IServiceProvider services, string file, bool update)
@@ -19,34 +20,64 @@ internal static class SampleFile
         var histories = await ReadAsync(path);
         var refusals = new List<string>();
         var changed = new List<string>();
-        foreach (var release in services.GetKeyedServices<ReleaseSamples>(KeyedService.AnyKey))
+        var stored = histories
+            .SelectMany(static one => (one.Value.ReleaseOf(Silo)?.Kinds ?? []).Select(kind => (one.Key, kind)))
+            .ToList();
+        foreach (var release in services.GetKeyedServices<Release>(KeyedService.AnyKey))
         {
-            var writer = services.GetRequiredKeyedService<StateSerializers>(release.Provider).LikelyWriter;
+            var writer = release.Serializers.LikelyWriter;
             var before = histories.GetValueOrDefault(release.Provider, ReleaseHistory.Empty);
-            var check = await release.CheckAsync(before, writer, static (_, _, _) => Task.FromResult(true));
+            var check = await release.CheckAsync(before, writer, StateSearch.Blind);
+            var renames = new RenameCheck(release);
+            check.Refusals.AddRange(release.FaultsWith(writer));
+            renames.CheckProviders(check, before, stored.Where(one => one.Key != release.Provider));
+            await renames.CheckKindsAsync(
+                check,
+                before,
+                before.ReleaseOf(Silo)?.Kinds ?? before.Kinds.Select(static one => one.Name),
+                StateSearch.Blind
+            );
             refusals.AddRange(check.Refusal is { } refusal ? [$"In '{release.Provider}', {refusal}"] : []);
+
+            KindName[] kinds =
+            [
+                .. release.Kinds.Select(static one => one.Name).OrderBy(static one => $"{one}", StringComparer.Ordinal),
+            ];
+            var after = check.History with
+            {
+                Kinds =
+                [
+                    .. check.History.Kinds.Select(static kind =>
+                        kind with
+                        {
+                            Samples = [.. kind.Samples.Where(static one => !one.IsJudged)],
+                        }
+                    ),
+                ],
+                Releases = [new("", kinds, [Silo])],
+            };
+            var former = before.ReleaseOf(Silo)?.Kinds ?? [];
             changed.AddRange(
-                from kind in check.History.Kinds
-                let former = before.Of(kind.GrainType, kind.StateName)
-                where former.Length > kind.Samples.Length || !kind.Samples.All(one => former.Contains(one, AreAlike))
+                from kind in after.Kinds
+                where !AreAlike(before.Of(kind.Name), kind) || former.Contains(kind.Name) != kinds.Contains(kind.Name)
                 select $"'{kind.StateName}' of '{kind.GrainType}'"
             );
-            histories[release.Provider] = check.History;
+            histories[release.Provider] = after;
         }
 
         if (refusals.Count > 0)
         {
             throw new InvalidOperationException(
-                $"These classes would misread the states that {path} has samples of, so a silo would refuse to start."
+                $"A silo would refuse these classes, if the states that {path} describes are stored."
                     + $"{Environment.NewLine}{string.Join(Environment.NewLine, refusals)}{Environment.NewLine}"
-                    + "If production has no such states, or all are converted, delete their samples from that file."
+                    + "If production has no such states, or all are converted, delete their kind from that file."
             );
         }
 
         if (changed.Count > 0 && !update)
         {
             throw new InvalidOperationException(
-                $"No change loses data, but {path} lacks the present samples of the states {string.Join(", ", changed)}. "
+                $"No change loses data, but {path} lacks the present form of the states {string.Join(", ", changed)}. "
                     + $"Run this test once with the environment variable {Variable}=1, and commit that file."
             );
         }
@@ -60,9 +91,13 @@ internal static class SampleFile
     }
 
     // A class whose bytes differ in every process has the samples of its members all the same.
-    private static IEqualityComparer<ClassSample> AreAlike { get; } =
-        EqualityComparer<ClassSample>.Create(
-            static (one, other) => one!.Covers(other!) && other!.Covers(one) && one.IsRolledBack == other.IsRolledBack
+    private static bool AreAlike(KindHistory before, KindHistory after) =>
+        (before with { Samples = after.Samples }).IsSameAs(after)
+        && before.Samples.Length <= after.Samples.Length
+        && after.Samples.All(one =>
+            before.Samples.Any(other =>
+                one.Covers(other) && other.Covers(one) && one.IsRolledBack == other.IsRolledBack
+            )
         );
 
     // Tests run in their output folder, and the file belongs beside their sources.
@@ -94,7 +129,8 @@ internal static class SampleFile
         catch (JsonException exception)
         {
             throw new InvalidOperationException(
-                $"{path} can't be read at line {exception.LineNumber + 1}. After a conflict in a merge, take the file of the "
+                $"{path} can't be read at line {exception.LineNumber + 1}. After a conflict in a merge, take "
+                    + "the file of the "
                     + $"target branch, and run this test once with the environment variable {Variable}=1.",
                 exception
             );

@@ -1,0 +1,284 @@
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>All checks that a silo's release must pass in a cluster, in their order.</summary>
+/// <param name="release">The release.</param>
+/// <param name="router">Finds the provider's groups.</param>
+/// <param name="services">The silo's services.</param>
+/// <param name="onSearch">Is told when the result depends on the stored states.</param>
+internal sealed partial class ClusterCheck(
+    Release release,
+    GroupRouter router,
+    IServiceProvider services,
+    Action onSearch
+)
+{
+    // How many states of a kind show which serializers an earlier version of this product has used for it.
+    private const int SurveyedStates = 1000;
+    private const int StatesPerReport = 100_000;
+
+    private readonly ILogger _logger = services.GetRequiredService<ILogger<ReleaseGuard>>();
+    private readonly IFeatureHost _host = services.GetRequiredService<IFeatureHost>();
+    private readonly HistoryStore _store = new(router);
+    private readonly RenameCheck _renames = new(release);
+
+    // What the start has not found is not searched for again.
+    private readonly HashSet<SerializerId> _unneeded = [];
+    private StateSearch? _search;
+
+    public KindMetadataStore Metadata => field ??= new(_host);
+
+    public bool GuardsStates => release.Kinds.Count > 0 || Selectors.Codes.Count > 0;
+
+    private SelectorCheck Selectors =>
+        field ??= new(
+            services.GetRequiredKeyedService<LocalIndexes>(release.Provider),
+            services.GetRequiredKeyedService<IndexGroups>(release.Provider),
+            release.Serializers,
+            services.GetRequiredKeyedService<IRaftIndexManagement>(release.Provider),
+            index => LogVerifying(release.Provider, index.Stored.Name)
+        );
+
+    /// <summary>What the classes alone show.</summary>
+    public ReleaseCheck CheckClasses(StateSerializer writer, ReleaseCheck? check = null)
+    {
+        check ??= new(ReleaseHistory.Empty);
+        check.Refusals.AddRange(release.FaultsWith(writer));
+        return check;
+    }
+
+    /// <summary>The check of a provider that has no groups yet.</summary>
+    public ReleaseCheck CheckNewProvider(StateSerializer writer)
+    {
+        var check = CheckClasses(writer);
+        CheckProviders(check, ReleaseHistory.Empty);
+        return check;
+    }
+
+    /// <summary>Compares the release with a history.</summary>
+    /// <param name="history">What earlier releases have recorded.</param>
+    /// <param name="writer">The serializer with which the release writes.</param>
+    /// <param name="seesStates">False if the groups do not answer, so that any state may be stored.</param>
+    /// <param name="cancellationToken">Ends the check.</param>
+    public async Task<ReleaseCheck> RunAsync(
+        ReleaseHistory history,
+        StateSerializer writer,
+        bool seesStates,
+        CancellationToken cancellationToken
+    )
+    {
+        var id = release.IdOf(writer, Selectors.Codes.Values);
+        var isRunning =
+            history.Releases?.Any(one =>
+                one.Id == id && one.Silos.Any(silo => silo == _host.Silo || !_host.Peers.IsGone(silo))
+            )
+            is true;
+        var search = seesStates
+            ? _search = new(kind => ListAsync(kind, writer, cancellationToken), _search)
+            : StateSearch.Blind;
+        var check = CheckClasses(writer, await release.CheckAsync(history, writer, search, isRunning));
+        if (!isRunning)
+        {
+            CheckProviders(check, history);
+            await _renames.CheckKindsAsync(check, history, PreviousKinds(history), search);
+        }
+
+        if (!seesStates)
+        {
+            check.IsKnown &= isRunning || Selectors.Codes.Values.All((history.Selectors ?? []).Contains);
+            return check;
+        }
+
+        var searched = new List<SerializerId>();
+        await release.Writers.CheckAsync(check, writer, serializer =>
+        {
+            if (_unneeded.Contains(serializer))
+            {
+                return AsyncEnumerable.Empty<RaftStateId>();
+            }
+
+            searched.Add(serializer);
+            LogSearchingAll(release.Provider, serializer);
+            return _store.ListAsync(serializer, cancellationToken);
+        });
+        if (check.Refusal is null)
+        {
+            _unneeded.UnionWith(searched);
+            var inUse =
+                from other in history.Releases ?? []
+                where other.Silos.Any(silo => silo != _host.Silo && !_host.Peers.IsGone(silo))
+                from code in other.Selectors ?? []
+                select code;
+            await Selectors.CheckAsync(check, isRunning, [.. inUse], cancellationToken);
+        }
+
+        check.History = check.History.WithSilo(
+            _host.Silo,
+            new(id, [.. release.Kinds.Select(static one => one.Name)], []) { Selectors = [.. Selectors.Codes.Values] }
+        );
+
+        // A deployment or a rollback is recorded before its first write, because the next check must know that it has
+        // run.
+        check.IsKnown &= isRunning;
+        return check;
+    }
+
+    /// <summary>
+    /// Tells the catalog of the kinds whose states have come otherwise than by a write, as by a restore.
+    /// </summary>
+    public async Task AnnounceStoredKindsAsync(CancellationToken cancellationToken)
+    {
+        var stored = new List<KindName>();
+        foreach (
+            var kind in release
+                .Kinds.Select(static one => one.Name)
+                .Where(one => !Metadata.Known.Has(release.Provider, one))
+        )
+        {
+            stored.AddRange(
+                await _store
+                    .ListAsync(kind, RaftReadOptions.Linearizable, cancellationToken)
+                    .AnyAsync(cancellationToken)
+                    ? [kind]
+                    : []
+            );
+        }
+
+        await (
+            stored is []
+                ? Task.CompletedTask
+                : Metadata.ChangeAsync(one => one.With(release.Provider, stored), cancellationToken)
+        );
+    }
+
+    /// <summary>
+    /// A cluster of 0.5.0 has no history, and may have states from before a change of the serializer.
+    /// </summary>
+    public async Task<ReleaseHistory> SampleFormerSerializersAsync(StateSerializer writer, CancellationToken stopping)
+    {
+        var firsts = await FamilyMetadata.FindStatesAsync(router, stopping);
+        if (firsts is [])
+        {
+            return ReleaseHistory.Empty;
+        }
+
+        var history = release.Writers.Add(
+            ReleaseHistory.Empty,
+            release.Serializers.RegisteredIds.Concat(firsts.Select(static one => one.Serializer))
+        );
+        foreach (var state in release.Kinds)
+        {
+            var used = await _store
+                .ListAsync(state.Name, RaftReadOptions.Linearizable, stopping)
+                .Take(SurveyedStates)
+                .Select(static one => one.Record.Serializer)
+                .Distinct()
+                .ToListAsync(stopping);
+            var former = used.Where(one => one != writer.SerializerId)
+                .Select(release.Serializers.Find)
+                .OfType<StateSerializer>();
+            var samples = (
+                await Task.WhenAll(former.Select(one => release.Samples.SampleOfAsync(state, one)))
+            ).OfType<ClassSample>();
+            history = release
+                .Writers.Add(history, used)
+                .With(
+                    history.Of(state.Name) with
+                    {
+                        Samples = [.. samples.Where(static one => one.Members is not [])],
+                    }
+                );
+        }
+
+        return history;
+    }
+
+    private void CheckProviders(ReleaseCheck check, ReleaseHistory history) =>
+        _renames.CheckProviders(
+            check,
+            history,
+            from provider in Metadata.Known.StoredKinds ?? []
+            where provider.Key != release.Provider && _host.Catalog?.FamilyOf(provider.Key) is not null
+            from kind in provider.Value
+            select (provider.Key, kind)
+        );
+
+    // A holder keeps its name. A worker may not, and then replaces the workers that differ from it only by renamed
+    // kinds.
+    private IEnumerable<KindName> PreviousKinds(ReleaseHistory history)
+    {
+        var own = release.Kinds.Select(static one => one.Name).ToHashSet();
+        return history.ReleaseOf(_host.Silo)?.Kinds
+            ?? (
+                IsHolder(_host.Silo)
+                    ? history.Releases is null
+                        ? history.Kinds.Select(static one => one.Name)
+                        : []
+                    : history
+                        .Releases?.LastOrDefault(one =>
+                            !one.Silos.Any(IsHolder)
+                            && one.Kinds.Length == own.Count
+                            && own.Except(one.Kinds).All(kind => !history.Has(kind))
+                        )
+                        ?.Kinds
+                        ?? []
+            );
+
+        bool IsHolder(string silo) =>
+            _host.Catalog?.Silos.Any(one => one.Silo == silo && Holders.Includes(one)) is true;
+    }
+
+    // A record of the 0.1.0 preview does not name its serializer.
+    private async IAsyncEnumerable<StoredPayload> ListAsync(
+        KindName kind,
+        StateSerializer writer,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        onSearch();
+        var count = 0L;
+        LogSearching(release.Provider, kind, count);
+        await foreach (var (_, record) in _store.ListAsync(kind, RaftReadOptions.Linearizable, cancellationToken))
+        {
+            var bytes = record.Open(out var plain) is null ? plain.Bytes : default;
+            yield return new(
+                record.Serializer.IsNone ? release.Serializers.SerializerIdOf(writer, bytes) : record.Serializer,
+                record.Operation.Layout,
+                bytes
+            );
+            if (++count % StatesPerReport == 0)
+            {
+                LogSearching(release.Provider, kind, count);
+            }
+        }
+    }
+
+    [LoggerMessage(
+        4,
+        LogLevel.Information,
+        "Raft grain storage '{Name}': {Kind} has changed. Looking for affected states; {Count} are done."
+    )]
+    private partial void LogSearching(string name, KindName kind, long count);
+
+    [LoggerMessage(
+        7,
+        LogLevel.Information,
+        "Raft grain storage '{Name}': this release lacks {Serializer}. Looking for stored states that it has written."
+    )]
+    private partial void LogSearchingAll(string name, SerializerId serializer);
+
+    [LoggerMessage(
+        9,
+        LogLevel.Information,
+        "Raft grain storage '{Name}': the code of index '{Index}' is new. Comparing its values with the stored entries."
+    )]
+    private partial void LogVerifying(string name, string index);
+}

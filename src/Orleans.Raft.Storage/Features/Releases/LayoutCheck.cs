@@ -1,0 +1,194 @@
+using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>
+/// Decides whether this release's layouts of one kind of state may follow the recorded ones
+/// (docs/safety/states.md#layouts).
+/// </summary>
+internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearch search, bool isRunning)
+{
+    public const int MaxShown = 10;
+
+    private ISet<string> Accepted => release.Options.AcceptStateLoss;
+
+    public async Task RunAsync(ReleaseCheck check, StateSerializer writer)
+    {
+        var found = check.History.Of(kind.Name);
+        var layouts = found.AllLayouts.ToList();
+        var versions = release
+            .Serializers.Conversions.VersionsOf(kind.Stored)
+            .Select(one => writer.First.SerializerId.In(one));
+        var ids = layouts
+            .Select(static one => one.Serializer)
+            .Concat(found.Samples.Select(static one => one.Serializer))
+            .Select(static one => new SerializerId(one))
+            .Concat(versions);
+        foreach (var id in ids.Distinct().ToList())
+        {
+            if (release.FamilyOf(kind, id, check.History) is { } family)
+            {
+                check.IsKnown &= family.IsRecorded || id != writer.SerializerId;
+                await CompareAsync(check, family, layouts);
+            }
+            else if (layouts.Exists(one => one.Serializer == id.Value))
+            {
+                await RequireUnusedAsync(check, id, layouts);
+            }
+        }
+
+        check.History = check.History.With(
+            found with
+            {
+                Layouts = layouts is [] ? null : LayoutFamily.Pruned(layouts),
+            }
+        );
+    }
+
+    private static string[]? With(string[]? known, IEnumerable<string> more) =>
+        (known ?? []).Union(more).ToArray() is var all && all.Length > (known?.Length ?? 0) ? all : known;
+
+    private async Task CompareAsync(ReleaseCheck check, LayoutFamily family, List<StateLayout> layouts)
+    {
+        var id = new SerializerId(family.Own.Serializer);
+        var isRestart = isRunning && family.IsRecorded;
+        var open = new Dictionary<uint, Dictionary<string, Change>>();
+        foreach (var other in family.Others)
+        {
+            var isEarlier = family.IsEarlier(other);
+            var isSuccessor = family.Precedes(other);
+            var changes = family
+                .From(other)
+                .Changes.Where(one => isEarlier || !(one.IsGuess || (isSuccessor && one.IsOfNewValues)))
+                .ToList();
+            var accepted = family
+                .From(other)
+                .Changes.Concat(family.From(other).Drops)
+                .Select(static one => one.Id)
+                .Where(Accepted.Contains)
+                .ToList();
+            check.Remarks.AddRange(
+                changes
+                    .Where(one => accepted.Contains(one.Id) && other.Accepted?.Contains(one.Id) is not true)
+                    .Select(one =>
+                        $"{nameof(IReleaseOptions.AcceptStateLoss)} gives up stored values of {kind}: {one}. "
+                        + "The entry may go once all silos run this release."
+                    )
+            );
+            open[other.Tag] = changes
+                .ExceptBy([.. accepted, .. other.Accepted ?? [], .. other.Unneeded ?? []], static one => one.Id)
+                .Where(_ => !isRestart)
+                .ToDictionary(static one => one.Id);
+
+            // A later release may run again, and store what it has not stored so far.
+            layouts[layouts.IndexOf(other)] = other with
+            {
+                Accepted = With(other.Accepted, accepted),
+                Unneeded = With(other.Unneeded, isSuccessor ? [] : open[other.Tag].Keys),
+            };
+        }
+
+        var all = open.Values.SelectMany(static one => one.Values).Reverse().DistinctBy(static one => one.Id).ToList();
+        var payloads = all is [] ? null : release.PayloadCheckOf(kind, id);
+        var affecting = payloads is null
+            ? []
+            : await search.FindAsync(kind.Name, [.. all.Select(one => $"{id.Value} {one.Id}")], state =>
+                from other in state.Serializer != id ? []
+                : family.Find(state.Layout) is { } exact ? [exact]
+                : family.Others
+                where other.Tag != family.Own.Tag
+                from change in payloads.FindAffecting(
+                    family.From(other),
+                    one => open[other.Tag].ContainsKey(one.Id),
+                    state.Bytes
+                )
+                select $"{id.Value} {change.Id}"
+            );
+        if (all.Where(one => affecting.Contains($"{id.Value} {one.Id}")).Take(MaxShown).ToList() is [_, ..] harmful)
+        {
+            check.Refusals.Add(Explain(harmful));
+        }
+
+        // What was found of this layout's states no longer holds when it writes again. A restart changes nothing.
+        var own = isRestart ? family.Own : family.Own with { Unneeded = null, Accepted = null };
+        var place = layouts.FindIndex(one => one.Tag == own.Tag && one.Serializer == own.Serializer);
+        if (!isRestart)
+        {
+            layouts.RemoveAll(one => one.Tag == own.Tag && one.Serializer == own.Serializer);
+            layouts.Insert(
+                place >= 0 && !layouts.Skip(place).Any(one => one.Serializer == own.Serializer) ? place : layouts.Count,
+                own
+            );
+        }
+    }
+
+    // This release lacks the serializer, or that version of the class.
+    private async Task RequireUnusedAsync(ReleaseCheck check, SerializerId id, List<StateLayout> layouts)
+    {
+        var name = SerializerCheck.IdOf($"{kind.GrainType}", id);
+        var former = layouts.FindAll(one => one.Serializer == id.Value);
+        var serializer = release.Serializers.Find(id);
+        if (isRunning || former.TrueForAll(one => one.Unneeded?.Contains(name) is true))
+        {
+            return;
+        }
+
+        if (!Accepted.Contains(name) && await search.AnyAsync(kind.Name, name, one => one.Serializer == id))
+        {
+            check.Refusals.Add(
+                serializer is null
+                    ? ExplainMissing(release, kind, id)
+                    : ExplainVersion(release, kind, serializer, former[^1].Class)
+            );
+        }
+        else if (serializer is null || serializer.Version < StateVersions.Of(kind.Stored))
+        {
+            former.ForEach(one => layouts[layouts.IndexOf(one)] = one with { Unneeded = With(one.Unneeded, [name]) });
+        }
+    }
+
+    public static string ExplainMissing(Release release, DeclaredKind kind, SerializerId id) =>
+        $"{kind}: states were written by {id}, which this silo does not have.{Environment.NewLine}"
+        + "  - Register that serializer again as IGrainStorageSerializer, under any key. To get rid of it "
+        + $"afterwards, run {release.RewriteCommand(kind)}.{Environment.NewLine}"
+        + $"  - Or give such states up: {Release.HowToAccept([SerializerCheck.IdOf($"{kind.GrainType}", id)])}.";
+
+    public static string ExplainVersion(
+        Release release,
+        DeclaredKind kind,
+        StateSerializer serializer,
+        string former
+    ) =>
+        $"{kind}: states are stored as {former} of version {serializer.Version}, which this release has no "
+        + $"conversion from.{Environment.NewLine}"
+        + (
+            serializer.Version < StateVersions.Of(kind.Stored)
+                ? "  - Declare it with RaftGrainStorageOptions.AddConversion. It can go after "
+                    + $"{release.RewriteCommand(kind)}."
+                : $"  - Keep [RaftStateVersion({serializer.Version})] on the class. To go back to an earlier "
+                    + "version, first deploy the conversion with its way back, and run "
+                    + $"{release.RewriteCommand(kind)}."
+        )
+        + $"{Environment.NewLine}  - Or give such states up: "
+        + $"{Release.HowToAccept([SerializerCheck.IdOf($"{kind.GrainType}", serializer.SerializerId)])}.";
+
+    public static string HowToConvert(DeclaredKind kind) =>
+        "  - Or convert the states: keep the previous class, give the new one "
+        + $"[RaftStateVersion({StateVersions.Of(kind.Stored) + 1})], and declare a function "
+        + "with RaftGrainStorageOptions.AddConversion. See 'Converting states' in the manual.";
+
+    private string Explain(List<Change> changes) =>
+        string.Join(
+            Environment.NewLine,
+            [
+                $"{kind}:",
+                .. changes.Select(static one => $"  - {one}. {one.Remedy}"),
+                HowToConvert(kind),
+                "  - Or "
+                    + $"{(changes.Exists(static one => one.IsGuess) ? "say that the member was removed, and " : "")}give "
+                    + ""
+                    + $"the stored values up: {Release.HowToAccept(changes.Select(static one => one.Id))}.",
+            ]
+        );
+}

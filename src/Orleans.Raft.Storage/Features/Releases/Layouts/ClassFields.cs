@@ -1,0 +1,120 @@
+using System.Reflection;
+using System.Reflection.Emit;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>What becomes of each field of a class when an object is written and read.</summary>
+/// <remarks>
+/// A field is <em>exact</em> if the serializer sets it to what it was. It is <em>lost</em> if it can change, and
+/// neither the serializer nor any code that runs during a read touches it. About the others only a value can tell, as
+/// about the field behind a property with a setter of its own.
+/// </remarks>
+internal sealed class ClassFields
+{
+    public ClassFields(Type type, IEnumerable<(StoredMember Member, MemberLayout Layout)> members, StateShapes shapes)
+    {
+        var fields = shapes.FieldsOf(type) ?? [];
+        var byName = fields.ToLookup(static one => (one.DeclaringType, one.Name));
+        var touched = new HashSet<FieldInfo>();
+        foreach (var (member, layout) in members)
+        {
+            var own = byName[
+                (
+                    member.Info.DeclaringType,
+                    member.Info is FieldInfo ? member.Info.Name : $"<{member.Info.Name}>k__BackingField"
+                )
+            ]
+                .FirstOrDefault();
+            var accessors = (member.Info as PropertyInfo)?.GetAccessors(nonPublic: true) ?? [];
+            var isAutomatic =
+                own is not null
+                && accessors.All(static one =>
+                    one.IsDefined(typeof(System.Runtime.CompilerServices.CompilerGeneratedAttribute))
+                );
+            touched.UnionWith(isAutomatic ? [own!] : accessors.SelectMany(MethodCode.FieldsOf).SelectMany(Own));
+            if (
+                isAutomatic
+                && member.Converter is null
+                && !layout.Merges
+                && (layout.Initial is null || !layout.OmitsDefault)
+            )
+            {
+                Exact.Add(own!);
+            }
+        }
+
+        Upgraded.UnionWith(
+            HooksOf(type)
+                .SelectMany(static hook => MethodCode.Reached(hook))
+                .Where(static one => one.Operand is FieldInfo)
+                .SelectMany(one => Own((FieldInfo)one.Operand))
+        );
+        Lost =
+        [
+            .. fields.Where(one =>
+                !touched.Contains(one)
+                && !Upgraded.Contains(one)
+                && StateComparison.IsOfApplication(type)
+                && HoldsData(one)
+            ),
+        ];
+        AreAllExact = fields.All(one => Exact.Contains(one) || Upgraded.Contains(one));
+
+        IEnumerable<FieldInfo> Own(FieldInfo field) => byName[(field.DeclaringType, field.Name)];
+    }
+
+    public HashSet<FieldInfo> Exact { get; } = [];
+
+    /// <summary>The fields that a hook of the application may set after a read, on purpose.</summary>
+    public HashSet<FieldInfo> Upgraded { get; } = [];
+
+    public FieldInfo[] Lost { get; }
+
+    public bool AreAllExact { get; }
+
+    // A field that only a constructor sets to a plain value may be a constant, or follow from the stored members.
+    private static bool HoldsData(FieldInfo field)
+    {
+        var type = field.FieldType;
+        var hasSetter = field
+            .DeclaringType!.GetProperties(StateComparison.Own)
+            .Any(one => one.CanWrite && field.Name == $"<{one.Name}>k__BackingField");
+        return !type.IsAssignableTo(typeof(Delegate))
+            && (
+                !field.IsInitOnly
+                || hasSetter
+                || (field.Name.StartsWith('<') && StateShapes.ElementOf(type) is not null && !IsComputed(field))
+            );
+    }
+
+    // Whether a constructor with parameters sets it, which may be how a serializer does.
+    private static bool IsComputed(FieldInfo field) =>
+        field.DeclaringType!.GetConstructors(StateComparison.Own).All(static one => one.GetParameters() is not [])
+        && field
+            .DeclaringType.GetConstructors(StateComparison.Own)
+            .SelectMany(MethodCode.Of)
+            .Any(one => one.Code == OpCodes.Stfld && field.Equals(one.Operand));
+
+    private static IEnumerable<MethodInfo> HooksOf(Type type)
+    {
+        for (var next = type; next is not null && StateComparison.IsOfApplication(next); next = next.BaseType)
+        {
+            var owners = next.GetCustomAttributes<SerializationCallbacksAttribute>()
+                .Select(static one => one.HookType)
+                .Append(next);
+            foreach (
+                var method in owners.SelectMany(static one => one.GetMethods(StateComparison.Own | BindingFlags.Static))
+            )
+            {
+                if (
+                    method.Name.EndsWith("OnDeserialized", StringComparison.Ordinal)
+                    || method.IsDefined(typeof(System.Runtime.Serialization.OnDeserializedAttribute))
+                )
+                {
+                    yield return method;
+                }
+            }
+        }
+    }
+}

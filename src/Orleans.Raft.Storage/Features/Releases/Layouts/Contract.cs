@@ -1,0 +1,274 @@
+using System.Collections;
+using System.Collections.Concurrent;
+using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.States;
+using Orleans.Serialization;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>A member that a serializer writes and reads back.</summary>
+/// <param name="Info">The field or the property.</param>
+/// <param name="Key">What payloads have it under.</param>
+internal sealed record StoredMember(MemberInfo Info, string Key)
+{
+    public Type Type => Info is FieldInfo one ? one.FieldType : ((PropertyInfo)Info).PropertyType;
+
+    /// <summary>A converter of this member alone.</summary>
+    public object? Converter { get; init; }
+
+    /// <inheritdoc cref="MemberLayout.OmitsDefault"/>
+    public bool OmitsDefault { get; init; }
+
+    /// <inheritdoc cref="MemberLayout.Merges"/>
+    public bool Merges { get; init; }
+
+    /// <summary>The value for which payloads lack it, if that is not its type's default.</summary>
+    public object? Omitted { get; init; }
+}
+
+/// <summary>
+/// What one serializer does with each type. A subclass knows the rules of its serializer, and this class walks the
+/// types that a state can contain, and makes their <see cref="StateLayout"/>.
+/// </summary>
+internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes shapes)
+{
+    // A generic class can have a member that wraps its argument once more, without end.
+    private const int MaxNameLength = 2000;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<string, TypeLayout> _described = [];
+    private readonly Queue<(string Name, Func<TypeLayout> Describe)> _open = new();
+    private readonly ConcurrentDictionary<Type, ClassFields> _fields = new();
+    private readonly ConcurrentDictionary<Type, bool> _exact = new();
+
+    public abstract IPayloadFormat Format { get; }
+
+    protected StateShapes Shapes => shapes;
+
+    /// <summary>What makes it store a member.</summary>
+    protected abstract string HowToStore { get; }
+
+    /// <summary>The contract of one of Orleans' serializers; null for any other.</summary>
+    public static Contract? Of(IGrainStorageSerializer serializer, StateShapes shapes, IServiceProvider services) =>
+        serializer switch
+        {
+            OrleansGrainStorageSerializer => new BinaryContract(
+                serializer,
+                shapes,
+                services.GetRequiredService<Serializer>().SessionPool.CodecProvider.Services
+            ),
+            JsonGrainStorageSerializer json => NewtonsoftContract.Of(json, shapes),
+            SystemTextJsonGrainStorageSerializer json => SystemTextJsonContract.Of(json, shapes),
+            _ => null,
+        };
+
+    public StateLayout LayoutOf(DeclaredKind kind, uint serializerId)
+    {
+        var (root, types) = Reach(kind.Stored, static _ => true);
+        return new StateLayout(StateShapes.NameOf(kind.Class), serializerId, kind.Wrapper, root, types).Tagged();
+    }
+
+    /// <summary>
+    /// The members that a state would lose. A class that only a member of the type <c>object</c> could hold may never
+    /// be stored.
+    /// </summary>
+    public IEnumerable<string> FaultsOf(Type stored) =>
+        Reach(stored, static type => type.Runtime != typeof(object))
+            .Types.Values.SelectMany(static one => one.Faults)
+            .Distinct();
+
+    /// <summary>Whether the types alone show that each value of a member is read as it was written.</summary>
+    public bool IsExact(Type declared) =>
+        _exact.GetOrAdd(declared, one =>
+            Reach(one, static type => type.IsExact).Types.Values.All(static type => type.IsExact)
+        );
+
+    /// <summary>Which fields of a class are stored; null if it is not stored by its members.</summary>
+    public ClassFields? FieldsOf(Type type)
+    {
+        Reach(type, static _ => false);
+        return _fields.GetValueOrDefault(type);
+    }
+
+    /// <summary>Describes a type that is no enum and can't be null.</summary>
+    protected abstract TypeLayout Describe(Type type);
+
+    /// <summary>The name by which a member refers to a type, which is described later.</summary>
+    /// <param name="type">The type.</param>
+    /// <param name="variant">Says how this use differs from others, as by a converter.</param>
+    /// <param name="describe">Describes that variant.</param>
+    protected string Use(Type type, string? variant = null, Func<Type, TypeLayout>? describe = null)
+    {
+        var plain = Nullable.GetUnderlyingType(type) ?? type;
+        var name = plain.IsAssignableTo(typeof(IAddressable)) ? nameof(GrainReference) : StateShapes.NameOf(plain);
+        name = variant is null ? name : $"{name} {variant}";
+        if (name.Length < MaxNameLength && _described.TryAdd(name, TypeLayout.Plain))
+        {
+            describe ??= one => one.IsEnum ? EnumOf(one, value => Store(one, value)) : Describe(one);
+            _open.Enqueue((name, () => describe(plain) with { Runtime = plain }));
+        }
+
+        return plain == type && type.IsValueType ? name : $"{name}?";
+    }
+
+    /// <summary>The same for a member with a converter of its own.</summary>
+    protected virtual string Use(Type type, object converter) =>
+        Use(type, $"by {converter.GetType().Name}", static _ => new(TypeLayout.Converted));
+
+    /// <summary>Whether a type is stored as a whole, by code of .NET or Orleans that does not change.</summary>
+    protected static bool IsPlain(Type type) =>
+        type.IsAssignableTo(typeof(IAddressable))
+        || type.Assembly == typeof(RecentCalls).Assembly
+        || type == typeof(byte[])
+        || (
+            !StateComparison.IsOfApplication(type)
+            && type is { IsGenericType: false, IsArray: false }
+            && type != typeof(object)
+        );
+
+    protected static TypeLayout EnumOf(Type type, Func<object, string?> stored)
+    {
+        EnumValue[] values =
+        [
+            .. from field in type.GetFields(BindingFlags.Public | BindingFlags.Static)
+            let number = field.GetRawConstantValue() is ulong large
+                ? unchecked((long)large)
+                : Convert.ToInt64(field.GetRawConstantValue(), null)
+            select new EnumValue(field.Name, number, stored(field.GetValue(null)!) ?? ""),
+        ];
+        return new(TypeLayout.Enum)
+        {
+            Values = values,
+            IsFlags = type.IsDefined(typeof(FlagsAttribute)),
+            Number = values.All(static one => one.Stored is [] or [(>= '0' and <= '9') or '-', ..])
+                ? $"{type.GetEnumUnderlyingType()}"
+                : null,
+            IsExact = true,
+        };
+    }
+
+    protected TypeLayout ConvertedOf(Type type) =>
+        new(TypeLayout.Converted)
+        {
+            Sample = SampleWriter.Write(new(default, "", type), new(serializer), shapes) is { Members: not [] } sample
+                ? sample
+                : null,
+        };
+
+    /// <summary>Describes a class by its stored members.</summary>
+    protected TypeLayout ObjectOf(Type type, IReadOnlyList<StoredMember> members)
+    {
+        var initials = new InitialValues(type, StoredOf);
+        var layouts = members
+            .Select(one => new MemberLayout(
+                StateComparison.IsOfApplication(one.Info.DeclaringType!)
+                    ? one.Info.Name.TrimStart('<').Split('>')[0]
+                    : "",
+                one.Key,
+                one.Converter is { } converter ? Use(one.Type, converter) : Use(one.Type)
+            )
+            {
+                Initial = initials.Of(one),
+                OmitsDefault = one.OmitsDefault,
+            })
+            .Zip(members, static (layout, one) =>
+                layout with
+                {
+                    Merges = one.Merges && layout.Initial is not (null or MemberLayout.New or MemberLayout.Varies),
+                }
+            )
+            .ToArray();
+        var fields = _fields[type] = new ClassFields(type, members.Zip(layouts), shapes);
+        return new(TypeLayout.Object)
+        {
+            Members = layouts,
+            IsExact = fields.AreAllExact,
+            Faults =
+            [
+                .. fields.Lost.Select(one => $"{StateComparison.FullNameOf(one)} is not stored. {HowToStore}"),
+                .. from one in members.Zip(layouts)
+                where
+                    one.Second.Merges
+                    && one.First.Type.IsAssignableTo(typeof(IEnumerable))
+                    && !one.First.Type.IsAssignableTo(typeof(IDictionary))
+                    && StateShapes.ElementOf(one.First.Type) is { } element
+                    && !one.First.Type.IsAssignableTo(typeof(ISet<>).MakeGenericType(element))
+                select $"{StateShapes.NameOf(type)}.{one.Second.Name} gains its initial elements with each read. Let "
+                    + "it begin empty.",
+                .. from one in members
+                where !InitialValues.IsDefault(one.Omitted, one.Type) && !initials.Is(one, one.Omitted)
+                select $"{StateShapes.NameOf(type)}.{one.Info.Name} is not stored if it has its [DefaultValue]. Let "
+                    + "it begin with that value.",
+            ],
+        };
+    }
+
+    /// <summary>The subclasses of a type by their stored names; null if it has none.</summary>
+    protected SortedDictionary<string, string>? SubclassesOf(IEnumerable<(string Name, Type Type)> subclasses) =>
+        subclasses.DistinctBy(static one => one.Name).ToDictionary(static one => one.Name, one => Use(one.Type))
+            is { Count: > 0 } found
+            ? new(found, StringComparer.Ordinal)
+            : null;
+
+    protected MemberLayout Part(string key, Type type) => new("", key, Use(type));
+
+    private string? Store(Type type, object value) => StoredOf(type, value)?.Text;
+
+    private StoredValue? StoredOf(Type type, object value)
+    {
+        try
+        {
+            return Format.Parse(TypedSerializer.For(type, serializer).Write(value));
+        }
+        catch (Exception)
+        {
+            // The serializer or the application's code rejects the value, and so would fail the write of a state with
+            // it.
+            return null;
+        }
+    }
+
+    private (string Root, SortedDictionary<string, TypeLayout> Types) Reach(Type root, Func<TypeLayout, bool> isEntered)
+    {
+        lock (_lock)
+        {
+            var name = Use(root);
+            while (_open.TryDequeue(out var next))
+            {
+                _described[next.Name] = DescribeOrGiveUp(next.Describe);
+            }
+
+            var types = new SortedDictionary<string, TypeLayout>(StringComparer.Ordinal);
+            var open = new Queue<string>([name]);
+            while (open.TryDequeue(out var next))
+            {
+                var type = _described.GetValueOrDefault(next = next.TrimEnd('?'));
+                if (
+                    type is not (null or { Form: TypeLayout.Value, IsExact: true })
+                    && types.TryAdd(next, type)
+                    && isEntered(type)
+                )
+                {
+                    type.Named.ToList().ForEach(open.Enqueue);
+                }
+            }
+
+            return (name, types);
+        }
+    }
+
+    private static TypeLayout DescribeOrGiveUp(Func<TypeLayout> describe)
+    {
+        try
+        {
+            return describe();
+        }
+        catch (Exception)
+        {
+            // The serializer rejects the type, as for two members of one name. It does so at each write too.
+            return new(TypeLayout.Converted);
+        }
+    }
+}

@@ -1,0 +1,148 @@
+using System.Collections;
+using System.Reflection;
+using System.Reflection.Emit;
+using System.Runtime.CompilerServices;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>
+/// The values that a class's constructor gives its members. A member keeps that value if a payload lacks it.
+/// </summary>
+/// <param name="type">The class.</param>
+/// <param name="store">Serializes a value of a type; null if that fails.</param>
+internal sealed class InitialValues(Type type, Func<Type, object, StoredValue?> store)
+{
+    private static readonly string[] Sources =
+    [
+        "Random",
+        "RandomNumberGenerator",
+        "Stopwatch",
+        "Environment",
+        "TimeProvider",
+    ];
+
+    private readonly object? _first = Create(type);
+    private readonly object? _second = Create(type);
+
+    // Two objects that are created in a row have the same day, and often the same time. So the code is asked too.
+    private HashSet<string> Varying => field ??= [.. FindVarying()];
+
+    /// <inheritdoc cref="MemberLayout.Initial"/>
+    public string? Of(StoredMember member)
+    {
+        if (ValueOf(member, _first) is not { } value || IsDefault(value, member.Type))
+        {
+            return null;
+        }
+
+        var content = store(member.Type, value)?.Content;
+        return Varying.Contains(member.Info.Name.TrimStart('<').Split('>')[0]) ? MemberLayout.Varies
+            : content is "" || IsAsConstructed(member.Type, value, content) ? MemberLayout.New
+            : content is not null
+            && ValueOf(member, _second) is { } other
+            && content == store(member.Type, other)?.Content
+                ? content
+            : MemberLayout.Varies;
+    }
+
+    public bool Is(StoredMember member, object? value) => $"{ValueOf(member, _first)}" == $"{value}";
+
+    public static bool IsDefault(object? value, Type declared) =>
+        value is null
+        || (
+            value is ValueType
+            && Nullable.GetUnderlyingType(declared) is null
+            && declared.IsValueType
+            && value.Equals(RuntimeHelpers.GetUninitializedObject(declared))
+        );
+
+    private static ConstructorInfo? ConstructorOf(Type type) =>
+        type.GetConstructors(StateComparison.Own)
+            .Where(one => !one.GetParameters().Any(parameter => parameter.ParameterType == type))
+            .MinBy(static one => one.GetParameters().Length);
+
+    private static object? Create(Type type)
+    {
+        try
+        {
+            return type.IsAbstract || StateShapes.OwnsResources(type) || ConstructorOf(type) is not { } constructor
+                ? null
+                : constructor.Invoke([
+                    .. constructor.GetParameters().Select(static one => one.HasDefaultValue ? one.DefaultValue : null),
+                ]);
+        }
+        catch (TargetInvocationException)
+        {
+            // It rejects missing arguments, so no member can keep an initial value unnoticed.
+            return null;
+        }
+    }
+
+    private static object? ValueOf(StoredMember member, object? owner)
+    {
+        try
+        {
+            return owner is null ? null
+                : member.Info is FieldInfo field ? field.GetValue(owner)
+                : ((PropertyInfo)member.Info).GetValue(owner);
+        }
+        catch (TargetInvocationException)
+        {
+            // The getter needs a value first.
+            return null;
+        }
+    }
+
+    private static bool IsSource(Instruction instruction) =>
+        instruction.Operand is MethodBase { DeclaringType: { } owner } method
+        && (
+            Sources.Contains(owner.Name)
+            || method.Name is "get_Now" or "get_UtcNow" or "get_Today" or "NewGuid" or "CreateVersion7"
+        );
+
+    // What a nested class begins with is part of its own layout.
+    private bool IsAsConstructed(Type declared, object value, string? content) =>
+        value is not (IEnumerable or Enum)
+        && StateComparison.IsOfApplication(value.GetType())
+        && Create(value.GetType()) is { } created
+        && store(declared, created)?.Content == content;
+
+    // An initializer is the run of instructions that ends by setting its member.
+    private IEnumerable<string> FindVarying()
+    {
+        for (var next = type; next is not null && StateComparison.IsOfApplication(next); next = next.BaseType)
+        {
+            var varies = false;
+            foreach (var instruction in ConstructorOf(next) is { } constructor ? MethodCode.Of(constructor) : [])
+            {
+                var member = instruction switch
+                {
+                    { Operand: FieldInfo field } when instruction.Code == OpCodes.Stfld => StateComparison.NameOf(
+                        field
+                    ),
+                    { Operand: MethodInfo { Name: ['s', 'e', 't', '_', .. var name] } setter }
+                        when type.IsAssignableTo(setter.DeclaringType) => name,
+                    _ => null,
+                };
+                if (member is not null && varies)
+                {
+                    yield return member;
+                }
+
+                varies =
+                    member is null
+                    && (
+                        varies
+                        || IsSource(instruction)
+                        || (
+                            instruction.Operand is MethodBase { DeclaringType: { } owner } called
+                            && (owner != next.BaseType || called is not ConstructorInfo)
+                            && StateComparison.IsOfApplication(owner)
+                            && MethodCode.Reached(called).Any(IsSource)
+                        )
+                    );
+            }
+        }
+    }
+}

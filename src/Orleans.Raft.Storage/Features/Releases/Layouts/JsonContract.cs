@@ -1,0 +1,92 @@
+using System.Collections;
+using System.Reflection;
+using Orleans.Raft.Storage.States;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>What the two JSON serializers have in common.</summary>
+internal abstract class JsonContract(IGrainStorageSerializer serializer, StateShapes shapes)
+    : Contract(serializer, shapes)
+{
+    /// <inheritdoc/>
+    public override IPayloadFormat Format { get; } = new JsonPayloads();
+
+    /// <summary>
+    /// The settings inside one of Orleans' serializers, which does not show them. They are found by their type.
+    /// </summary>
+    protected static T? FindIn<T>(object? owner)
+        where T : class =>
+        (owner is null ? [] : DeclaredStates.BasesOf(owner.GetType()).Prepend(owner.GetType()))
+            .SelectMany(static one => one.GetFields(StateComparison.Own))
+            .Select(one => one.GetValue(owner))
+            .OfType<T>()
+            .FirstOrDefault();
+
+    /// <summary>
+    /// A type of .NET or Orleans. Some of Orleans' classes have members that JSON does not read back.
+    /// </summary>
+    protected static TypeLayout PlainOf(Type type) =>
+        TypeLayout.Plain with
+        {
+            IsExact =
+                SimpleValues.IsSimple(type) || type == typeof(byte[]) || type.IsAssignableTo(typeof(IAddressable)),
+        };
+
+    // A set or a dictionary loses its comparer, and a stack is read upside down.
+    protected TypeLayout ListOf(Type type, Type element) =>
+        new(
+            IsSet(type, element) ? TypeLayout.Set
+            : type.Name.Contains("Stack", StringComparison.Ordinal) ? "stack"
+            : TypeLayout.List
+        )
+        {
+            Members =
+            [
+                Part(
+                    StoredValue.Elements,
+                    type.IsArray && !type.IsSZArray ? Nested(element, type.GetArrayRank() - 1) : element
+                ),
+            ],
+            IsExact = type.IsSZArray || (type.IsGenericType && type.GetGenericTypeDefinition() == typeof(List<>)),
+            Faults = OwnMembersOf(type),
+        };
+
+    // A key is a text, so an enum in it is stored by its name.
+    protected TypeLayout MapOf(Type type, Type key, Type value) =>
+        new(TypeLayout.Map)
+        {
+            Members =
+            [
+                new(
+                    "",
+                    StoredValue.Keys,
+                    key.IsEnum ? Use(key, "by name", static one => EnumOf(one, static named => $"{named}")) : Use(key)
+                ),
+                Part(StoredValue.Values, value),
+            ],
+            Faults = OwnMembersOf(type),
+        };
+
+    private static Type Nested(Type element, int depth) =>
+        depth == 0 ? element : Nested(element.MakeArrayType(), depth - 1);
+
+    private static bool IsSet(Type type, Type element) =>
+        type.IsAssignableTo(typeof(ISet<>).MakeGenericType(element))
+        || type.IsAssignableTo(typeof(IReadOnlySet<>).MakeGenericType(element));
+
+    private string[] OwnMembersOf(Type collection) =>
+        [
+            .. from level in DeclaredStates.BasesOf(collection).Prepend(collection)
+            where StateComparison.IsOfApplication(level) && !level.IsArray
+            from property in level.GetProperties(StateComparison.Own & ~BindingFlags.NonPublic)
+            let field = level.GetField($"<{property.Name}>k__BackingField", StateComparison.Own)
+            where
+                field is not null
+                && property.CanWrite
+                && Shapes.IsMeantToBeStored(field)
+                && !field.FieldType.IsAssignableTo(typeof(IEnumerable))
+            select $"{StateComparison.FullNameOf(field)} is not stored, because JSON stores only the elements of a "
+                + "collection. Make the collection a member.",
+        ];
+}

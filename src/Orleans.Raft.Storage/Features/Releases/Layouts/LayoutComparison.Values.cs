@@ -1,0 +1,129 @@
+using System.Globalization;
+
+namespace Orleans.Raft.Storage.Releases;
+
+// The rules for numbers, enums and other plain values.
+internal sealed partial class LayoutComparison
+{
+    // Each type can hold the values of those before it.
+    private static readonly string[] Signed =
+    [
+        .. new[] { typeof(sbyte), typeof(short), typeof(int), typeof(long) }.Select(static one => $"{one}"),
+    ];
+    private static readonly string[] Unsigned =
+    [
+        .. new[] { typeof(byte), typeof(ushort), typeof(uint), typeof(ulong) }.Select(static one => $"{one}"),
+    ];
+    private static readonly string[] Floating = [$"{typeof(float)}", $"{typeof(double)}"];
+    private static readonly string Decimal = $"{typeof(decimal)}";
+
+    private static bool IsNumber(string type) =>
+        Signed.Contains(type) || Unsigned.Contains(type) || Floating.Contains(type) || type == Decimal;
+
+    private static int? WideningOf(string from, string to) =>
+        new[] { Signed, Unsigned, Floating }.FirstOrDefault(one => one.Contains(from) && one.Contains(to)) is { } types
+            ? Array.IndexOf(types, to) - Array.IndexOf(types, from)
+            : null;
+
+    private void CompareValues(TypePair pair, string from, string to, Change retyped)
+    {
+        var widening = WideningOf(from, to);
+        var isInteger = Signed.Contains(from) || Unsigned.Contains(from);
+        if (from == to || widening > 0 || (!_isBinary && isInteger && to == Decimal))
+        {
+            return;
+        }
+
+        // JSON shows a value as it is, so the same text is the same value. The same bits need not be.
+        Add(
+            pair.Changes,
+            !_isBinary ? retyped with { Evidence = Evidence.Rewriting, IsOfNewValues = true }
+                : widening < 0 && isInteger ? retyped with { Evidence = Evidence.Reading, IsOfNewValues = true }
+                : Floating.Contains(from) && (widening < 0 || to == Decimal)
+                    ? retyped with
+                    {
+                        Concerns = IsRounded,
+                        IsOfNewValues = true,
+                    }
+                : retyped with { Concerns = static value => value is { IsBlank: false } }
+        );
+
+        bool IsRounded(StoredValue? value) =>
+            value is not null
+            && BinaryPayloads.FloatOf(value) is { } number
+            && (
+                to == Decimal
+                    ? !(Math.Abs(number) < (double)decimal.MaxValue && (double)(decimal)number == number)
+                    : !number.Equals((float)number)
+            );
+    }
+
+    private void CompareEnums(TypePair pair, string owner, TypeLayout reading)
+    {
+        var written = pair.Written;
+        var byName = reading.Values!.ToDictionary(static one => one.Name);
+        var byNumber = reading.Values!.ToLookup(static one => one.Number);
+        var texts = reading.Values!.Select(static one => one.Stored).ToHashSet();
+        var hadNames = written.Values!.Select(one => _before.NameOf(owner, one.Name, one.Name)).ToHashSet();
+        foreach (var value in written.Values!)
+        {
+            var place = $"{owner}.{value.Name}";
+            if (written.Number is null)
+            {
+                if (!texts.Contains(value.Stored))
+                {
+                    Add(
+                        pair.Changes,
+                        new(place, $"was stored as '{value.Stored}', which names no value now", "Keep its name.")
+                        {
+                            Concerns = stored => stored?.Text?.Split(", ").Contains(value.Stored) ?? value.Number == 0,
+                            Evidence = Evidence.Reading,
+                            IsOfNewValues = true,
+                        }
+                    );
+                }
+
+                continue;
+            }
+
+            var name = _before.NameOf(owner, value.Name, value.Name);
+            var heir = byNumber[value.Number].MinBy(one => one.Name != name && one.Name != value.Name);
+            if (heir?.Name != value.Name)
+            {
+                After.Names[(owner, value.Name)] = heir?.Name;
+            }
+
+            // A combination of flags is stored as its flags, whatever its name means later.
+            var isCombination = written.IsFlags && !long.IsPow2(value.Number);
+            var isKept = heir is not null && (heir.Name == name || heir.Name == value.Name);
+            var isMisread = name is null
+                ? heir is not null
+                : byName.ContainsKey(name) || (heir is not null && hadNames.Contains(heir.Name));
+            if (!isCombination && !isKept && isMisread)
+            {
+                Add(
+                    pair.Changes,
+                    new(
+                        place,
+                        $"was stored as {value.Number}, which would read as {heir?.Name ?? "no named value"}",
+                        "Give the values explicit numbers, and keep them."
+                    )
+                    {
+                        Concerns = stored =>
+                            NumberOf(stored, written.Number) is { } number
+                            && (written.IsFlags ? (number & value.Number) != 0 : number == value.Number),
+                    }
+                );
+            }
+        }
+    }
+
+    // A binary payload has a small signed number with its sign in the lowest bit.
+    private long? NumberOf(StoredValue? stored, string type) =>
+        stored is null ? 0
+        : !Int128.TryParse(stored.Text?.TrimEnd('f'), CultureInfo.InvariantCulture, out var number) ? null
+        : !_isBinary || !Signed.Contains(type) ? unchecked((long)number)
+        : !stored.Text!.EndsWith('f') ? (long)(number >> 1) ^ -(long)(number & 1)
+        : number <= uint.MaxValue ? unchecked((int)(uint)number)
+        : unchecked((long)number);
+}

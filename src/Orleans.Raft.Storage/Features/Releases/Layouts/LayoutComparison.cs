@@ -1,0 +1,439 @@
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>Finds out what becomes of the values that one layout has written when another reads them.</summary>
+/// <remarks>
+/// It walks both layouts side by side from their roots, and pairs members by their keys, as the serializer does. Each
+/// pair of the application's classes is visited once, so the work grows with the number of members. A difference that
+/// may do harm becomes a <see cref="Change"/>. Whether it does depends on the stored values, which
+/// <see cref="PayloadCheck"/> looks at.
+/// </remarks>
+internal sealed partial class LayoutComparison
+{
+    private const string KeepType = "Keep its type.";
+
+    private readonly StateLayout _reading;
+    private readonly MemberHistory _before;
+    private readonly Func<TypeLayout, TypeLayout, string?>? _compareSamples;
+    private readonly Dictionary<(string, string, string), TypePair> _pairs = [];
+    private readonly Queue<Action> _open = new();
+    private readonly bool _isBinary;
+
+    /// <summary>Compares two layouts of one serializer.</summary>
+    /// <param name="written">The layout that has written states.</param>
+    /// <param name="reading">The one that reads them.</param>
+    /// <param name="before">What the releases between them have done.</param>
+    /// <param name="compareSamples">Says what a type makes of the sample of a converted one; null if it reads it
+    /// rightly.</param>
+    public LayoutComparison(
+        StateLayout written,
+        StateLayout reading,
+        MemberHistory? before = null,
+        Func<TypeLayout, TypeLayout, string?>? compareSamples = null
+    )
+    {
+        Written = written;
+        _reading = reading;
+        _before = before ?? new();
+        _compareSamples = compareSamples;
+        _isBinary = new Records.SerializerId(written.Serializer).IsBinary;
+        Root =
+            written.Wrapper == reading.Wrapper
+                ? Pair(written.Root, reading.Root, written.Class)
+                : new(TypeLayout.Plain);
+        if (written.Wrapper != reading.Wrapper)
+        {
+            Add(
+                Root.Changes,
+                new(
+                    written.Class,
+                    $"was stored as {FormOf(written)}, and would be read as {FormOf(reading)}",
+                    "Give the new kind of state another name."
+                )
+            );
+        }
+
+        while (_open.TryDequeue(out var compare))
+        {
+            compare();
+        }
+
+        FindSharing();
+
+        static string FormOf(StateLayout one) => one.Wrapper is "" ? "a plain state" : $"a {one.Wrapper}";
+    }
+
+    public StateLayout Written { get; }
+
+    public TypePair Root { get; }
+
+    public List<Change> Changes { get; } = [];
+
+    /// <summary>The members that nothing reads.</summary>
+    public List<Change> Drops { get; } = [];
+
+    /// <summary>What has become of the members, this comparison included.</summary>
+    public MemberHistory After { get; } = new();
+
+    /// <summary>Whether the reading layout only adds to the other.</summary>
+    public bool OnlyAdds => Changes is [] && After.Names.Count == 0;
+
+    private string NameAttribute =>
+        new Records.SerializerId(Written.Serializer).IsSystemTextJson ? "JsonPropertyName" : "JsonProperty";
+
+    // A property stays the same member when it gets a field of its own.
+    private static bool AreSame(string? one, string? other) =>
+        one is not null && other is not null && MemberPaths.Comparer.Equals(one, other);
+
+    private static string Shown(string type) => type.TrimEnd('?');
+
+    private void Add(List<Change> to, Change change)
+    {
+        to.Add(change);
+        Changes.Add(change);
+    }
+
+    private TypePair Pair(string from, string to, string place)
+    {
+        from = Shown(from);
+        to = Shown(to);
+        var written = Written.TypeOf(from);
+        var isOwn = written.AllMembers.Any(static one => one.Name is not "") || written.Form is TypeLayout.Enum;
+        if (!_pairs.TryGetValue((from, to, isOwn ? "" : place), out var pair))
+        {
+            _pairs[(from, to, isOwn ? "" : place)] = pair = new(written);
+            _open.Enqueue(() => Compare(pair, from, to, isOwn ? from : place));
+        }
+
+        return pair;
+    }
+
+    private void Compare(TypePair pair, string from, string to, string place)
+    {
+        var written = pair.Written;
+        var reading = _reading.TypeOf(to);
+        if (written.StoredName is { } own && reading.Subclasses?.GetValueOrDefault(own) is { } subclass)
+        {
+            to = Shown(subclass);
+            reading = _reading.TypeOf(subclass);
+        }
+
+        foreach (var (name, type) in written.Subclasses ?? [])
+        {
+            if ((reading.StoredName == name ? to : reading.Subclasses?.GetValueOrDefault(name)) is { } successor)
+            {
+                pair.Subclasses[name] = Pair(type, successor, Shown(type));
+                continue;
+            }
+
+            var remedy = _isBinary
+                ? $"Keep the class. If it was renamed or moved, give it [Alias(\"{name}\")]."
+                : "Keep the class, and its stored name.";
+            Add(
+                (pair.Subclasses[name] = new(TypeLayout.Plain)).Changes,
+                new(Shown(type), $"was stored as '{name}', which is no subclass of {to}", remedy)
+                {
+                    IsOfNewValues = true,
+                }
+            );
+        }
+
+        if (written.StoredName is { } stored && stored != reading.StoredName && written.Form is not TypeLayout.Any)
+        {
+            Add(
+                pair.Changes,
+                new(
+                    place,
+                    $"was stored with the type name '{stored}', and is a {to}",
+                    "Keep the names and the assemblies of its types."
+                )
+                {
+                    Evidence = Evidence.Reading,
+                }
+            );
+        }
+
+        if (written.Form is TypeLayout.Enum && reading.Form is TypeLayout.Enum)
+        {
+            CompareEnums(pair, from, reading);
+        }
+
+        var retyped = new Change(place, $"was a {from}, and is a {to}", KeepType);
+        switch (written.Form, reading.Form)
+        {
+            case (TypeLayout.Enum, TypeLayout.Enum) when written.Number is null || reading.Number is null:
+                break;
+            case (TypeLayout.Value or TypeLayout.Enum, TypeLayout.Value or TypeLayout.Enum):
+                CompareValues(pair, written.Number ?? from, reading.Number ?? to, retyped);
+                break;
+            case (TypeLayout.Converted, _) or (_, TypeLayout.Converted):
+                CompareConverted(pair, reading, from == to, retyped);
+                break;
+            case (TypeLayout.Any, TypeLayout.Any or TypeLayout.Object):
+                break;
+            case var (one, other) when one == other:
+                CompareSections(pair, reading, place);
+                CompareMembers(pair, from, reading, place);
+                break;
+            case (TypeLayout.List or TypeLayout.Set, TypeLayout.List or TypeLayout.Set) when !_isBinary:
+                CompareMembers(pair, from, reading, place);
+                if (reading.Form is TypeLayout.Set)
+                {
+                    Add(pair.Changes, retyped with { Evidence = Evidence.Rewriting, IsOfNewValues = true });
+                }
+
+                break;
+            default:
+                Add(pair.Changes, retyped with { Evidence = _isBinary ? Evidence.Value : Evidence.Rewriting });
+                break;
+        }
+    }
+
+    private void CompareConverted(TypePair pair, TypeLayout reading, bool isSameType, Change retyped)
+    {
+        var written = pair.Written;
+        var isAlike =
+            written.Form == reading.Form
+            && isSameType
+            && (written.Sample is null ? reading.Sample is null : reading.Sample?.IsSameAs(written.Sample) is true);
+        if (isAlike)
+        {
+            return;
+        }
+
+        if (
+            written.Sample is null
+            || reading.Form is not (TypeLayout.Converted or TypeLayout.Object)
+            || _compareSamples is null
+            || reading.Runtime is null
+        )
+        {
+            Add(pair.Changes, retyped with { Evidence = Evidence.Rewriting });
+        }
+        else if (_compareSamples(written, reading) is { } problem)
+        {
+            Add(
+                pair.Changes,
+                new(retyped.Place, $"has another converter: {problem}", "Keep what the converter stores.")
+            );
+        }
+    }
+
+    // A reader of a record's parameters also accepts the end of the object, which is what a class has there.
+    private void CompareSections(TypePair pair, TypeLayout reading, string place)
+    {
+        var had = pair.Written.MoreSections;
+        var has = reading.MoreSections;
+        if (had != has && !(had == 0 && has == 1 && reading.BeginsWithParameters))
+        {
+            Add(
+                pair.Changes,
+                new(
+                    place,
+                    $"was stored in {had + 1} sections, and would be read in {has + 1}",
+                    "Keep its base classes, and the keyword class or record."
+                )
+            );
+        }
+    }
+
+    private void CompareMembers(TypePair pair, string owner, TypeLayout reading, string place)
+    {
+        var keys = reading.IgnoresCase ? StringComparer.OrdinalIgnoreCase : StringComparer.Ordinal;
+        var byKey = reading.AllMembers.ToLookup(static one => one.Key, keys);
+        var byName = reading.AllMembers.ToLookup(static one => one.Name, MemberPaths.Comparer);
+        var hadKeys = pair.Written.AllMembers.Select(static one => one.Key).ToHashSet(keys);
+        var hadNames = pair.Written.AllMembers.ToLookup(
+            one => _before.NameOf(owner, one.Key, one.Name) ?? "",
+            MemberPaths.Comparer
+        );
+        var added = reading.AllMembers.Where(one => !hadKeys.Contains(one.Key)).ToList();
+        After.Added.UnionWith(added.Select(one => (owner, one.Key)));
+        added.RemoveAll(one => _before.Added.Contains((owner, one.Key)) || hadNames.Contains(one.Name));
+        foreach (var written in pair.Written.AllMembers)
+        {
+            var member = new MemberPair(written);
+            pair.Members.Add(member);
+            var at = written.Name is "" ? place : $"{owner}.{written.Name}";
+            var name = _before.NameOf(owner, written.Key, written.Name);
+            var heir = byKey[written.Key].MinBy(one => one.Key != written.Key);
+            var namesake = name is null or ""
+                ? null
+                : byName[name]
+                    .FirstOrDefault(one =>
+                        one != heir && !(hadKeys.Contains(one.Key) && hadNames[name].Any(same => same.Key == one.Key))
+                    );
+            if (heir?.Name != written.Name)
+            {
+                After.Names[(owner, written.Key)] = heir?.Name;
+            }
+
+            if (heir is null)
+            {
+                member.Drop = Lost("is not known to this release", "");
+                Drops.Add(member.Drop);
+                if (namesake is not null)
+                {
+                    Add(
+                        member.Changes,
+                        Lost(
+                            $"was stored as {KeyOf(written)}, and is now looked for as {KeyOf(namesake)}",
+                            KeepKey(written, name!)
+                        )
+                    );
+                }
+                else if (
+                    name is not (null or "")
+                    && pair.Written.HasNamedKeys
+                    && added.Find(one => AreAlike(written, one)) is { } renamed
+                )
+                {
+                    Add(
+                        member.Changes,
+                        Lost(
+                            $"is gone, and {renamed.Name} is new, so it may have been renamed",
+                            KeepKey(written, renamed.Name)
+                        ) with
+                        {
+                            IsOfNewValues = true,
+                            IsGuess = true,
+                        }
+                    );
+                }
+
+                continue;
+            }
+
+            if (name is null && !AreSame(written.Name, heir.Name))
+            {
+                Add(
+                    member.Changes,
+                    Lost(
+                        $"was removed earlier, and its values would go into {heir.Name}",
+                        $"Give {heir.Name} a number that its class has never used."
+                    )
+                );
+            }
+            else if (
+                name is not (null or "")
+                && !AreSame(name, heir.Name)
+                && (
+                    hadNames.Contains(heir.Name)
+                    || (namesake is not null && !heir.Name.Contains(name.Trim('_'), StringComparison.OrdinalIgnoreCase))
+                )
+            )
+            {
+                Add(
+                    member.Changes,
+                    Lost($"was stored as {KeyOf(written)}, which would now go into {heir.Name}", KeepKey(written, name))
+                );
+            }
+
+            member.Type = Pair(written.Type, heir.Type, at);
+            CompareDefaults(member, heir, at);
+
+            Change Lost(string text, string remedy) =>
+                new(at, text, remedy) { Concerns = value => Written.HasValue(written, value) };
+        }
+    }
+
+    private void CompareDefaults(MemberPair member, MemberLayout heir, string place)
+    {
+        var written = member.Written;
+        var isConstant = written.Initial is not MemberLayout.Varies && heir.Initial is not MemberLayout.Varies;
+        if (written.CanBeNull && !heir.CanBeNull)
+        {
+            Add(
+                member.Changes,
+                new(place, "may have been stored as null, and can't be null any more", KeepType)
+                {
+                    Concerns = value => value?.IsNull ?? written.OmitsDefault,
+                    IsOfNewValues = true,
+                }
+            );
+        }
+        else if (
+            written.OmitsDefault
+            && isConstant
+            && (written.Initial != heir.Initial || (heir.CanBeNull && !written.CanBeNull && heir.Initial is null))
+        )
+        {
+            Add(
+                member.Changes,
+                new(
+                    place,
+                    "is not stored if it is 0 or null, and would then read as "
+                        + $"{(heir.Initial is null ? "its type's default" : "its new initial value")}",
+                    "Keep its initial value and its type."
+                )
+                {
+                    Concerns = static value => value is null,
+                    IsOfNewValues = true,
+                }
+            );
+        }
+
+        if (heir.Merges && (!written.Merges || written.Initial != heir.Initial))
+        {
+            Add(
+                member.Changes,
+                new(place, "would gain its new initial content when it is read", "Let it begin empty.")
+                {
+                    Evidence = Evidence.Rewriting,
+                    IsOfNewValues = true,
+                }
+            );
+        }
+    }
+
+    // An object is stored once, where it first occurs. Other members only refer to it.
+    private void FindSharing()
+    {
+        var kept = _pairs.Values.Select(static one => one.Written).ToHashSet(ReferenceEqualityComparer.Instance);
+        var isAny = _pairs.Values.Any(static one => one.Written.Form is TypeLayout.Any);
+        foreach (
+            var member in _pairs.Values.SelectMany(static one => one.Members).Where(static one => one.Drop is not null)
+        )
+        {
+            if (
+                Written
+                    .Reached(member.Written.Type)
+                    .Any(one => one.Form is not (TypeLayout.Value or TypeLayout.Enum) && (isAny || kept.Contains(one)))
+            )
+            {
+                Add(
+                    member.Changes,
+                    new(
+                        member.Drop!.Place,
+                        "is gone, and may hold an object to which another member refers",
+                        "Keep the member."
+                    )
+                    {
+                        Concerns = static value => value?.IsShared is true,
+                        Evidence = Evidence.Sharing,
+                        IsOfNewValues = true,
+                    }
+                );
+            }
+        }
+    }
+
+    private bool AreAlike(MemberLayout one, MemberLayout other) =>
+        Shown(one.Type) == Shown(other.Type)
+        || (IsNumber(Shown(one.Type)) && IsNumber(Shown(other.Type)))
+        || (
+            Written.TypeOf(one.Type).Form is not TypeLayout.Value and var form
+            && form == _reading.TypeOf(other.Type).Form
+        );
+
+    private string KeyOf(MemberLayout member) =>
+        !_isBinary ? $"'{member.Key}'"
+        : member.Key.Split(':') is [var section, var number] && section is not "0"
+            ? $"number {number} of section {section}"
+        : $"number {member.Key[2..]}";
+
+    private string KeepKey(MemberLayout member, string name) =>
+        _isBinary
+            ? $"Keep {name} at {KeyOf(member)}: keep each [Id], the order of a record's parameters, and the "
+                + "keyword class or record."
+            : $"Give {name} the attribute " + $"[{NameAttribute}(\"{member.Key}\")].";
+}

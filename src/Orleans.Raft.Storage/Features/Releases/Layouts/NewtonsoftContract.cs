@@ -1,0 +1,167 @@
+using System.Reflection;
+using Newtonsoft.Json;
+using Newtonsoft.Json.Linq;
+using Newtonsoft.Json.Serialization;
+using Orleans.Raft.Storage.States;
+using Orleans.Serialization;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>The rules of Orleans' <see cref="JsonGrainStorageSerializer"/>, from the contracts of Json.NET.</summary>
+internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, JsonSerializer json, StateShapes shapes)
+    : JsonContract(serializer, shapes)
+{
+    /// <inheritdoc/>
+    protected override string HowToStore => "Give it a public setter, or [JsonProperty].";
+
+    public static Contract? Of(JsonGrainStorageSerializer serializer, StateShapes shapes) =>
+        FindIn<JsonSerializerSettings>(FindIn<OrleansJsonSerializer>(serializer)) is { } settings
+            ? new NewtonsoftContract(serializer, JsonSerializer.Create(settings), shapes)
+            : null;
+
+    /// <inheritdoc/>
+    protected override string Use(Type type, object converter) =>
+        (Nullable.GetUnderlyingType(type) ?? type).IsEnum
+            ? Use(type, "by converter", one =>
+                EnumOf(one, value => $"{JToken.Parse(JsonConvert.SerializeObject(value, (JsonConverter)converter))}")
+            )
+            : base.Use(type, converter);
+
+    /// <inheritdoc/>
+    protected override TypeLayout Describe(Type type)
+    {
+        if (IsPlain(type))
+        {
+            return PlainOf(type);
+        }
+
+        var contract = json.ContractResolver.ResolveContract(type);
+        var layout = contract switch
+        {
+            _ when contract.Converter is not null || json.Converters.Any(one => one.CanConvert(type)) => ConvertedOf(
+                type
+            ),
+            JsonArrayContract list => ListOf(type, list.CollectionItemType ?? typeof(object)),
+            JsonDictionaryContract map => MapOf(
+                type,
+                map.DictionaryKeyType ?? typeof(object),
+                map.DictionaryValueType ?? typeof(object)
+            ),
+            JsonObjectContract when type == typeof(object) || type.IsAbstract => new(TypeLayout.Any),
+            JsonObjectContract owner => ClassOf(type, owner),
+            _ => ConvertedOf(type),
+        };
+        if (layout.Form is TypeLayout.Converted)
+        {
+            return layout;
+        }
+
+        var isNamed = json.TypeNameHandling.HasFlag(
+            contract is JsonArrayContract ? TypeNameHandling.Arrays : TypeNameHandling.Objects
+        );
+        var hasSubclasses = contract is JsonObjectContract && json.TypeNameHandling is not TypeNameHandling.None;
+        return layout with
+        {
+            StoredName = isNamed ? NameOf(type) : null,
+            Subclasses = hasSubclasses
+                ? SubclassesOf(Shapes.SubclassesOf(type).Select(one => (NameOf(one), one)))
+                : null,
+            Faults =
+                isNamed
+                && !type.IsAbstract
+                && StateComparison.IsOfApplication(type)
+                && type != typeof(object)
+                && !IsAllowed(type)
+                    ?
+                    [
+                        .. layout.Faults,
+                        $"{StateShapes.NameOf(type)} can't be read, because Orleans does not allow that type. "
+                            + "Give it [GenerateSerializer], or call TypeManifestOptions.AddAllowedAssembly.",
+                    ]
+                    : layout.Faults,
+        };
+    }
+
+    // Json.NET writes the names of assemblies without their versions and keys.
+    private string NameOf(Type type)
+    {
+        json.SerializationBinder.BindToName(type, out var assembly, out var name);
+        return string.Join(", ", $"{name}, {assembly}".Split(", ").Select(Stripped).Where(static one => one is not ""))
+            .Replace(", ]", "]", StringComparison.Ordinal);
+
+        static string Stripped(string part) =>
+            part.Contains('=', StringComparison.Ordinal)
+                ? (part.IndexOf(']', StringComparison.Ordinal) is >= 0 and var end ? part[end..] : "")
+                : part;
+    }
+
+    private bool IsAllowed(Type type)
+    {
+        var name = NameOf(type);
+        var end = name.LastIndexOf(", ", StringComparison.Ordinal);
+        try
+        {
+            return json.SerializationBinder.BindToType(name[(end + 2)..], name[..end]) is not null;
+        }
+        catch (JsonSerializationException)
+        {
+            return false;
+        }
+    }
+
+    private TypeLayout ClassOf(Type type, JsonObjectContract contract)
+    {
+        var members = new List<StoredMember>();
+        foreach (var property in contract.Properties.Where(static one => one is { Ignored: false, Readable: true }))
+        {
+            var member = property.DeclaringType!.GetMember(
+                property.UnderlyingName!,
+                MemberTypes.Field | MemberTypes.Property,
+                StateComparison.Own
+            )[0];
+            var declared = property.PropertyType!;
+            var isParameter = contract.CreatorParameters.GetClosestMatchProperty(property.PropertyName!) is not null;
+            var isFilled =
+                (property.ObjectCreationHandling ?? json.ObjectCreationHandling) is not ObjectCreationHandling.Replace
+                && !isParameter
+                && json.ContractResolver.ResolveContract(declared) is JsonContainerContract
+                && declared is { IsValueType: false, IsArray: false }
+                && declared.Namespace != "System.Collections.Immutable"
+                && !declared.Name.Contains("ReadOnly", StringComparison.Ordinal);
+            var hasField =
+                member is FieldInfo
+                || member.DeclaringType!.GetField($"<{member.Name}>k__BackingField", StateComparison.Own) is not null
+                || MethodCode.Of(((PropertyInfo)member).GetMethod!).Count(static one => one.Operand is MemberInfo) == 1;
+            if (!property.Writable && !isParameter && !(isFilled && hasField))
+            {
+                continue;
+            }
+
+            var defaults = property.DefaultValueHandling ?? json.DefaultValueHandling;
+            var canBeNull = !declared.IsValueType || Nullable.GetUnderlyingType(declared) is not null;
+            members.Add(
+                new(member, property.PropertyName!)
+                {
+                    Converter = property.Converter,
+                    OmitsDefault =
+                        defaults.HasFlag(DefaultValueHandling.Ignore)
+                        || (
+                            canBeNull
+                            && (property.NullValueHandling ?? contract.ItemNullValueHandling ?? json.NullValueHandling)
+                                is NullValueHandling.Ignore
+                        ),
+                    Merges = isFilled,
+                    Omitted = defaults is DefaultValueHandling.Ignore ? property.DefaultValue : null,
+                }
+            );
+        }
+
+        return ObjectOf(type, members) with
+        {
+            HasNamedKeys = true,
+            IgnoresCase = true,
+            IsExact = false,
+        };
+    }
+}

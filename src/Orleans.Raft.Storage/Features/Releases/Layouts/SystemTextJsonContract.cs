@@ -1,0 +1,118 @@
+using System.Reflection;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using Microsoft.Extensions.Options;
+using Orleans.Raft.Storage.States;
+using Orleans.Serialization;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>The rules of Orleans' <see cref="SystemTextJsonGrainStorageSerializer"/>, from its type metadata.</summary>
+internal sealed class SystemTextJsonContract(
+    IGrainStorageSerializer serializer,
+    JsonSerializerOptions json,
+    StateShapes shapes
+) : JsonContract(serializer, shapes)
+{
+    /// <inheritdoc/>
+    protected override string HowToStore => "Give it a public setter, or [JsonInclude].";
+
+    public static Contract? Of(SystemTextJsonGrainStorageSerializer serializer, StateShapes shapes)
+    {
+        var options = FindIn<IOptions<SystemTextJsonGrainStorageSerializerOptions>>(
+            serializer
+        )?.Value.JsonSerializerOptions;
+        options?.MakeReadOnly(populateMissingResolver: true);
+        return options is null ? null : new SystemTextJsonContract(serializer, options, shapes);
+    }
+
+    /// <inheritdoc/>
+    protected override string Use(Type type, object converter) =>
+        (Nullable.GetUnderlyingType(type) ?? type).IsEnum && converter is JsonConverter own && own.CanConvert(type)
+            ? Use(type, "by converter", _ =>
+            {
+                var options = new JsonSerializerOptions { Converters = { own } };
+                return EnumOf(Nullable.GetUnderlyingType(type) ?? type, value =>
+                    $"{JsonSerializer.SerializeToElement(value, type, options)}"
+                );
+            })
+            : base.Use(type, converter);
+
+    /// <inheritdoc/>
+    protected override TypeLayout Describe(Type type)
+    {
+        if (IsPlain(type))
+        {
+            return PlainOf(type);
+        }
+
+        var info = json.GetTypeInfo(type);
+        return info.Kind switch
+        {
+            JsonTypeInfoKind.Enumerable => ListOf(type, info.ElementType!),
+            JsonTypeInfoKind.Dictionary => MapOf(type, info.KeyType!, info.ElementType!),
+            JsonTypeInfoKind.Object => ClassOf(type, info),
+            _ => type == typeof(object) ? new(TypeLayout.Any) : ConvertedOf(type),
+        };
+    }
+
+    private TypeLayout ClassOf(Type type, JsonTypeInfo info)
+    {
+        StoredMember[] members =
+        [
+            .. from property in info.Properties
+            let member = property.AttributeProvider as MemberInfo
+            let isFilled = (
+                property.ObjectCreationHandling
+                ?? info.PreferredPropertyObjectCreationHandling
+                ?? json.PreferredObjectCreationHandling
+            ) is JsonObjectCreationHandling.Populate
+                && !property.PropertyType.IsValueType
+                && property.PropertyType != typeof(string)
+            where
+                member is not null
+                && property is { Get: not null, IsExtensionData: false }
+                && (property.Set is not null || property.AssociatedParameter is not null || isFilled)
+            let condition = member.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition ?? json.DefaultIgnoreCondition
+            select new StoredMember(member, property.Name)
+            {
+                Converter = property.CustomConverter,
+                OmitsDefault =
+                    condition is JsonIgnoreCondition.WhenWritingDefault
+                    || (
+                        condition is JsonIgnoreCondition.WhenWritingNull
+                        && (
+                            !property.PropertyType.IsValueType
+                            || Nullable.GetUnderlyingType(property.PropertyType) is not null
+                        )
+                    ),
+                Merges = isFilled,
+            },
+        ];
+        var layout = ObjectOf(type, members);
+        return layout with
+        {
+            HasNamedKeys = true,
+            IgnoresCase = json.PropertyNameCaseInsensitive,
+            Subclasses = SubclassesOf(
+                from one in info.PolymorphismOptions?.DerivedTypes ?? []
+                where one.TypeDiscriminator is not null && one.DerivedType != type
+                select ($"{one.TypeDiscriminator}", one.DerivedType)
+            ),
+            Discriminator = info.PolymorphismOptions?.TypeDiscriminatorPropertyName is { } name and not "$type"
+                ? name
+                : null,
+            IsExact = layout.IsExact && type.IsSealed,
+            Faults =
+                type.IsAbstract && info.PolymorphismOptions is null && StateComparison.IsOfApplication(type)
+                    ?
+                    [
+                        $"{StateShapes.NameOf(type)} can't be read, because it is abstract. Name its "
+                            + "subclasses with [JsonDerivedType].",
+                    ]
+                    : layout.Faults,
+        };
+    }
+}

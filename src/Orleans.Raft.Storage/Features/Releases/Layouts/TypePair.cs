@@ -1,0 +1,40 @@
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>A type that has written values, with what becomes of them in the type that reads them.</summary>
+/// <param name="written">The type that has written them.</param>
+internal sealed class TypePair(TypeLayout written)
+{
+    public TypeLayout Written => written;
+
+    /// <summary>The changes that concern a value as a whole.</summary>
+    public List<Change> Changes { get; } = [];
+
+    public List<MemberPair> Members { get; } = [];
+
+    /// <summary>By their stored names.</summary>
+    public Dictionary<string, TypePair> Subclasses { get; } = [];
+
+    /// <summary>The pair for a value, which may be of a subclass.</summary>
+    public TypePair For(StoredValue value) =>
+        (
+            written.Discriminator is { } key
+                ? value.Get(key).FirstOrDefault()?.Text
+                : value.TypeName ?? value.Resolved.TypeName
+        )
+            is { } name
+            ? Subclasses.GetValueOrDefault(name, this)
+            : this;
+}
+
+/// <summary>A member that has written values.</summary>
+/// <param name="Written">The member.</param>
+internal sealed record MemberPair(MemberLayout Written)
+{
+    public List<Change> Changes { get; } = [];
+
+    /// <summary>Null if no member reads it.</summary>
+    public TypePair? Type { get; set; }
+
+    /// <summary>The loss of its values by the next write, if no member reads it.</summary>
+    public Change? Drop { get; set; }
+}

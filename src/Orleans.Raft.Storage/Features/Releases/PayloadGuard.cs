@@ -1,0 +1,265 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>
+/// Guards each read and write of a grain while several releases have written states
+/// (docs/safety/states.md#layout-tags).
+/// </summary>
+/// <remarks>
+/// The check at the start sees the states of that moment, but the previous release writes on, and a later one may
+/// follow. So each write stores the tag of its layout. A state with the reader's own tag needs no further look, which
+/// is nearly every one. Any other is compared with the layout that wrote it. That was recorded before the write, so a
+/// silo that meets an unknown tag finds its layout by reading the history again.
+/// </remarks>
+internal sealed partial class PayloadGuard(Release release, GroupRouter router, IServiceProvider services) : IClassGuard
+{
+    private const int MaxUnknownTags = 1024;
+
+    // A state from a restore or a rewrite has no tag, and so can't announce a later release.
+    private static readonly TimeSpan MaxAge = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan CatalogLimit = TimeSpan.FromSeconds(2);
+
+    private readonly ILogger _logger = services.GetRequiredService<ILogger<ReleaseGuard>>();
+    private readonly TimeProvider _time = SiloTime.Of(services);
+    private readonly ConcurrentDictionary<SerializerId, ValueCheck> _values = new();
+    private readonly ConcurrentDictionary<uint, bool> _unknown = new();
+    private readonly ConcurrentDictionary<KindName, Task> _announced = new();
+    private volatile View? _view;
+    private long _readAt;
+
+    private KindMetadataStore? Metadata { get; set; }
+
+    private Dictionary<(GrainType, string), DeclaredKind> Kinds { get; set; } = [];
+
+    /// <summary>Begins to guard the kinds that the release shows.</summary>
+    public void Begin(KindMetadataStore metadata)
+    {
+        Metadata = metadata;
+        Kinds = release
+            .Kinds.DistinctBy(static one => one.Name)
+            .ToDictionary(static one => (one.GrainType, one.StateName));
+    }
+
+    /// <summary>Call it before the gate opens.</summary>
+    public void Learn(ReleaseHistory history)
+    {
+        _view = new(history);
+        Volatile.Write(ref _readAt, _time.GetTimestamp());
+    }
+
+    /// <inheritdoc/>
+    public void CheckValues<T>(RaftStateId id, T state, StateSerializer writer, BinaryData payload)
+    {
+        var values = _values.GetOrAdd(
+            writer.SerializerId,
+            static (_, one) =>
+                new(one.release.ContractOf(one.writer), one.release.Shapes, one.release.Options.TransientMembers),
+            (release, writer)
+        );
+        SortedDictionary<string, string>? lost;
+        try
+        {
+            lost = values.FindLost(state, writer, payload);
+        }
+        catch (Exception exception)
+        {
+            throw new RaftException(
+                $"State {id} was not written, because {writer.SerializerId} could not read it back: "
+                    + $"{exception.Message}",
+                exception
+            );
+        }
+
+        if (lost is not null)
+        {
+            throw new RaftException(
+                $"State {id} was not written, because {writer.SerializerId} would lose or change "
+                    + $"{string.Join(", ", lost.Select(static one => $"{one.Key} (at {one.Value})"))}. "
+                    + "Make the serializer store that, as by [Id(…)], a public setter or [JsonDerivedType], "
+                    + "and give no member an initial value whose 0 or null it omits. "
+                    + "If a member is not meant to be stored, add its name to "
+                    + $"RaftGrainStorageOptions.{nameof(IReleaseOptions.TransientMembers)}."
+            );
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<(ReadOnlyMemory<byte> Payload, uint Layout)> AdmitAsync(
+        RaftStateId id,
+        StateLocation location,
+        SerializerId serializer,
+        ReadOnlyMemory<byte> payload,
+        CancellationToken cancellationToken
+    )
+    {
+        if (!Kinds.TryGetValue((id.GrainId.Type, id.StateName), out var kind))
+        {
+            return (payload, 0);
+        }
+
+        await release.Serializers.WriteGate.PassAsync(cancellationToken);
+        var view = ViewOf(kind);
+        await (view.IsInCatalog ? Task.CompletedTask : AnnounceAsync(view, cancellationToken));
+        var tag = view.FamilyOf(serializer)?.Own.Tag ?? 0;
+        if (
+            !view.HasForeign
+            || await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken)
+                is not { Exists: true } record
+            || record.Open(out var plain) is not null
+        )
+        {
+            return (payload, tag);
+        }
+
+        var stored = new StoredPayload(plain.Serializer, record.Operation.Layout, plain.Bytes);
+        var kept = view.Keep(stored, serializer, payload);
+        if (kept.Lost is not [])
+        {
+            // An operator may have accepted the loss since.
+            await RefreshAsync(cancellationToken);
+            kept = ViewOf(kind).Keep(stored, serializer, payload);
+        }
+
+        return kept.Lost is []
+            ? (kept.Payload, kept.Layout ?? tag)
+            : throw new RaftException(
+                $"State {id} was not written, because it has values in "
+                    + $"{string.Join(", ", kept.Lost.Select(static one => one.Place))}, which a later release has "
+                    + "stored and this "
+                    + $"write would drop. Deploy that release again. Or give those values up: {HowToAccept(kept.Lost)}."
+            );
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask CheckReadAsync(RaftStateId id, StoredPayload stored, CancellationToken cancellationToken)
+    {
+        if (
+            !Kinds.TryGetValue((id.GrainId.Type, id.StateName), out var kind)
+            || ViewOf(kind).FamilyOf(stored.Serializer) is not { } family
+            || family.Own.Tag == stored.Layout
+        )
+        {
+            return;
+        }
+
+        if (stored.Layout != 0 && family.Find(stored.Layout) is null && !_unknown.ContainsKey(stored.Layout))
+        {
+            await RefreshAsync(cancellationToken);
+            if (
+                _unknown.Count < MaxUnknownTags
+                && ViewOf(kind).FamilyOf(stored.Serializer)!.Find(stored.Layout) is null
+            )
+            {
+                _unknown[stored.Layout] = true;
+            }
+        }
+        else if (
+            Volatile.Read(ref _readAt) is var readAt
+            && _time.GetElapsedTime(readAt) > MaxAge
+            && Interlocked.CompareExchange(ref _readAt, _time.GetTimestamp(), readAt) == readAt
+        )
+        {
+            _ = RefreshQuietlyAsync();
+        }
+
+        if (ViewOf(kind).FindMisread(stored) is [])
+        {
+            return;
+        }
+
+        await RefreshAsync(cancellationToken);
+        if (ViewOf(kind).FindMisread(stored) is [_, ..] changes)
+        {
+            throw new RaftException(
+                $"State {id} was not read, because another release has written it, and this one would misread "
+                    + $"it: {string.Join("; ", changes)}. "
+                    + $"Deploy a release that reads it. Or give those values up: {HowToAccept(changes)}."
+            );
+        }
+    }
+
+    private static string HowToAccept(Change[] changes) =>
+        string.Join(" and ", changes.Select(static one => $"'orleans-raft state accept-loss \"{one.Id}\"'"));
+
+    private KindView ViewOf(DeclaredKind kind)
+    {
+        var view = _view ?? throw new InvalidOperationException("The gate has opened before the history was read.");
+        return view.Kinds.GetOrAdd(
+            kind.Name,
+            static (_, one) => new(one.release, one.kind, one.view.History),
+            (release, kind, view)
+        );
+    }
+
+    private async Task RefreshAsync(CancellationToken cancellationToken)
+    {
+        var found = await new HistoryStore(router).ReadAsync(RaftReadOptions.Linearizable, cancellationToken);
+        lock (_announced)
+        {
+            // Of two reads, the earlier may end last.
+            if (
+                _view?.Version is not { } known
+                || found.Version is not { } version
+                || version.Incarnation != known.Incarnation
+                || version.IsAfter(known)
+            )
+            {
+                _view = new(found.History) { Version = found.Version };
+            }
+        }
+    }
+
+    private async Task RefreshQuietlyAsync()
+    {
+        try
+        {
+            await RefreshAsync(CancellationToken.None);
+        }
+        catch (Exception exception)
+        {
+            LogPostponed(exception, release.Provider);
+        }
+    }
+
+    // A write does not depend on the catalog. The next start adds what is missing.
+    private async Task AnnounceAsync(KindView view, CancellationToken cancellationToken)
+    {
+        await _announced
+            .GetOrAdd(view.Kind.Name, TryAsync)
+            .CompletesWithinAsync(CatalogLimit, _time, cancellationToken);
+        view.IsInCatalog = true;
+
+        async Task TryAsync(KindName kind)
+        {
+            try
+            {
+                await (
+                    Metadata!.Known.Has(release.Provider, kind)
+                        ? Task.CompletedTask
+                        : Metadata.ChangeAsync(one => one.With(release.Provider, [kind]), CancellationToken.None)
+                );
+            }
+            catch (Exception exception)
+            {
+                LogPostponed(exception, release.Provider);
+            }
+        }
+    }
+
+    [LoggerMessage(8, LogLevel.Debug, "The history of the state classes of '{Name}' could not be reached.")]
+    private partial void LogPostponed(Exception exception, string name);
+
+    private sealed record View(ReleaseHistory History)
+    {
+        public Rows.RecordVersion? Version { get; init; }
+
+        public ConcurrentDictionary<KindName, KindView> Kinds { get; } = new();
+    }
+}

@@ -1,0 +1,190 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Globalization;
+using System.Runtime.CompilerServices;
+using System.Text;
+using Orleans.Serialization.Buffers;
+using Orleans.Serialization.Session;
+using Orleans.Serialization.WireProtocol;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>The payloads of Orleans' binary serializer.</summary>
+/// <remarks>
+/// A field begins with a tag: three bits for its wire type, two that say whether the name of its class follows, and
+/// three for the distance of its number from that of the field before. An object is a run of fields in sections, one
+/// for each of its base classes and one for a record's parameters. All fields are counted from 1 in the order in which
+/// they begin, and a reference has the count of its target, or 0 for null.
+/// </remarks>
+internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadFormat
+{
+    private const int ExtendedDistance = 7;
+    private const byte EndOfObject = 0xe0;
+    private const byte EndOfSection = 0xe8;
+
+    public static string KeyOf(int section, uint number) =>
+        string.Create(CultureInfo.InvariantCulture, $"{section}:{number}");
+
+    /// <summary>The number that a field stores, if that is one of floating point.</summary>
+    public static double? FloatOf(StoredValue value) =>
+        value.Resolved.Source switch
+        {
+            Header { Wire: WireType.Fixed64 } one => BinaryPrimitives.ReadDoubleLittleEndian(one.Body.Span),
+            Header { Wire: WireType.Fixed32 } one => BinaryPrimitives.ReadSingleLittleEndian(one.Body.Span),
+            _ => null,
+        };
+
+    /// <inheritdoc/>
+    public StoredValue Parse(ReadOnlyMemory<byte> payload)
+    {
+        using var session = sessions.GetSession();
+        var reader = Reader.Create(payload.Span, session);
+        var number = 0U;
+        return ReadField(ref reader, payload, reader.ReadByte(), section: 0, ref number, []);
+    }
+
+    /// <inheritdoc/>
+    public byte[] Write(StoredValue root)
+    {
+        using var session = sessions.GetSession();
+        var bytes = new ArrayBufferWriter<byte>();
+        var writer = Writer.Create(bytes, session);
+        var count = 0U;
+        WriteField(ref writer, root, distance: 0, [], ref count);
+        writer.Commit();
+        return bytes.WrittenSpan.ToArray();
+    }
+
+    private static StoredValue ReadField(
+        ref Reader<SpanReaderInput> reader,
+        ReadOnlyMemory<byte> payload,
+        byte first,
+        int section,
+        ref uint number,
+        List<StoredValue> all
+    )
+    {
+        RuntimeHelpers.EnsureSufficientExecutionStack();
+        var tag = new Tag(first);
+        number += tag.FieldIdDelta == ExtendedDistance ? reader.ReadVarUInt32() : tag.FieldIdDelta;
+        var value = new StoredValue(KeyOf(section, number));
+        all.Add(value);
+        var start = (int)reader.Position;
+        value.TypeName = ReadTypeName(ref reader, tag.SchemaType);
+        var header = new Header(section, number, tag.WireType, tag.SchemaType, payload[start..(int)reader.Position]);
+        value.Source = header;
+        start = (int)reader.Position;
+        switch (tag.WireType)
+        {
+            case WireType.Reference:
+                value.Target = reader.ReadVarUInt32() is > 0 and var target ? all[(int)target - 1].Resolved : null;
+                return value;
+            case WireType.TagDelimited:
+                value.Parts = [];
+                var last = 0U;
+                for (byte next; (next = reader.ReadByte()) != EndOfObject; )
+                {
+                    if (next == EndOfSection)
+                    {
+                        header.LastSection = header.LastSection + 1;
+                        last = 0;
+                    }
+                    else
+                    {
+                        value.Parts.Add(ReadField(ref reader, payload, next, header.LastSection, ref last, all));
+                    }
+                }
+
+                return value;
+            case WireType.LengthPrefixed:
+                var content = reader.ReadBytes(reader.ReadVarUInt32());
+                value.Text = Convert.ToBase64String(content);
+                value.IsZero = !content.ContainsAnyExcept((byte)0);
+                break;
+            default:
+                var bits = tag.WireType switch
+                {
+                    WireType.VarInt => reader.ReadVarUInt64(),
+                    WireType.Fixed32 => reader.ReadUInt32(),
+                    WireType.Fixed64 => reader.ReadUInt64(),
+                    _ => throw new InvalidDataException($"A field has the tag {first:x2}."),
+                };
+                var width = tag.WireType is WireType.VarInt ? "" : "f";
+                value.Text = string.Create(CultureInfo.InvariantCulture, $"{bits}{width}");
+                value.IsZero = bits == 0;
+                break;
+        }
+
+        header.Body = payload[start..(int)reader.Position];
+        return value;
+    }
+
+    // A name has a version byte, a hash and a length before it.
+    private static string? ReadTypeName(ref Reader<SpanReaderInput> reader, SchemaType schema)
+    {
+        if (schema is not SchemaType.Encoded)
+        {
+            return schema is SchemaType.Expected ? null : $"#{reader.ReadVarUInt32()}";
+        }
+
+        reader.Skip(1 + sizeof(int));
+        return Encoding.UTF8.GetString(reader.ReadBytes(reader.ReadVarUInt32()));
+    }
+
+    private static void WriteField(
+        ref Writer<ArrayBufferWriter<byte>> writer,
+        StoredValue value,
+        uint distance,
+        Dictionary<StoredValue, uint> written,
+        ref uint count
+    )
+    {
+        RuntimeHelpers.EnsureSufficientExecutionStack();
+        var content = value.Resolved;
+        var own = (Header)value.Source!;
+        var stored = (Header)content.Source!;
+        var isReference = !written.TryAdd(content, ++count) || content.IsNull;
+        var wire = isReference ? WireType.Reference : stored.Wire;
+        writer.WriteByte((byte)((uint)wire | (uint)own.Schema | Math.Min(distance, ExtendedDistance)));
+        if (distance >= ExtendedDistance)
+        {
+            writer.WriteVarUInt32(distance);
+        }
+
+        writer.Write(own.Type.Span);
+        if (isReference)
+        {
+            writer.WriteVarUInt32(content.IsNull ? 0 : written[content]);
+            return;
+        }
+
+        if (content.Parts is not { } parts)
+        {
+            writer.Write(stored.Body.Span);
+            return;
+        }
+
+        var sections = parts
+            .OrderBy(static one => ((Header)one.Source!).Number)
+            .ToLookup(static one => ((Header)one.Source!).Section);
+        for (var section = 0; section <= stored.LastSection; section++)
+        {
+            var last = 0U;
+            foreach (var part in sections[section])
+            {
+                var number = ((Header)part.Source!).Number;
+                WriteField(ref writer, part, number - last, written, ref count);
+                last = number;
+            }
+
+            writer.WriteByte(section < stored.LastSection ? EndOfSection : EndOfObject);
+        }
+    }
+
+    private sealed record Header(int Section, uint Number, WireType Wire, SchemaType Schema, ReadOnlyMemory<byte> Type)
+    {
+        public ReadOnlyMemory<byte> Body { get; set; }
+
+        public int LastSection { get; set; }
+    }
+}

@@ -1,0 +1,205 @@
+using System.Collections.Concurrent;
+using System.IO.Hashing;
+using System.Text;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Metadata;
+using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.States;
+using Orleans.Serialization.Configuration;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>The options of a provider that concern its state classes.</summary>
+internal interface IReleaseOptions
+{
+    ISet<string> TransientMembers { get; }
+
+    ISet<string> AcceptStateLoss { get; }
+
+    RaftMove? Move { get; }
+}
+
+/// <summary>How this release relates to a <see cref="ReleaseHistory"/>.</summary>
+/// <param name="history">The history as it was found.</param>
+internal sealed class ReleaseCheck(ReleaseHistory history)
+{
+    /// <summary>The history once the release runs; the same object if that needs no change.</summary>
+    public ReleaseHistory History { get; set; } = history;
+
+    public List<string> Refusals { get; } = [];
+
+    /// <summary>Why it must not run; null if it may.</summary>
+    public string? Refusal => Refusals is [] ? null : string.Join(Environment.NewLine, Refusals.Distinct());
+
+    /// <summary>Whether the history describes all that it writes.</summary>
+    public bool IsKnown { get; set; } = true;
+
+    /// <summary>What is logged when the history is changed.</summary>
+    public List<string> Remarks { get; } = [];
+}
+
+/// <summary>The state classes that this release of the application keeps in one provider.</summary>
+internal sealed class Release(
+    string provider,
+    IReleaseOptions options,
+    StateSerializers serializers,
+    IServiceProvider services
+)
+{
+    private readonly ConcurrentDictionary<SerializerId, Contract?> _contracts = new();
+    private readonly ConcurrentDictionary<(Type, SerializerId), StateLayout?> _layouts = new();
+
+    public string Provider => provider;
+
+    public IReleaseOptions Options => options;
+
+    public StateSerializers Serializers => serializers;
+
+    /// <summary>The kinds of state that the silo's grain classes show for the provider.</summary>
+    public IReadOnlyList<DeclaredKind> Kinds =>
+        field ??= [.. AllKinds.Where(one => one.Provider == provider).Select(static one => one.Kind)];
+
+    /// <summary>The same for all providers.</summary>
+    public IReadOnlyList<(DeclaredKind Kind, string Provider)> AllKinds =>
+        field ??= [
+            .. from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
+            where
+                grain is { IsAbstract: false, ContainsGenericParameters: false }
+                && StateComparison.IsOfApplication(grain)
+            from state in StateTypeResolver.StatesOf(grain, services).DistinctBy(static one => (one.Name, one.Provider))
+            let type = services.GetRequiredService<GrainTypeResolver>().GetGrainType(grain)
+            select (new DeclaredKind(type, state.Name, state.Type) { GrainClass = grain }, state.Provider),
+        ];
+
+    // Orleans' generated code names every assembly that has serializable classes.
+    public StateShapes Shapes =>
+        field ??= new(
+            [
+                .. (services.GetService<IOptions<TypeManifestOptions>>()?.Value.Serializers ?? [])
+                    .Concat(Kinds.Select(static one => one.Class))
+                    .Where(StateComparison.IsOfApplication)
+                    .Select(static one => one.Assembly)
+                    .Distinct(),
+            ],
+            options.TransientMembers
+        );
+
+    public SampleCheck Samples => field ??= new(this, services);
+
+    /// <summary>The check for missing serializers, which also covers the states that no class shows.</summary>
+    public SerializerCheck Writers => field ??= new(this, services);
+
+    /// <summary>The name by which a refusal is accepted that has no <see cref="Change"/>.</summary>
+    public static string IdOf(string place, IEnumerable<string> texts) =>
+        new Change(place, string.Join('\n', texts), "").Id;
+
+    public static string HowToAccept(IEnumerable<string> changes) =>
+        $"add {string.Join(" and ", changes.Distinct().Select(static one => $"\"{one}\""))} to "
+        + $"RaftGrainStorageOptions.{nameof(IReleaseOptions.AcceptStateLoss)}";
+
+    /// <summary>Null for a serializer of the application.</summary>
+    public Contract? ContractOf(StateSerializer serializer) =>
+        _contracts.GetOrAdd(serializer.First.SerializerId, _ => Contract.Of(serializer.Serializer, Shapes, services));
+
+    /// <summary>A kind with the class that reads one version of it; null if there is none.</summary>
+    public DeclaredKind? AsReadBy(DeclaredKind kind, StateSerializer serializer) =>
+        serializers.Conversions.ClassOf(kind.Stored, serializer.Version) is { } stored
+            ? kind with
+            {
+                Stored = stored,
+            }
+            : null;
+
+    /// <summary>Null if this release has no class or no contract for that serializer id.</summary>
+    public StateLayout? LayoutOf(DeclaredKind kind, SerializerId id) =>
+        _layouts.GetOrAdd((kind.Stored, id), _ =>
+            serializers.Find(id) is { } serializer && AsReadBy(kind, serializer) is { } read
+                ? ContractOf(serializer)?.LayoutOf(read, id.Value)
+                : null
+        );
+
+    public LayoutFamily? FamilyOf(DeclaredKind kind, SerializerId id, ReleaseHistory history) =>
+        LayoutOf(kind, id) is { } own
+            ? new(
+                own,
+                [.. history.Of(kind.Name).AllLayouts.Where(one => one.Serializer == id.Value)],
+                (written, reading) =>
+                    new SampleReader(
+                        written.Sample!,
+                        reading.Sample ?? written.Sample!,
+                        TypedSerializer.For(reading.Runtime!, serializers.Of(id).Serializer),
+                        Shapes,
+                        isLenient: false
+                    ).Read()
+                        is { Problems: [var first, ..] }
+                        ? first
+                        : null
+            )
+            : null;
+
+    public PayloadCheck PayloadCheckOf(DeclaredKind kind, SerializerId id) =>
+        new(
+            ContractOf(serializers.Of(id))!.Format,
+            TypedSerializer.For(AsReadBy(kind, serializers.Of(id))!.Stored, serializers.Of(id).Serializer)
+        );
+
+    /// <summary>A hash of all that the checks depend on, by which a silo tells a restart from a deployment.</summary>
+    public string IdOf(StateSerializer writer, IEnumerable<string> selectors)
+    {
+        var parts = Kinds
+            .Select(kind =>
+                $"{kind.Name} {LayoutOf(kind, writer.For(kind.Stored).SerializerId)?.Tag} "
+                + string.Join(
+                    ' ',
+                    serializers
+                        .Conversions.VersionsOf(kind.Stored)
+                        .Select(version => $"{version}:{LayoutOf(kind, writer.SerializerId.In(version))?.Tag}")
+                )
+            )
+            .Concat(serializers.RegisteredIds.Select(static one => $"{one.Value}"))
+            .Concat(selectors)
+            .Order(StringComparer.Ordinal);
+        return $"{XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(string.Join('\n', parts))):x16}";
+    }
+
+    /// <summary>
+    /// The members that writes would lose. A move has a rehearsal for those, and the other storage may keep them.
+    /// </summary>
+    public IEnumerable<string> FaultsWith(StateSerializer writer) =>
+        from kind in options.Move is null ? Kinds : []
+        let faults = ContractOf(writer)?.FaultsOf(AsReadBy(kind, writer.For(kind.Stored))!.Stored).ToList()
+        where faults is [_, ..]
+        select $"{kind} would not be read as it is written by {writer.SerializerId}.{Environment.NewLine}"
+            + string.Concat(faults.Take(LayoutCheck.MaxShown).Select(static one => $"  - {one}{Environment.NewLine}"))
+            + "  - If a member is not meant to be stored, mark it with [NonSerialized] or [JsonIgnore], or add "
+            + "its name to "
+            + $"RaftGrainStorageOptions.{nameof(options.TransientMembers)}.";
+
+    /// <summary>Compares the classes with a history.</summary>
+    /// <param name="history">What earlier releases have recorded.</param>
+    /// <param name="writer">The serializer with which this release writes.</param>
+    /// <param name="search">The stored states.</param>
+    /// <param name="isRunning">Whether the release has passed this check before, and has not been replaced.</param>
+    public async Task<ReleaseCheck> CheckAsync(
+        ReleaseHistory history,
+        StateSerializer writer,
+        StateSearch search,
+        bool isRunning = false
+    )
+    {
+        var check = new ReleaseCheck(history);
+        foreach (var kind in Kinds)
+        {
+            await Samples.CheckAsync(check, kind, writer.For(kind.Stored), search, isRunning);
+            await new LayoutCheck(this, kind, search, isRunning).RunAsync(check, writer.For(kind.Stored));
+        }
+
+        return check;
+    }
+
+    public string RewriteCommand(DeclaredKind kind) =>
+        $"'orleans-raft state rewrite {kind.GrainType} --name {kind.StateName} --provider {provider}'";
+}

@@ -1,0 +1,253 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>
+/// Judges a class by made-up values, where no layout can be had (docs/safety/states.md#state-samples).
+/// </summary>
+/// <remarks>
+/// Nothing is known of a serializer of the application. So each release leaves a <see cref="ClassSample"/>, and later
+/// ones read it with their own classes. 0.6.0 has done that for all serializers, and its samples are judged once.
+/// </remarks>
+internal sealed partial class SampleCheck(Release release, IServiceProvider services)
+{
+    private const int MaxShownProblems = 5;
+
+    private static readonly TimeSpan ClassLimit = TimeSpan.FromSeconds(30);
+
+    private readonly ConcurrentDictionary<(Type, SerializerId), Task<ClassSample?>> _own = new();
+
+    private StateSerializers Serializers => release.Serializers;
+
+    /// <summary>This release's sample of a kind of state; null if making it takes too long.</summary>
+    public Task<ClassSample?> SampleOfAsync(DeclaredKind state, StateSerializer serializer) =>
+        _own.GetOrAdd((state.Stored, serializer.SerializerId), _ =>
+            TryInTimeAsync(state, () => SampleWriter.Write(state, serializer, release.Shapes))
+        );
+
+    /// <summary>Whether a class reads all members of a sample under their names.</summary>
+    public bool ReadsWhole(DeclaredKind kind, ClassSample sample) =>
+        Serializers.Find(new(sample.Serializer)) is { } serializer
+        && SampleWriter.Write(kind, serializer, release.Shapes) is var own
+        && own.Names.IsSupersetOf(sample.Names)
+        && Read(kind, sample, own, isLenient: false).Problems is [];
+
+    /// <summary>
+    /// Compares one kind with its samples. A sample that it misreads is dropped if no stored state needs it.
+    /// </summary>
+    public async Task CheckAsync(
+        ReleaseCheck check,
+        DeclaredKind kind,
+        StateSerializer writer,
+        StateSearch search,
+        bool isRunning
+    )
+    {
+        var found = check.History.Of(kind.Name);
+        var open = found
+            .Samples.Where(static one => !one.IsJudged)
+            .ToLookup(one => Serializers.Find(new(one.Serializer))?.Version ?? writer.Version);
+        var isSampled = release.ContractOf(writer) is null;
+        List<ClassSample> samples = [.. found.Samples.Where(static one => one.IsJudged)];
+        foreach (var version in open.Select(static one => one.Key).Union(isSampled ? [writer.Version] : []))
+        {
+            var serializer = writer.In(version);
+            if (release.AsReadBy(kind, serializer) is not { } state)
+            {
+                foreach (var former in open[version].DistinctBy(static one => one.Serializer))
+                {
+                    await RequireUnusedAsync(check, kind, former, search, isRunning);
+                }
+
+                samples.AddRange(isRunning ? open[version] : []);
+                continue;
+            }
+
+            if (
+                await SampleOfAsync(state, serializer) is not { } own
+                || await TryInTimeAsync(state, () =>
+                    SampleRules.Compare([.. open[version]], own, (sample, isLenient) =>
+                        Read(state, sample, own, isLenient)
+                    )
+                )
+                    is not { } comparison
+            )
+            {
+                samples.AddRange(open[version]);
+                continue;
+            }
+
+            check.IsKnown &= !isSampled || comparison.IsKnown || comparison.Samples is [];
+            if (isRunning && comparison.IsKnown && comparison.Conflicts is not [])
+            {
+                samples.AddRange(open[version]);
+                continue;
+            }
+
+            samples.AddRange(
+                from one in comparison.Samples
+                let hasLayout = Serializers.Find(new(one.Serializer)) is { } reader
+                    && release.ContractOf(reader) is not null
+                where !hasLayout || !ReferenceEquals(one, own)
+                select hasLayout ? one with { IsJudged = true } : one
+            );
+            await JudgeAsync(check, state, comparison, search);
+        }
+
+        check.History = check.History.With(found with { Samples = [.. samples] });
+    }
+
+    private async Task RequireUnusedAsync(
+        ReleaseCheck check,
+        DeclaredKind kind,
+        ClassSample former,
+        StateSearch search,
+        bool isRunning
+    )
+    {
+        var id = new SerializerId(former.Serializer);
+        var name = SerializerCheck.IdOf($"{kind.GrainType}", id);
+        if (
+            !isRunning
+            && !release.Options.AcceptStateLoss.Contains(name)
+            && await search.AnyAsync(kind.Name, name, one => one.Serializer == id)
+        )
+        {
+            check.Refusals.Add(
+                Serializers.Find(id) is { } serializer
+                    ? LayoutCheck.ExplainVersion(release, kind, serializer, former.Class)
+                    : LayoutCheck.ExplainMissing(release, kind, id)
+            );
+        }
+    }
+
+    private async Task JudgeAsync(
+        ReleaseCheck check,
+        DeclaredKind state,
+        SampleComparison comparison,
+        StateSearch search
+    )
+    {
+        // The newest first, since that is the release which the developer has changed.
+        foreach (
+            var same in comparison.Conflicts.Reverse().GroupBy(static one => new SerializerId(one.Sample.Serializer))
+        )
+        {
+            if (Serializers.Find(same.Key) is not { } serializer)
+            {
+                await RequireUnusedAsync(check, state, same.First().Sample, search, isRunning: false);
+                continue;
+            }
+
+            var problems = string.Join(
+                "; ",
+                same.SelectMany(static one => one.Problems).Distinct().Take(MaxShownProblems)
+            );
+            var typed = same.All(static one => one.FailsLoudly)
+                ? TypedSerializer.For(state.Stored, serializer.Serializer)
+                : null;
+            var isRefused = await RefuseAsync(problems, "Undo the change.", one =>
+                one.Serializer == same.Key && (typed is null || !CanRead(typed, one.Bytes))
+            );
+            if (
+                !isRefused
+                && same.SelectMany(static one => one.Uncompared).Distinct().ToArray() is [_, ..] uncompared
+                && await search.AnyAsync(state.Name, $"{same.Key.Value}", one => one.Serializer == same.Key)
+            )
+            {
+                check.Remarks.Add(
+                    $"All stored values of {state} can be read, but made-up ones are rejected: {problems}. So "
+                        + "it is not "
+                        + "checked whether these members keep their values: "
+                        + $"{string.Join(", ", uncompared.Take(MaxShownProblems))}."
+                );
+            }
+        }
+
+        if (comparison.MaybeRenamed is [_, ..] gone)
+        {
+            await RefuseAsync(
+                $"{string.Join(", ", gone)} is gone, and a member is new, so it may have been renamed",
+                "If so, give the member its former name in the stored form.",
+                static _ => true
+            );
+        }
+
+        async Task<bool> RefuseAsync(string problems, string remedy, Func<StoredPayload, bool> isAffected)
+        {
+            var id = Release.IdOf(StateShapes.NameOf(state.Class), [problems]);
+            var isRefused =
+                !release.Options.AcceptStateLoss.Contains(id) && await search.AnyAsync(state.Name, id, isAffected);
+            check.Refusals.AddRange(
+                isRefused
+                    ?
+                    [
+                        string.Join(
+                            Environment.NewLine,
+                            $"{state}: {problems}.",
+                            $"  - {remedy}",
+                            LayoutCheck.HowToConvert(state),
+                            $"  - Or give the stored values up: {Release.HowToAccept([id])}."
+                        ),
+                    ]
+                    : []
+            );
+            return isRefused;
+        }
+    }
+
+    // A made-up value may break a rule that all stored states keep, and a removed subclass may never have been stored.
+    private static bool CanRead(TypedSerializer typed, ReadOnlyMemory<byte> payload)
+    {
+        try
+        {
+            typed.Read(payload);
+            return true;
+        }
+        catch (Exception)
+        {
+            // The refusal shows the error of the sample.
+            return false;
+        }
+    }
+
+    private SampleReading Read(DeclaredKind state, ClassSample sample, ClassSample own, bool isLenient) =>
+        Serializers.Find(new(sample.Serializer)) is { } serializer
+            ? new SampleReader(
+                sample,
+                own,
+                TypedSerializer.For(state.Class, serializer.Serializer),
+                release.Shapes,
+                isLenient
+            ).Read()
+            : new() { Problems = { "its serializer is missing" } };
+
+    // A computed property of the application may loop without end on made-up values. That must not keep the silo from
+    // starting.
+    private async Task<T?> TryInTimeAsync<T>(DeclaredKind state, Func<T> work)
+        where T : class
+    {
+        var running = Task.Run(work);
+        if (await running.CompletesWithinAsync(ClassLimit, SiloTime.Of(services), CancellationToken.None))
+        {
+            return await running;
+        }
+
+        LogTooSlow(services.GetRequiredService<ILogger<ReleaseGuard>>(), release.Provider, state, ClassLimit);
+        return null;
+    }
+
+    [LoggerMessage(
+        6,
+        LogLevel.Warning,
+        "Raft grain storage '{Name}' does not check changes of {State}, because writing and reading it with "
+            + "made-up values took over {Limit}. If one of its computed properties loops, exclude that with "
+            + "[JsonIgnore]."
+    )]
+    private static partial void LogTooSlow(ILogger logger, string name, DeclaredKind state, TimeSpan limit);
+}

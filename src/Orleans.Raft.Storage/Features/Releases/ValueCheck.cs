@@ -1,0 +1,194 @@
+using System.Collections;
+using System.Collections.Concurrent;
+using System.Reflection;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>
+/// Reads a state back before it is written, if it has a shape that no state of its class has had in this process.
+/// </summary>
+/// <remarks>
+/// Some losses depend on the values: a subclass that the serializer takes for its base, a zero that it omits, a
+/// comparer. Reading each state back would double the cost of a write. But whether a value survives follows from a few
+/// <em>traits</em>: its member, its class, whether it is the default, and for a collection its comparer and whether it
+/// has none, one or more elements. So a write only collects the traits, and is read back if one is new. Members whose
+/// types show that they are exact are not even visited, and with the binary serializer that is usually the whole state.
+/// </remarks>
+/// <param name="contract">Knows which members are exact; null for a serializer of the application.</param>
+/// <param name="shapes">Takes classes apart.</param>
+/// <param name="transient">The members that are not meant to be stored.</param>
+internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollection<string> transient)
+{
+    private readonly ConcurrentDictionary<Type, Plan> _plans = new();
+    private readonly ConcurrentDictionary<Type, Slot?> _roots = new();
+
+    // The members that a hook sets after a read count as transient.
+    private readonly ConcurrentDictionary<string, bool> _upgraded = new();
+
+    /// <summary>The members that a write would lose or change, each with its path; null if there are none.</summary>
+    /// <exception cref="Exception">The serializer can't read the payload.</exception>
+    public SortedDictionary<string, string>? FindLost<T>(T state, StateSerializer writer, BinaryData payload)
+    {
+        // A conversion back may lose any value.
+        var isConverted = writer.Version != StateVersions.Of<T>();
+        var root = _roots.GetOrAdd(
+            typeof(T),
+            static (type, self) => self.SlotOf(field: null, type, isExact: true),
+            this
+        );
+        if (root is null && !isConverted)
+        {
+            return null;
+        }
+
+        List<(Slot Slot, Trait Trait)> fresh = root is null ? [] : FindNew(root, state);
+        if (fresh is [] && !isConverted)
+        {
+            return null;
+        }
+
+        var copy = writer.Deserialize<T>(new(payload.ToArray()));
+        var lost = StateComparison.FindChanged(
+            state,
+            copy,
+            new HashSet<string>([.. transient, .. _upgraded.Keys]),
+            isLenient: true
+        );
+        if (lost.Count > 0)
+        {
+            return lost;
+        }
+
+        fresh.ForEach(static one => one.Slot.Add(one.Trait));
+        return null;
+    }
+
+    private List<(Slot, Trait)> FindNew(Slot root, object? state)
+    {
+        var fresh = new List<(Slot, Trait)>();
+        var seen = default(HashSet<object>);
+        var open = new Stack<(Slot Slot, object? Value)>([(root, state)]);
+        for (var count = 0; open.TryPop(out var next); count++)
+        {
+            var slot = next.Slot;
+            var value = StateComparison.Present(next.Value);
+            var plan = value is null
+                ? null
+                : _plans.GetOrAdd(value.GetType(), static (type, self) => self.PlanOf(type), this);
+            var trait = plan is null ? default : new Trait(value!.GetType(), value.Equals(plan.Default) ? 0 : 1, null);
+
+            // Only a large or circular state pays for remembering its objects.
+            if (
+                plan is { IsLeaf: false }
+                && count > 1000
+                && value is not ValueType
+                && !(seen ??= new(ReferenceEqualityComparer.Instance)).Add(value!)
+            )
+            {
+                continue;
+            }
+
+            foreach (var field in plan?.Fields ?? [])
+            {
+                open.Push((field, field.Field!.GetValue(value)));
+            }
+
+            if (plan is { IsCollection: true })
+            {
+                var size = 0;
+                foreach (var element in (IEnumerable)value!)
+                {
+                    if (plan.Elements is { } elements)
+                    {
+                        open.Push((elements, element));
+                    }
+
+                    if (++size > 1 && plan.Elements is null)
+                    {
+                        break;
+                    }
+                }
+
+                trait = trait with
+                {
+                    Size = Math.Min(size, 2),
+                    Comparer = StateComparison.ComparerOf(value)?.GetType(),
+                };
+            }
+
+            if (!slot.Has(trait))
+            {
+                fresh.Add((slot, trait));
+            }
+        }
+
+        return fresh;
+    }
+
+    // Null if the member need not be visited. Orleans' own classes are stored as Orleans means them to be.
+    private Slot? SlotOf(FieldInfo? field, Type declared, bool isExact) =>
+        declared.IsAssignableTo(typeof(Delegate))
+        || (
+            isExact
+            && (
+                SimpleValues.IsSimple(Nullable.GetUnderlyingType(declared) ?? declared)
+                || declared == typeof(byte[])
+                || contract?.IsExact(declared) is true
+            )
+        )
+        || (field is null && !declared.IsGenericType && StateComparison.IsOfOrleans(declared))
+            ? null
+            : new(field);
+
+    private Plan PlanOf(Type type)
+    {
+        var known = contract?.FieldsOf(type);
+        foreach (var field in known?.Upgraded ?? [])
+        {
+            _upgraded[StateComparison.FullNameOf(field)] = true;
+        }
+
+        var isWrapper = type.IsGenericType && StateComparison.IsOfOrleans(type);
+        var fields = shapes.FieldsOf(type) ?? (isWrapper ? type.GetFields(StateComparison.Own) : []);
+        var element = StateShapes.ElementOf(type);
+        return new(
+            [
+                .. fields
+                    .Select(one =>
+                        SlotOf(
+                            one,
+                            one.FieldType,
+                            isWrapper
+                                || known?.Exact.Contains(one) is true
+                                || type.Namespace?.StartsWith(nameof(System), StringComparison.Ordinal) is true
+                        )
+                    )
+                    .OfType<Slot>(),
+            ],
+            element is not null && type != typeof(byte[]),
+            element is null ? null : SlotOf(field: null, element, isExact: true),
+            type.IsValueType ? System.Runtime.CompilerServices.RuntimeHelpers.GetUninitializedObject(type) : null
+        );
+    }
+
+    private readonly record struct Trait(Type? Class, int Size, Type? Comparer);
+
+    private sealed record Plan(Slot[] Fields, bool IsCollection, Slot? Elements, object? Default)
+    {
+        public bool IsLeaf => Fields is [] && Elements is null;
+    }
+
+    /// <summary>A member, or the elements of a collection, with the traits that have been read back.</summary>
+    private sealed class Slot(FieldInfo? field)
+    {
+        private volatile Trait[] _traits = [];
+
+        public FieldInfo? Field { get; } = field;
+
+        public bool Has(Trait trait) => _traits.AsSpan().Contains(trait);
+
+        // A trait that two threads lose to each other is read back once more.
+        public void Add(Trait trait) => _traits = Has(trait) ? _traits : [.. _traits, trait];
+    }
+}

@@ -1,0 +1,174 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Runtime;
+using Orleans.Storage;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Provider;
+
+/// <summary>Silos of two releases run side by side.</summary>
+[Trait("Pace", "Waiting")]
+public sealed class MixedReleaseTests : ReleaseScene
+{
+    [Fact]
+    public async Task A_conversion_takes_two_rolling_deployments_under_load()
+    {
+        const int Writers = 8;
+        Founders = ["s2", "s3", "s4"];
+        await StartAsync(typeof(UnsampledPurseGrain), [0]);
+        await StartAsync(typeof(ClassPurseGrain), [1, 2, 3]);
+        await PayInAsync<PurseClass>(1, key: 100);
+        var backup = new MemoryStream();
+        await States.BackupAsync(backup, progress: null, default);
+        var paid = new int[Writers];
+
+        await RollAsync(options =>
+            options.AddConversion<PurseClass, EuroPurse>(ToEuros, static purse =>
+                new() { Cents = (int)(purse.Euros * 100) }
+            )
+        );
+        await RollAsync(options => options.AddConversion<PurseClass, EuroPurse>(ToEuros));
+
+        Assert.Contains("no conversion from", await RefusalAsync(typeof(EuroPurseGrain), 4));
+        Assert.Equal(1, (await States.RewriteAsync(Purse, "purse")).Written);
+        Assert.Contains("can go", ((RaftStorageCatalog)States).Rewriter.FindObsolete(Purse, "purse"));
+        await StartAsync(typeof(EuroPurseGrain), [4]);
+        var read = await Task.WhenAll(
+            Enumerable.Range(0, Writers).Prepend(100).Select(key => PayInAsync<EuroPurse>(4, key))
+        );
+        Assert.Equal(paid.Prepend(1).Select(static sum => sum + 1), read);
+
+        await Silos.DisposeAsync();
+        Array.ForEach(Data.GetDirectories(), static one => one.Delete(recursive: true));
+        (Founders, Silos) = (["s1"], new(1));
+        await StartAsync(typeof(EuroPurseGrain), [0], options => options.AddConversion<PurseClass, EuroPurse>(ToEuros));
+        backup.Position = 0;
+        await States.RestoreAsync(backup, RaftImportMode.RestoreCleared, progress: null, default);
+        Assert.Equal(1, await PurseOn(0, 100).ReadAsync());
+        Assert.Contains("no conversion from", await RefusalAsync(typeof(EuroPurseGrain)));
+
+        static EuroPurse ToEuros(PurseClass old) => new() { Euros = old.Cents / 100m };
+
+        // After each restart, every silo reads and writes what every other has written.
+        async Task RollAsync(Action<RaftGrainStorageOptions> configure)
+        {
+            var isEuros = new bool[4];
+            var isFirst = paid[0] == 0;
+            for (var silo = 1; silo <= 3; silo++)
+            {
+                await Silos.StopAsync(silo);
+                await StartAsync(typeof(EuroPurseGrain), [silo], configure);
+                isEuros[silo] = true;
+                await Task.WhenAll(
+                    Enumerable
+                        .Range(0, Writers)
+                        .Select(async key =>
+                        {
+                            for (var turn = 0; turn < 12; turn++)
+                            {
+                                var on = 1 + ((key + turn) % 3);
+                                paid[key] =
+                                    isEuros[on] || !isFirst
+                                        ? await PayInAsync<EuroPurse>(on, key)
+                                        : await PayInAsync<PurseClass>(on, key);
+                            }
+                        })
+                );
+            }
+
+            Assert.All(paid, sum => Assert.Equal(isFirst ? 36 : 72, sum));
+        }
+    }
+
+    [Fact]
+    public async Task A_running_silo_keeps_the_member_that_a_later_release_has_added()
+    {
+        await StartAsync(typeof(ClassPurseGrain), [0]);
+        await PayInAsync<PurseClass>(0);
+        await StartAsync(typeof(CountingPurseGrain), [1]);
+        await PayInAsync<CountingPurse>(1);
+
+        Assert.Equal(3, await PayInAsync<PurseClass>(0));
+        Assert.Equal(4, await PayInAsync<PurseClass>(0));
+
+        Assert.Equal(2_000_005, await PayInAsync<CountingPurse>(1));
+    }
+
+    [Fact]
+    public async Task After_a_rollback_a_write_that_would_drop_a_value_fails_until_the_loss_is_accepted()
+    {
+        await DeployAsync(typeof(PocketGrain));
+        await PurseOn(0, 2).PayInAsync(1);
+        await DeployAsync(typeof(CountingPocketGrain));
+        await PurseOn(0).PayInAsync(500);
+        await DeployAsync(typeof(PocketGrain));
+
+        Assert.Equal((500, 2), (await PurseOn(0).ReadAsync(), await PurseOn(0, 2).PayInAsync(1)));
+        var error = await Assert.ThrowsAnyAsync<OrleansException>(() => PurseOn(0).PayInAsync(1));
+        Assert.Contains($"state accept-loss \"{typeof(CountingPurse)}.Deposits@", $"{error}");
+
+        var history = ((RaftStorageCatalog)States).History;
+        Assert.False(await history.AcceptLossAsync("Shop.Other@000000", default));
+        Assert.True(await history.AcceptLossAsync(AcceptedBy($"{error}")[0], default));
+        Assert.Equal(501, await PurseOn(0).PayInAsync(1));
+    }
+
+    [Fact]
+    public async Task What_the_previous_release_writes_after_the_check_is_not_misread_and_its_silo_restarts()
+    {
+        await StartAsync(typeof(ClassPurseGrain), [0]);
+        await RecordedAsync();
+        await StartAsync(typeof(RecordPurseGrain), [1]);
+        await PayInAsync<PurseRecord>(1, key: 2);
+        await PayInAsync<PurseClass>(0);
+
+        Assert.Contains(
+            "would misread it",
+            (await Assert.ThrowsAsync<RaftException>(() => PayInAsync<PurseRecord>(1))).Message
+        );
+        Assert.Contains(
+            "would misread it",
+            (await Assert.ThrowsAsync<RaftException>(() => PayInAsync<PurseClass>(0, key: 2))).Message
+        );
+
+        await Silos.StopAsync(1);
+        await DeployAsync(typeof(ClassPurseGrain));
+        Assert.Equal(2, await PayInAsync<PurseClass>(0));
+    }
+
+    [Fact]
+    public async Task An_index_is_built_again_if_two_selectors_differ_on_a_state_of_the_deployment()
+    {
+        var purses = RaftIndex.For<ClassPurseGrain, PurseClass>("purse");
+        var (cents, euros) = (purses.On("amount", one => one.Cents), purses.On("amount", one => one.Cents / 100));
+        await StartAsync(typeof(UnsampledPurseGrain), [0]);
+        await StartAsync(typeof(ClassPurseGrain), [1], options => options.Indexes.Add(cents));
+        await Until.AsyncTrue(async () => await States.Query(cents).CountAsync(), static _ => true);
+        await Until.AsyncTrue(RecordedAsync, static found => found.History.Selectors?.Length == 1);
+        await StartAsync(typeof(ClassPurseGrain), [2], options => options.Indexes.Add(euros));
+        await Until.AsyncTrue(RecordedAsync, static found => found.History.Selectors?.Length == 2);
+        await PayInAsync<PurseClass>(1);
+
+        await Silos.StopAsync(1);
+        await StartAsync(typeof(ClassPurseGrain), [1], options => options.Indexes.Add(euros));
+
+        Assert.Equal(
+            1,
+            await Until.AsyncTrue(async () => await States.Query(euros).Equal(0).CountAsync(), static _ => true)
+        );
+    }
+
+    // As a grain does that is activated on a given silo.
+    private async Task<int> PayInAsync<T>(int silo, long key = 1)
+        where T : IHasCents
+    {
+        var storage = Silos[silo].GetRequiredKeyedService<IGrainStorage>(Provider);
+        var (grain, state) = (PurseOn(silo, key).GetGrainId(), new GrainState<T>());
+        await storage.ReadStateAsync("purse", grain, state);
+        var purse = state.State!;
+        purse.Cents++;
+        await storage.WriteStateAsync("purse", grain, state);
+        return purse.Cents;
+    }
+}

@@ -1,0 +1,227 @@
+using System.Reflection;
+using System.Runtime.Loader;
+using System.Text.RegularExpressions;
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Releases;
+using Orleans.Raft.Storage.States;
+using Orleans.Serialization;
+using Orleans.Serialization.TypeSystem;
+using Orleans.Storage;
+using Xunit;
+
+namespace Orleans.Raft.Storage.Tests.Releases;
+
+/// <summary>
+/// One release of an application, compiled with Orleans' generator. All releases have the same names.
+/// </summary>
+/// <remarks>
+/// Each case has a namespace of its own, with the state class <c>S</c>. In its source, <c>[G]</c> stands for
+/// <c>[GenerateSerializer]</c>, <c>[3]</c> before a member for <c>[Id(3)] public</c>, and <c>{;}</c> for <c>{ get; set;
+/// }</c>.
+/// </remarks>
+internal sealed partial class CompiledRelease
+{
+    public const char Binary = 'B';
+    public const char Newtonsoft = 'N';
+    public const char SystemText = 'S';
+
+    private const string Usings =
+        "using System; using System.Collections.Generic; using System.Collections.Immutable; using "
+        + "System.Collections.ObjectModel; using System.Linq; "
+        + "using System.Net; using Orleans; using Orleans.Concurrency; using Nj = Newtonsoft.Json; using Sj = "
+        + "System.Text.Json.Serialization;";
+
+    private static readonly MetadataReference[] References =
+    [
+        .. ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!)
+            .Split(Path.PathSeparator)
+            .Where(static one => Used().IsMatch(Path.GetFileName(one)))
+            .Select(static one => MetadataReference.CreateFromFile(one)),
+    ];
+
+    private readonly Assembly _assembly;
+    private readonly ServiceProvider _services;
+    private readonly Dictionary<char, Release> _releases = [];
+
+    public CompiledRelease(IEnumerable<string> cases)
+    {
+        var source = string.Concat(cases.Select(static (one, at) => $"\nnamespace C{at} {{ {Expanded(one)} }}"));
+        var generators = Assembly
+            .LoadFrom(Path.Combine(AppContext.BaseDirectory, "generator", "Orleans.CodeGenerator.dll"))
+            .GetTypes()
+            .Where(static one => one.IsDefined(typeof(GeneratorAttribute)))
+            .Select(Activator.CreateInstance)
+            .Select(static one => one as ISourceGenerator ?? ((IIncrementalGenerator)one!).AsSourceGenerator());
+        var options = new CSharpCompilationOptions(
+            OutputKind.DynamicallyLinkedLibrary,
+            nullableContextOptions: NullableContextOptions.Annotations
+        );
+        CSharpGeneratorDriver
+            .Create(generators)
+            .RunGeneratorsAndUpdateCompilation(
+                CSharpCompilation.Create("Shop", [CSharpSyntaxTree.ParseText(Usings + source)], References, options),
+                out var compilation,
+                out var found
+            );
+
+        // Each serializer in this process would otherwise find the assembly by itself.
+        foreach (var tree in compilation.SyntaxTrees.Where(static one => one.FilePath is not ""))
+        {
+            var text = string.Join(
+                '\n',
+                $"{tree}".Split('\n').Where(static line => !line.Contains("ApplicationPart", StringComparison.Ordinal))
+            );
+            compilation = compilation.ReplaceSyntaxTree(tree, CSharpSyntaxTree.ParseText(text));
+        }
+
+        var image = new MemoryStream();
+        var errors = found
+            .Concat(compilation.Emit(image).Diagnostics)
+            .Where(static one => one.Severity is DiagnosticSeverity.Error)
+            .ToList();
+        Assert.True(errors is [], string.Join('\n', errors));
+        image.Position = 0;
+        _assembly = new AssemblyLoadContext(name: null).LoadFromStream(image);
+        _services = new ServiceCollection()
+            .AddLogging()
+            .AddSerializer(serializer => serializer.AddAssembly(_assembly))
+            .AddSingleton<TypeResolver>(new Resolver(_assembly))
+            .BuildServiceProvider();
+    }
+
+    public DeclaredKind KindOf(int number) =>
+        new(GrainType.Create("shop"), "state", _assembly.GetType($"C{number}.S", throwOnError: true)!);
+
+    /// <summary>Calls a static method of a case's class <c>T</c>; null if there is none.</summary>
+    public object? Call(int number, string method, params object?[] arguments) =>
+        _assembly.GetType($"C{number}.T")?.GetMethod(method)?.Invoke(null, arguments);
+
+    public Release With(char serializer)
+    {
+        lock (_releases)
+        {
+            return _releases.TryGetValue(serializer, out var known)
+                ? known
+                : _releases[serializer] = Create(serializer, new());
+        }
+    }
+
+    public Release Create(char serializer, RaftGrainStorageOptions options)
+    {
+        var json = new OrleansJsonSerializerOptions();
+        json.JsonSerializerSettings.SerializationBinder = new OrleansJsonSerializationBinder(
+            _services.GetRequiredService<TypeConverter>(),
+            _services.GetRequiredService<TypeResolver>()
+        );
+        IGrainStorageSerializer own = serializer switch
+        {
+            Binary => new OrleansGrainStorageSerializer(_services.GetRequiredService<Serializer>()),
+            Newtonsoft => new JsonGrainStorageSerializer(new(Options.Create(json))),
+            _ => new SystemTextJsonGrainStorageSerializer(
+                Options.Create(new SystemTextJsonGrainStorageSerializerOptions())
+            ),
+        };
+        return new(
+            "raft",
+            options,
+            new("raft", new(own, IsDefault: false, Silo: null), router: null!, _services, NullLogger.Instance),
+            _services
+        );
+    }
+
+    private static string Expanded(string source) =>
+        Member()
+            .Replace(source, "[Id($1)] public ")
+            .Replace("[G]", "[GenerateSerializer] public")
+            .Replace("{;}", "{ get; set; }");
+
+    [GeneratedRegex(@"(?<=\s)\[(\d+)\] (?=[\w(])")]
+    private static partial Regex Member();
+
+    [GeneratedRegex(
+        @"^(System\.|netstandard|Newtonsoft|Orleans\.Serialization|Orleans\.Core\.Abs|Microsoft\.Extensions\.(Options|DependencyInjection))"
+    )]
+    private static partial Regex Used();
+
+    private sealed class Resolver(Assembly own) : TypeResolver
+    {
+        public override Type ResolveType(string name) =>
+            TryResolveType(name, out var type) ? type : throw new TypeAccessException(name);
+
+        public override bool TryResolveType(string name, out Type type)
+        {
+            type = Type.GetType(
+                name,
+                assembly => assembly.Name == "Shop" ? own : Assembly.Load(assembly),
+                (assembly, one, _) => assembly?.GetType(one) ?? own.GetType(one) ?? Type.GetType(one)
+            )!;
+            return type is not null;
+        }
+    }
+}
+
+/// <summary>The history and the stored states of one case, through its releases.</summary>
+internal sealed class Deployments(int number, char serializer)
+{
+    private ReleaseHistory _history = ReleaseHistory.Empty;
+
+    public List<StoredPayload> Stored { get; } = [];
+
+    /// <summary>Starts a release. Returns its refusal, or null.</summary>
+    public async Task<string?> StartAsync(CompiledRelease compiled, Release? release = null)
+    {
+        release ??= compiled.With(serializer);
+        var (kind, writer) = (compiled.KindOf(number), release.Serializers.Writer!);
+        var check = new ReleaseCheck(_history);
+        check.Refusals.AddRange(release.ContractOf(writer)!.FaultsOf(kind.Stored));
+        await new LayoutCheck(release, kind, new(_ => Stored.ToAsyncEnumerable()), isRunning: false).RunAsync(
+            check,
+            writer
+        );
+        _history = check.Refusal is null ? ReleaseHistory.Decode(check.History.Encode()) : _history;
+        return check.Refusal;
+    }
+
+    /// <summary>Stores a state, unless it would not be read back.</summary>
+    public bool TryAdd(CompiledRelease compiled, object state)
+    {
+        var (release, kind) = (compiled.With(serializer), compiled.KindOf(number));
+        var writer = release.Serializers.Writer!;
+        var bytes = TypedSerializer.For(kind.Stored, writer).Write(state);
+        var values = new ValueCheck(release.ContractOf(writer), release.Shapes, []);
+        var lost = typeof(ValueCheck)
+            .GetMethod(nameof(ValueCheck.FindLost))!
+            .MakeGenericMethod(kind.Stored)
+            .Invoke(values, [state, writer, new BinaryData(bytes)]);
+        Stored.AddRange(
+            lost is null ? [new(writer.SerializerId, release.LayoutOf(kind, writer.SerializerId)!.Tag, bytes)] : []
+        );
+        return lost is null;
+    }
+
+    public object Read(CompiledRelease compiled, int at) =>
+        TypedSerializer
+            .For(compiled.KindOf(number).Stored, compiled.With(serializer).Serializers.Writer!)
+            .Read(Stored[at].Bytes)!;
+
+    public KindView ViewOf(CompiledRelease compiled) =>
+        new(compiled.With(serializer), compiled.KindOf(number), _history);
+
+    /// <summary>Replaces a state as a grain's write does. Returns the members for which it is refused.</summary>
+    public string[] Replace(CompiledRelease compiled, int at, object state)
+    {
+        var (release, kind) = (compiled.With(serializer), compiled.KindOf(number));
+        var id = release.Serializers.Writer!.SerializerId;
+        var kept = ViewOf(compiled)
+            .Keep(Stored[at], id, TypedSerializer.For(kind.Stored, release.Serializers.Writer).Write(state));
+        Stored[at] = kept.Lost is []
+            ? new(id, kept.Layout ?? release.LayoutOf(kind, id)!.Tag, kept.Payload)
+            : Stored[at];
+        return [.. kept.Lost.Select(static one => one.Place.Split('.')[^1])];
+    }
+}

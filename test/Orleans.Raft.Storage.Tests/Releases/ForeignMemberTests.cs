@@ -1,0 +1,84 @@
+using Xunit;
+
+namespace Orleans.Raft.Storage.Tests.Releases;
+
+/// <summary>A release is rolled back, and writes a state in which the later one has filled its new members.</summary>
+public sealed class ForeignMemberTests
+{
+    private const string Classes = """
+        [G] class S { [0] int Visits {;} #[1] string Note {;} [4] List<L> Gifts {;} = []; [5] int Level {;} = 3;#
+            [2] List<L> Lines {;} = []; [3] Dictionary<string, L> ByName {;} = []; [6] L Last {;} }
+        [G] record L { [0] int Count {;} #[1] string Note {;}# [2] string Name {;} }
+        """;
+
+    private const string Later = """
+        public static class T {
+            public static S Unused() => new() { Visits = 1, Lines = [new() { Count = 1 }], Last = new() };
+            public static S Filled() => new() {
+                Visits = 1, Note = "tea", Level = 9, Gifts = [new() { Note = "bow" }],
+                Lines = [new() { Count = 1, Note = "tea", Name = "tea" }, new() { Count = 2 }], ByName = new() { ["a"] = new() { Count = 3, Note = "a" }, ["b"] = new() { Count = 3 } } };
+            public static string Show(S s) => $"{s.Visits} {s.Note} {s.Level} {s.Gifts[0].Note} {string.Join(',', s.Lines.Select(l => $"{l.Count}{l.Note}{l.Name}"))} {string.Join(',', s.ByName.Select(l => $"{l.Key}{l.Value.Note}"))}";
+        }
+        """;
+
+    private const string Earlier = """
+        public static class T {
+            public static void Visit(S s) { s.Visits++; s.Lines.Insert(0, new() { Count = 7, Name = "tea" }); s.Lines[2].Count = 5; s.ByName.Remove("b"); }
+            public static void ChangeLine(S s) => s.Lines[0].Count++;
+            public static void RemoveEntry(S s) => s.ByName.Remove("a");
+        }
+        """;
+
+    private static readonly Lazy<CompiledRelease> First = new(static () =>
+        new([string.Concat(Classes.Split('#').Where(static (_, at) => at % 2 == 0)) + Earlier])
+    );
+    private static readonly Lazy<CompiledRelease> Next = new(static () => new([Classes.Replace('#', ' ') + Later]));
+
+    public static TheoryData<char> Serializers => ['B', 'N', 'S'];
+
+    [Theory]
+    [MemberData(nameof(Serializers))]
+    public async Task Their_values_outlast_its_writes(char serializer)
+    {
+        var deployments = await RollBackAsync(serializer, "Filled");
+
+        Assert.Empty(Write(deployments, "Visit"));
+        Assert.Empty(deployments.Replace(First.Value, 0, deployments.Read(First.Value, 0)));
+
+        Assert.Null(await deployments.StartAsync(Next.Value));
+        Assert.Equal("2 tea 9 bow 7tea,1teatea,5 aa", Next.Value.Call(0, "Show", deployments.Read(Next.Value, 0)));
+    }
+
+    [Theory]
+    [MemberData(nameof(Serializers))]
+    public async Task A_write_that_has_no_place_for_one_is_refused(char serializer)
+    {
+        var deployments = await RollBackAsync(serializer, "Filled");
+
+        Assert.Equal(["Note"], Write(deployments, "ChangeLine"));
+        Assert.Equal(["Note"], Write(deployments, "RemoveEntry"));
+    }
+
+    [Theory]
+    [MemberData(nameof(Serializers))]
+    public async Task Members_that_are_not_used_yet_fail_no_write(char serializer) =>
+        Assert.Empty(Write(await RollBackAsync(serializer, "Unused"), "ChangeLine"));
+
+    private static string[] Write(Deployments deployments, string change)
+    {
+        var state = deployments.Read(First.Value, 0);
+        First.Value.Call(0, change, state);
+        return deployments.Replace(First.Value, 0, state);
+    }
+
+    private static async Task<Deployments> RollBackAsync(char serializer, string state)
+    {
+        var deployments = new Deployments(0, serializer);
+        Assert.Null(await deployments.StartAsync(First.Value));
+        Assert.Null(await deployments.StartAsync(Next.Value));
+        Assert.True(deployments.TryAdd(Next.Value, Next.Value.Call(0, state)!));
+        Assert.Null(await deployments.StartAsync(First.Value));
+        Assert.Empty(deployments.ViewOf(First.Value).FindMisread(deployments.Stored[0]));
+        return deployments;
+    }
+}

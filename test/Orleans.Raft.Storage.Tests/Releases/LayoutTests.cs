@@ -1,0 +1,471 @@
+using System.Text.RegularExpressions;
+using Orleans.Configuration;
+using Xunit;
+
+namespace Orleans.Raft.Storage.Tests.Releases;
+
+/// <summary>
+/// Changes of state classes, with the verdict for the binary serializer, Json.NET and System.Text.Json.
+/// </summary>
+/// <remarks>
+/// A verdict is <c>+</c> if all releases start, <c>-</c> if the last is refused, <c>w</c> if the write of the first
+/// fails, and <c>.</c> if the case is not for that serializer. The first release stores the case's state.
+/// </remarks>
+public sealed class LayoutTests
+{
+    private const string Serializers = "BNS";
+    private const string Cents = "[G] class S { [0] string Owner {;} [1] int Cents {;} }";
+    private const string Owner = "[G] class S { [0] string Owner {;} }";
+    private const string Paid = """new() { Owner = "ann", Cents = 500 }""";
+    private const string Line = "[G] class L { [0] int A {;} [1] int B {;} }";
+    private const string Swapped = "[G] class L { [1] int A {;} [0] int B {;} }";
+    private const string One = "new L { A = 1, B = 2 }";
+    private const string Card = "[G] abstract class P { [0] int Sum {;} } [G] class Card : P { [0] string No {;} }";
+    private const string Stage = "[G] class S { [0] E V {;} } public enum E ";
+
+    private static readonly Case[] Cases =
+    [
+        new("same", "+++", Paid, Cents, Cents),
+        new(
+            "added",
+            "+++",
+            Paid,
+            Cents,
+            Cents.Replace("Cents {;}", "Cents {;} [2] Guid Token {;} = Guid.NewGuid(); [3] int Level {;} = 3;")
+        ),
+        new("removed", "+++", Paid, Cents, Owner),
+        new("widened", "+++", Paid, Cents, Cents.Replace("int", "long")),
+        new("widened and back", "+++", Paid, Cents, Cents.Replace("int", "long"), Cents),
+        new("renamed", "+--", Paid, Cents, Cents.Replace("Cents", "Balance")),
+        new("renamed, nothing stored", "+++", """new() { Owner = "ann" }""", Cents, Cents.Replace("Cents", "Balance")),
+        new(
+            "renamed with its stored name",
+            "+++",
+            Paid,
+            Cents,
+            Cents.Replace(
+                "[1] int Cents",
+                """[Nj.JsonProperty("Cents"), Sj.JsonPropertyName("Cents")] [1] int Balance"""
+            )
+        ),
+        new(
+            "replaced in two steps",
+            "+++",
+            Paid,
+            Cents,
+            Cents.Replace("Cents {;}", "Cents {;} [2] int Euros {;}"),
+            Cents.Replace("[1] int Cents", "[2] int Euros")
+        ),
+        new("another id", "-++", Paid, Cents, Cents.Replace("[1]", "[2]")),
+        new("id used again", "-++", Paid, Cents, Owner, Cents.Replace("Cents", "Visits")),
+        new("name used again", "+++", Paid, Cents, Owner, Cents.Replace("[1] int", "[2] long")),
+        new("name used again and back", "+++", Paid, Cents, Owner, Cents.Replace("[1] int", "[2] long"), Cents),
+        new("old member set aside", "+..", Paid, Cents, Cents.Replace("Cents {;}", "OldCents {;} [2] long Cents {;}")),
+        new("record", "-++", Paid, Cents, Cents.Replace("class", "record")),
+        new("positional record", "+++", Paid, Cents, "[G] record S(string Owner, int Cents);"),
+        new(
+            "base class",
+            "-++",
+            Paid,
+            Cents,
+            "[G] class B { [1] int Cents {;} } [G] class S : B { [0] string Owner {;} }"
+        ),
+        new("unsigned", "-++", Paid, Cents, Cents.Replace("int", "uint")),
+        new("unsigned with a debt", "---", "new() { Cents = -5 }", Cents, Cents.Replace("int", "uint")),
+        new("narrowed", "+++", Paid, Cents, Cents.Replace("int", "short")),
+        new("narrowed too far", "---", "new() { Cents = 1 << 20 }", Cents, Cents.Replace("int", "short")),
+        new("text", "-+-", Paid, Cents, Cents.Replace("int", "string")),
+        new("decimal", "-++", Paid, Cents, Cents.Replace("int", "decimal")),
+        new(
+            "rounded",
+            "---",
+            "new() { Cents = 0.123456789012 }",
+            Cents.Replace("int", "double"),
+            Cents.Replace("int", "float")
+        ),
+        new("nullable", "+++", Paid, Cents, Cents.Replace("int", "int?")),
+        new("nullable with a zero", "+-+", "new()", Cents, Cents.Replace("int", "int?")),
+        new("not nullable", "+++", Paid, Cents.Replace("int", "int?"), Cents),
+        new("not nullable with a null", "---", "new()", Cents.Replace("int", "int?"), Cents),
+        new("initializer", "+++", Paid, Cents, Cents.Replace("Cents {;}", "Cents {;} = 100;")),
+        new("initializer with a zero", "+-+", "new()", Cents, Cents.Replace("Cents {;}", "Cents {;} = 100;")),
+        new("initializer with a null", "+--", "new()", Cents, Cents.Replace("Owner {;}", """Owner {;} = "nobody";""")),
+        new(
+            "initializer from the clock",
+            "+++",
+            "new()",
+            Cents,
+            Cents.Replace("Cents {;}", "Cents {;} = DateTime.Today.Year;")
+        ),
+        new(
+            "initial element",
+            "+-+",
+            "new() { V = [1] }",
+            "[G] class S { [0] List<int> V {;} = []; }",
+            "[G] class S { [0] List<int> V {;} = [7]; }"
+        ),
+        new(
+            "setter that clamps",
+            "+++",
+            Paid,
+            Cents,
+            "[G] class S { int _c; [0] string Owner {;} [1] int Cents { get => _c; set => _c = Math.Max(100, "
+                + "value); } }"
+        ),
+        new(
+            "hook",
+            "+++",
+            "new()",
+            Cents.Replace(
+                "Cents {;}",
+                "Cents {;} [System.Runtime.Serialization.OnDeserialized] void "
+                    + "Up(System.Runtime.Serialization.StreamingContext c) => Cents = Math.Max(1, Cents);"
+            ),
+            Cents
+        ),
+        new(
+            "getter that throws",
+            "+--",
+            "new() { V = [1], Cents = 5 }",
+            "[G] class S { [0] List<int> V {;} [1] int Cents {;} public int Top => V.Max(); }",
+            "[G] class S { [0] List<int> V {;} [1] int Sum {;} public int Top => V.Max(); }"
+        ),
+        new(
+            "parameter inserted",
+            "-++",
+            """new("a", "b")""",
+            "[G] record S(string Name, string City);",
+            "[G] record S(string Name, string Mail, string City);"
+        ),
+        new(
+            "parameter appended",
+            "+++",
+            """new("a", "b")""",
+            "[G] record S(string Name, string City);",
+            "[G] record S(string Name, string City, string Mail = null);"
+        ),
+        new(
+            "first parameter removed",
+            "-++",
+            """new("a", "b")""",
+            "[G] record S(string Name, string City);",
+            "[G] record S(string City);"
+        ),
+        new(
+            "generated ids",
+            "+++",
+            Paid,
+            Generated("Cents"),
+            Generated("Cents").Replace("Cents {;}", "Cents {;} public List<string?>? More {;}")
+        ),
+        new("generated ids, renamed", "---", Paid, Generated("Cents"), Generated("Balance")),
+        new("generated ids, widened", "-++", Paid, Generated("Cents"), Generated("Cents").Replace("int", "long")),
+        new(
+            "generated ids, annotated",
+            "-++",
+            Paid,
+            Generated("Cents"),
+            Generated("Cents").Replace("string", "string?")
+        ),
+        new("enum value appended", "+++", "new() { V = E.B }", Stage + "{ A, B }", Stage + "{ A, B, C }"),
+        new("enum value renamed", "+++", "new() { V = E.B }", Stage + "{ A, B }", Stage + "{ A, X }"),
+        new("enum value inserted", "---", "new() { V = E.B }", Stage + "{ A, B }", Stage + "{ A, X, B }"),
+        new("enum value inserted above", "+++", "new() { V = E.A }", Stage + "{ A, B }", Stage + "{ A, X, B }"),
+        new("enum value inserted first", "---", "new() { V = E.A }", Stage + "{ A, B }", Stage + "{ X, A, B }"),
+        new(
+            "enum number used again",
+            "---",
+            "new() { V = E.B }",
+            Stage + "{ A, B }",
+            Stage + "{ A }",
+            Stage + "{ A, X }"
+        ),
+        new(
+            "flag added to all",
+            "+++",
+            "new() { V = E.All }",
+            Flags("A = 1, B = 2, All = A | B"),
+            Flags("A = 1, B = 2, C = 4, All = A | B | C")
+        ),
+        new("flag moved", "---", "new() { V = E.A | E.B }", Flags("A = 1, B = 2"), Flags("A = 1, C = 2, B = 4")),
+        new("enum key renamed", "+--", "new() { V = new() { [E.B] = 1 } }", Keyed("A, B"), Keyed("A, X")),
+        new("enum key inserted", "-++", "new() { V = new() { [E.B] = 1 } }", Keyed("A, B"), Keyed("A, X, B")),
+        new("enum by name", ".++", "new() { V = E.B }", Named("A, B"), Named("A, X, B")),
+        new("enum by name, renamed", ".--", "new() { V = E.B }", Named("A, B"), Named("A, X")),
+        new("list to array", "+-+", "new() { V = [1] }", Holding("List<int>"), Holding("long[]")),
+        new("list to interface", "+++", "new() { V = [1] }", Holding("List<int>"), Holding("IList<int>")),
+        new("list to set", "-.-", "new() { V = [1, 1] }", Holding("List<int>"), Holding("HashSet<int>")),
+        new(
+            "class renamed",
+            "+-+",
+            $"new() {{ V = {One} }}",
+            Holding("L") + Line,
+            Holding("M") + Line.Replace(" L ", " M ")
+        ),
+        new(
+            "addresses swapped",
+            "-..",
+            "new() { A = IPAddress.Loopback }",
+            "[G] class S { [0] IPAddress A {;} [1] IPAddress B {;} }",
+            "[G] class S { [1] IPAddress A {;} [0] IPAddress B {;} }"
+        ),
+        Inside("List<L>", $"[{One}]"),
+        Inside("L[,]", $"new[,] {{ {{ {One} }} }}"),
+        Inside("HashSet<L>", $"[{One}]"),
+        Inside("Queue<L>", $"new([{One}])"),
+        Inside("Stack<L>", $"new([{One}])"),
+        Inside("IReadOnlyList<L>", $"new List<L> {{ {One} }}"),
+        Inside("ReadOnlyCollection<L>", $"new([{One}])"),
+        Inside("ImmutableArray<L>", $"[{One}]"),
+        Inside("ImmutableDictionary<int, L>", $"ImmutableDictionary<int, L>.Empty.Add(1, {One})"),
+        Inside("SortedDictionary<int, L>", $"new() {{ {{ 1, {One} }} }}"),
+        Inside("Dictionary<L, int>", $"new() {{ {{ {One}, 1 }} }}"),
+        Inside("Immutable<L>", $"new({One})"),
+        Inside("(int, L)", $"(1, {One})"),
+        Inside("Tuple<int, L>", $"new(1, {One})"),
+        Inside("KeyValuePair<int, L>", $"new(1, {One})"),
+        Inside("object", One),
+        Inside("Lines", $"[{One}]", "[G] class Lines : List<L> { }"),
+        Inside("Box<List<L>>", $"new() {{ V = [{One}] }}", "[G] class Box<X> { [0] X V {;} }"),
+        new(
+            "inside, nothing stored",
+            "+++",
+            "new() { V = [] }",
+            Holding("List<L>") + Line,
+            Holding("List<L>") + Swapped
+        ),
+        new(
+            "subclass added",
+            "++.",
+            "new() { V = new Card() }",
+            Holding("P") + Card,
+            Holding("P") + Card + "[G] class Cash : P { }"
+        ),
+        new(
+            "subclass renamed",
+            "--.",
+            "new() { V = new Card() }",
+            Holding("P") + Card,
+            Holding("P") + Card.Replace("Card", "Visa")
+        ),
+        new(
+            "subclass renamed with alias",
+            "+..",
+            "new() { V = new Card() }",
+            Holding("P") + Aliased("Card"),
+            Holding("P") + Aliased("Visa")
+        ),
+        new(
+            "unused subclass removed",
+            "++.",
+            "new() { V = new Card() }",
+            Holding("P") + Card + "[G] class Cash : P { }",
+            Holding("P") + Card
+        ),
+        new(
+            "member of a subclass",
+            "--.",
+            """new() { V = new Card { No = "7" } }""",
+            Holding("P") + Card,
+            Holding("P") + Card.Replace("[0] string No", "[0] Guid No")
+        ),
+        new(
+            "shared object removed",
+            "+-.",
+            "T.Shared()",
+            Sharing("[0] L First {;}")
+                + "public static partial class T { public static S Shared() { var l = "
+                + One
+                + "; return new() { First = l, Second = l, Third = l }; } }",
+            Sharing("")
+        ),
+        new(
+            "unshared object removed",
+            "+++",
+            $"new() {{ First = {One}, Second = {One} }}",
+            Sharing("[0] L First {;}"),
+            Sharing("")
+        ),
+        new("typed id", "..+", "new() { V = 7 }", Holding("int"), Holding("Id") + TypedId("v.V")),
+        new(
+            "typed id, other form",
+            "..-",
+            "new() { V = new(7) }",
+            Holding("Id") + TypedId("v.V"),
+            Holding("Id") + TypedId("v.V * 2").Replace("r.GetInt32()", "r.GetInt32() / 2")
+        ),
+        new("forgotten id", "-++", Paid, Cents, Cents.Replace("[1]", "public")),
+        new(
+            "transient member",
+            "+++",
+            Paid,
+            Cents,
+            Cents.Replace(
+                "Cents {;}",
+                "Cents {;} [field: NonSerialized] public int Cache {;} readonly object _lock = new();"
+            )
+        ),
+        new("private setter", "+--", Paid, Cents, Cents.Replace("Cents {;}", "Cents { get; private set; }")),
+        new(
+            "type that is not allowed",
+            ".-+",
+            Paid,
+            Cents,
+            Cents.Replace("Cents {;}", "Cents {;} [2] X More {;}") + "public class X { public int A {;} }"
+        ),
+        new("abstract member", "++-", Paid, Cents, Cents.Replace("Cents {;}", "Cents {;} [2] P More {;}") + Card),
+        new(
+            "subclass in a list",
+            "++w",
+            """new() { V = [new Gift { Note = "x" }] }""",
+            Holding("List<L>") + Line + "[G] class Gift : L { [0] string Note {;} }"
+        ),
+        new("zero that starts as 30", "+w+", "new() { V = 0 }", "[G] class S { [0] int V {;} = 30; }"),
+        new(
+            "comparer",
+            "+ww",
+            "new() { V = new(StringComparer.OrdinalIgnoreCase) }",
+            Holding("Dictionary<string, int>")
+        ),
+        new("stack", "+ww", "new() { V = new([1, 2]) }", Holding("Stack<int>")),
+        new(
+            "forgotten id behind object",
+            "w+w",
+            "new() { V = new X { B = 5 } }",
+            Holding("object") + "[G] class X { [0] int A {;} public int B {;} }"
+        ),
+    ];
+
+    private static readonly Lazy<CompiledRelease[]> Releases = new(static () =>
+        [
+            .. Enumerable
+                .Range(0, Cases.Max(static one => one.Sources.Length))
+                .Select(static at => new CompiledRelease(
+                    Cases.Select(one =>
+                        at == 0
+                            ? $"{one.Sources[0]} public static partial class T "
+                                + $"{{ public static S Make() => {one.State}; }}"
+                            : one.Sources.ElementAtOrDefault(at) ?? ""
+                    )
+                )),
+        ]
+    );
+
+    public static TheoryData<string> Names => [.. Cases.Select(static one => one.Name)];
+
+    [Theory]
+    [MemberData(nameof(Names))]
+    public async Task A_change_starts_exactly_if_it_keeps_the_stored_values(string name)
+    {
+        var number = Array.FindIndex(Cases, one => one.Name == name);
+        foreach (
+            var (serializer, expected) in Serializers
+                .Zip(Cases[number].Verdicts)
+                .Where(static one => one.Second is not '.')
+        )
+        {
+            var deployments = new Deployments(number, serializer);
+            var fault = await deployments.StartAsync(Releases.Value[0]);
+            Assert.True(fault is null, $"{serializer}: {fault}");
+            var isWritten = deployments.TryAdd(Releases.Value[0], Releases.Value[0].Call(number, "Make")!);
+            string? refusal = null;
+            foreach (var release in Releases.Value[1..Cases[number].Sources.Length])
+            {
+                Assert.Null(refusal);
+                refusal = await deployments.StartAsync(release);
+            }
+
+            Assert.True(
+                expected
+                    == (
+                        !isWritten ? 'w'
+                        : refusal is null ? '+'
+                        : '-'
+                    ),
+                $"{serializer} should have {expected}: {refusal}"
+            );
+        }
+    }
+
+    [Fact]
+    public async Task Accepting_a_loss_names_one_change()
+    {
+        var number = Array.FindIndex(Cases, static one => one.Name == "inside List<L>");
+        var (first, next) = (Releases.Value[0], Releases.Value[1]);
+        var deployments = new Deployments(number, CompiledRelease.Binary);
+        await deployments.StartAsync(first);
+        deployments.TryAdd(first, first.Call(number, "Make")!);
+        var changes = Regex
+            .Matches((await deployments.StartAsync(next))!, "\"(.*?@.*?)\"")
+            .Select(static one => one.Groups[1].Value)
+            .ToList();
+        Assert.Equal(2, changes.Count);
+
+        var options = new RaftGrainStorageOptions { AcceptStateLoss = { changes[0], $"C{number}.L", $"C{number}.S" } };
+        var rest = await deployments.StartAsync(next, next.Create(CompiledRelease.Binary, options));
+        Assert.Equal([changes[1]], changes.Where(rest!.Contains));
+
+        options.AcceptStateLoss.Add(changes[1]);
+        Assert.Null(await deployments.StartAsync(next, next.Create(CompiledRelease.Binary, options)));
+        Assert.Null(await deployments.StartAsync(next));
+    }
+
+    [Fact]
+    public async Task A_state_that_the_previous_release_writes_after_the_check_is_not_misread()
+    {
+        var number = Array.FindIndex(Cases, static one => one.Name == "unsigned");
+        var deployments = new Deployments(number, CompiledRelease.Binary);
+        await deployments.StartAsync(Releases.Value[0]);
+        Assert.Null(await deployments.StartAsync(Releases.Value[1]));
+
+        deployments.TryAdd(Releases.Value[0], Releases.Value[0].Call(number, "Make")!);
+
+        Assert.Equal(
+            $"C{number}.S.Cents",
+            Assert.Single(deployments.ViewOf(Releases.Value[1]).FindMisread(deployments.Stored[0])).Place
+        );
+        Assert.Empty(deployments.ViewOf(Releases.Value[0]).FindMisread(deployments.Stored[0]));
+    }
+
+    private static string Holding(string type) => $"[G] class S {{ [0] {type} V {{;}} }}";
+
+    private static string Flags(string values) => $"{Holding("E")} [Flags] public enum E {{ {values} }}";
+
+    private static string Keyed(string values) => $"{Holding("Dictionary<E, int>")} public enum E {{ {values} }}";
+
+    private static string Named(string values) =>
+        $"{Holding("E")} [Nj.JsonConverter(typeof(Nj.Converters.StringEnumConverter)), "
+        + $"Sj.JsonConverter(typeof(Sj.JsonStringEnumConverter))] public enum E {{ {values} }}";
+
+    private static string Aliased(string name) =>
+        Card.Replace("[G] class Card", $"""[Alias("card")] [G] class {name}""");
+
+    private static string Sharing(string first) =>
+        $"[G] class S {{ {first} [1] L Second {{;}} [2] L Third {{;}} }} {Line}";
+
+    private static string Generated(string member) =>
+        "[GenerateSerializer(GenerateFieldIds = GenerateFieldIds.PublicProperties)] public class S "
+        + $"{{ public string Owner {{;}} public int {member} {{;}} }}";
+
+    private static string TypedId(string stored) =>
+        $$"""
+            [Sj.JsonConverter(typeof(Ids))] [G] record struct Id(int V);
+            public class Ids : Sj.JsonConverter<Id> {
+                public override Id Read(ref System.Text.Json.Utf8JsonReader r, Type t,
+                    System.Text.Json.JsonSerializerOptions o) => new(r.GetInt32());
+                public override void Write(System.Text.Json.Utf8JsonWriter w, Id v,
+                    System.Text.Json.JsonSerializerOptions o) => w.WriteNumberValue({{stored}});
+            }
+            """;
+
+    private static Case Inside(string type, string value, string more = "") =>
+        new(
+            $"inside {type}",
+            "-..",
+            $"new() {{ V = {value} }}",
+            Holding(type) + more + Line,
+            Holding(type) + more + Swapped
+        );
+
+    private sealed record Case(string Name, string Verdicts, string State, params string[] Sources);
+}
