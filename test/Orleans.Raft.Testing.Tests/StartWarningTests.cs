@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using System.Text.RegularExpressions;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.EventSourcing;
@@ -26,14 +27,9 @@ public sealed class MistakenSilo : IAsyncLifetime, ILoggerProvider, ILogger
         {
             silo.AddRaftStreams("events", options => options.Groups = 1);
             silo.AddMemoryGrainStorage("PubSubStore");
-            silo.AddStateStorageBasedLogConsistencyProviderAsDefault().AddLogStorageBasedLogConsistencyProvider("log");
             foreach (var name in (string[])["binary", "json", "wrapped"])
             {
-                silo.AddRaftGrainStorage(name, options =>
-                {
-                    options.Groups = 1;
-                    options.TransientMembers.Add($"{typeof(Forgetful)}.{nameof(Forgetful.Cache)}");
-                });
+                silo.AddRaftGrainStorage(name, static options => options.Groups = 1);
             }
 
             var inner = silo.Services.Last(one =>
@@ -82,19 +78,26 @@ public sealed class StartWarningTests(MistakenSilo silo) : IClassFixture<Mistake
     }
 
     [Fact]
-    public void Lost_members_are_named_unless_they_are_meant_to_be_lost()
+    public async Task Lost_members_of_each_kind_of_state_stop_the_start_unless_they_are_meant_to_be_lost()
     {
-        Assert.Equal(5, With("would lose").Length);
-        Assert.Single(With($": {typeof(Forgetful)}.IsOn, {typeof(Line)}.Note. "));
-        Assert.Matches("'json' would lose.*Secretive._code", Assert.Single(With($"of {typeof(Secretive)},")));
-        Assert.Single(With($"'binary' would lose members of {typeof(Counted)},"));
-    }
+        var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() =>
+            RaftTestCluster.StartAsync(1, static silo =>
+            {
+                silo.AddStateStorageBasedLogConsistencyProviderAsDefault()
+                    .AddLogStorageBasedLogConsistencyProvider("log");
+                silo.AddRaftGrainStorage("losing", static options =>
+                    options.TransientMembers.Add($"{typeof(Forgetful)}.Cache")
+                );
+            })
+        );
 
-    [Fact]
-    public void Of_an_event_sourced_grain_the_state_or_the_events_are_checked_whichever_it_stores()
-    {
-        Assert.Single(With($"of {typeof(Balance)}, the state of {typeof(BalanceGrain)}:"));
-        Assert.Single(With($"of {typeof(Paid)}, the state of {typeof(BookingsGrain)}:"));
+        Assert.Equal(
+            ["Balance.Cents", "Counted.Count", "Forgetful.IsOn", "Line.Note", "Paid.Cents"],
+            Regex
+                .Matches(refusal.Message, @"(\w+\.\w+) is not stored")
+                .Select(static one => one.Groups[1].Value)
+                .Order()
+        );
     }
 
     private string[] With(string text) =>
@@ -111,13 +114,6 @@ public sealed class Bare
 
     [Newtonsoft.Json.JsonIgnore]
     public int Hits { get; set; }
-}
-
-public sealed class Secretive(int code)
-{
-    private readonly int _code = code;
-
-    public bool Is(int guess) => guess == _code;
 }
 
 [GenerateSerializer]
@@ -165,14 +161,13 @@ public interface IMistakenGrain : IGrainWithStringKey;
 public sealed class MistakenGrain(
     [PersistentState("a", "binary")] IPersistentState<Bare> a,
     [PersistentState("b", "binary")] IPersistentState<Shelved> b,
-    [PersistentState("c", "binary")] IPersistentState<Forgetful> c,
+    [PersistentState("c", "losing")] IPersistentState<Forgetful> c,
     [PersistentState("d", "binary")] IPersistentState<Sound> d,
     [PersistentState("e", "json")] IPersistentState<Bare> e,
-    [PersistentState("f", "json")] IPersistentState<Secretive> f,
-    [TransactionalState("g", "binary")] ITransactionalState<Counted> g
+    [TransactionalState("g", "losing")] ITransactionalState<Counted> g
 ) : Grain, IMistakenGrain
 {
-    public object[] States => [a, b, c, d, e, f, g];
+    public object[] States => [a, b, c, d, e, g];
 }
 
 [GenerateSerializer]
@@ -209,9 +204,9 @@ public interface IBalanceGrain : IGrainWithStringKey;
 
 public interface IBookingsGrain : IGrainWithStringKey;
 
-[StorageProvider(ProviderName = "binary")]
+[StorageProvider(ProviderName = "losing")]
 public sealed class BalanceGrain : JournaledGrain<Balance, Booking>, IBalanceGrain;
 
-[StorageProvider(ProviderName = "binary")]
+[StorageProvider(ProviderName = "losing")]
 [LogConsistencyProvider(ProviderName = "log")]
 public sealed class BookingsGrain : JournaledGrain<List<Bare>, Booking>, IBookingsGrain;

@@ -43,7 +43,8 @@ public sealed class OrphanTests
         await person.ExpectAsync("state drop basket --name contents", 1, "declares the state 'contents'");
         await person.ExpectAsync("state rewrite basket", 1, "several kinds of states");
         await person.ExpectAsync("state rewrite basket --name other", 1, "has such a state");
-        await person.ExpectAsync("state rewrite basket --name contents", 0, "had the present serializer already");
+        await person.ExpectAsync("state rewrite basket --name contents", 0, "had the present form already");
+        await person.ExpectAsync("state accept-loss Shop.Line.Note@91c2d7 --yes", 1, "No release has stored");
         await ExpectUsageAsync(person, "basket contents", "basket former", "till state");
         await person.ExpectAsync("state drop basket --name former", 1, "add --give-up basket/former");
         await person.ExpectAsync("state drop basket --name former --give-up basket", 1, "their class still runs");

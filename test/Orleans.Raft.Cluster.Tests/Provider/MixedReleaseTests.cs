@@ -1,8 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
 using Orleans.Runtime;
 using Orleans.Storage;
+using Orleans.Transactions;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Provider;
@@ -157,6 +159,33 @@ public sealed class MixedReleaseTests : ReleaseScene
             1,
             await Until.AsyncTrue(async () => await States.Query(euros).Equal(0).CountAsync(), static _ => true)
         );
+    }
+
+    [Fact]
+    public void The_record_of_a_transactional_state_is_converted_with_its_pending_states()
+    {
+        var options = new RaftGrainStorageOptions();
+        options.AddConversion<PurseClass, EuroPurse>(static old => new() { Euros = old.Cents / 100m });
+        var stored = new TransactionalStateRecord<PurseClass>
+        {
+            CommittedState = new() { Cents = 500 },
+            CommittedSequenceId = 7,
+            PendingStates =
+            [
+                new()
+                {
+                    SequenceId = 8,
+                    State = new() { Cents = 450 },
+                },
+            ],
+        };
+
+        var converted =
+            (TransactionalStateRecord<EuroPurse>)
+                new StateConversions(options.Conversions).Up(stored, 1, typeof(TransactionalStateRecord<EuroPurse>))!;
+
+        Assert.Equal((5m, 7), (converted.CommittedState.Euros, converted.CommittedSequenceId));
+        Assert.Equal((4.5m, 8), (converted.PendingStates[0].State.Euros, converted.PendingStates[0].SequenceId));
     }
 
     // As a grain does that is activated on a given silo.

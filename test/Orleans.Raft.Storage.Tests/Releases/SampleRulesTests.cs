@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging.Abstractions;
+using Orleans.Configuration;
 using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
@@ -217,7 +219,7 @@ public sealed class SampleRulesTests
     }
 
     [Fact]
-    public void The_samples_that_0_6_0_has_stored_stay_readable()
+    public async Task The_samples_that_0_6_0_has_stored_judge_one_deployment()
     {
         const string Stored = """
             { "kinds": [{ "grainType": "wallet", "stateName": "s", "samples": [{
@@ -226,13 +228,29 @@ public sealed class SampleRulesTests
                 "values": [{ "text": "1", "bytes": "4 1 BQ==", "isLarge": false }, { "text": "2", "bytes": "4 1 CQ==", "isLarge": false }] }],
               "isPartial": false, "isRolledBack": false }] }] }
             """;
-        var samples = JsonSerializer
-            .Deserialize<ReleaseHistory>(Stored, ReleaseHistory.Json)!
-            .Of(new("wallet", "s"))
-            .Samples;
+        var history = JsonSerializer.Deserialize<ReleaseHistory>(Stored, ReleaseHistory.Json)!;
+        var services = new ServiceCollection().AddSerializer().BuildServiceProvider();
+        var serializers = new StateSerializers(
+            "raft",
+            new(Binary.Serializer, false, null),
+            null!,
+            services,
+            NullLogger.Instance
+        );
+        var release = new Release("raft", new RaftGrainStorageOptions(), serializers, services);
 
-        Assert.Equal("", ProblemsOf(Compare(samples, typeof(Wallet), Binary)));
-        Assert.Contains("it would read 0", ProblemsOf(Compare(samples, typeof(Wallet.AsRecord), Binary)));
+        Assert.Contains("it would read 0", (await CheckAsync(typeof(Wallet.AsRecord))).Refusal);
+        history = (await CheckAsync(typeof(Wallet))).History;
+        Assert.True(Assert.Single(history.Kinds[0].Samples).IsJudged);
+        Assert.Contains("Cents was stored as number 1", (await CheckAsync(typeof(Wallet.AsRecord))).Refusal);
+
+        async Task<ReleaseCheck> CheckAsync(Type state)
+        {
+            var (check, kind) = (new ReleaseCheck(history), new DeclaredKind(GrainType.Create("wallet"), "s", state));
+            await release.Samples.CheckAsync(check, kind, Binary, StateSearch.Blind, isRunning: false);
+            await new LayoutCheck(release, kind, StateSearch.Blind, isRunning: false).RunAsync(check, Binary);
+            return check;
+        }
     }
 
     private static string ProblemsOf(SampleComparison comparison) =>

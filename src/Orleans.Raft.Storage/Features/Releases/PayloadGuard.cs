@@ -24,6 +24,8 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
     // A state from a restore or a rewrite has no tag, and so can't announce a later release.
     private static readonly TimeSpan MaxAge = TimeSpan.FromSeconds(10);
 
+    // Its read waits only so long for the history, which is in another group.
+    private static readonly TimeSpan RefreshLimit = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan CatalogLimit = TimeSpan.FromSeconds(2);
 
     private readonly ILogger _logger = services.GetRequiredService<ILogger<ReleaseGuard>>();
@@ -32,7 +34,7 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
     private readonly ConcurrentDictionary<uint, bool> _unknown = new();
     private readonly ConcurrentDictionary<KindName, Task> _announced = new();
     private volatile View? _view;
-    private long _readAt;
+    private Refresh _last = new(Task.CompletedTask, Began: 0, Restore: null);
 
     private KindMetadataStore? Metadata { get; set; }
 
@@ -51,7 +53,7 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
     public void Learn(ReleaseHistory history)
     {
         _view = new(history);
-        Volatile.Write(ref _readAt, _time.GetTimestamp());
+        _last = new(Task.CompletedTask, _time.GetTimestamp(), Metadata?.Known.Restore?.Run);
     }
 
     /// <inheritdoc/>
@@ -132,8 +134,8 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
             : throw new RaftException(
                 $"State {id} was not written, because it has values in "
                     + $"{string.Join(", ", kept.Lost.Select(static one => one.Place))}, which a later release has "
-                    + "stored and this "
-                    + $"write would drop. Deploy that release again. Or give those values up: {HowToAccept(kept.Lost)}."
+                    + "stored and this write would drop. Deploy that release again. "
+                    + $"Or give those values up: {HowToAccept(kept.Lost)}."
             );
     }
 
@@ -160,13 +162,14 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
                 _unknown[stored.Layout] = true;
             }
         }
-        else if (
-            Volatile.Read(ref _readAt) is var readAt
-            && _time.GetElapsedTime(readAt) > MaxAge
-            && Interlocked.CompareExchange(ref _readAt, _time.GetTimestamp(), readAt) == readAt
-        )
+        else if (family.Find(stored.Layout) is null && RecentRefresh() is { Task.IsCompleted: false } refresh)
         {
-            _ = RefreshQuietlyAsync();
+            var rest = RefreshLimit - _time.GetElapsedTime(refresh.Began);
+            await (
+                rest > TimeSpan.Zero
+                    ? refresh.Task.CompletesWithinAsync(rest, _time, cancellationToken)
+                    : Task.CompletedTask
+            );
         }
 
         if (ViewOf(kind).FindMisread(stored) is [])
@@ -216,6 +219,16 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
         }
     }
 
+    private Refresh RecentRefresh()
+    {
+        var restore = Metadata!.Known.Restore?.Run;
+        lock (_unknown)
+        {
+            var isRecent = _time.GetElapsedTime(_last.Began) < MaxAge && _last.Restore == restore;
+            return isRecent ? _last : _last = new(RefreshQuietlyAsync(), _time.GetTimestamp(), restore);
+        }
+    }
+
     private async Task RefreshQuietlyAsync()
     {
         try
@@ -255,6 +268,8 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
 
     [LoggerMessage(8, LogLevel.Debug, "The history of the state classes of '{Name}' could not be reached.")]
     private partial void LogPostponed(Exception exception, string name);
+
+    private sealed record Refresh(Task Task, long Began, Guid? Restore);
 
     private sealed record View(ReleaseHistory History)
     {
