@@ -29,10 +29,37 @@ public sealed class ForeignMemberTests
         }
         """;
 
+    // What stands between two # is only in the later release.
+    private static readonly string[] Unchanged =
+    [
+        """
+            [G] record S(int Visits#, int Level = 3#) { #[0] List<int> Tags {;} = [];# }
+            #public static class T {
+                public static S Filled() => new(1);
+                public static bool IsKept(S s) => s is { Level: 3, Tags: [] }; }#
+            """,
+        """
+            [G] class S { #[0] List<P> Old {;}# [1] List<P> All {;} #[2] P Last {;}# }
+            [Sj.JsonDerivedType(typeof(Q), "q"), Sj.JsonDerivedType(typeof(R), "r")] [G] class P { }
+            [G] class Q : P { [0] int A {;} #[1] int B {;}# } [G] class R : P { }
+            #public static class T {
+                public static S Filled() => new() {
+                    Old = [new R(), new R()],
+                    All = [new Q { A = 1 }, new Q { A = 2, B = 7 }, new R()], Last = new Q() };
+                public static bool IsKept(S s) => s is { Old: [R, R], All: [Q, Q { A: 2, B: 7 }, R], Last: Q }; }#
+            """,
+    ];
+
     private static readonly Lazy<CompiledRelease> First = new(static () =>
-        new([string.Concat(Classes.Split('#').Where(static (_, at) => at % 2 == 0)) + Earlier])
+        new(
+            Unchanged
+                .Prepend(Classes + Earlier)
+                .Select(static one => string.Concat(one.Split('#').Where(static (_, at) => at % 2 == 0)))
+        )
     );
-    private static readonly Lazy<CompiledRelease> Next = new(static () => new([Classes.Replace('#', ' ') + Later]));
+    private static readonly Lazy<CompiledRelease> Next = new(static () =>
+        new(Unchanged.Prepend(Classes + Later).Select(static one => one.Replace('#', ' ')))
+    );
 
     public static TheoryData<char> Serializers => ['B', 'N', 'S'];
 
@@ -64,6 +91,22 @@ public sealed class ForeignMemberTests
     public async Task Members_that_are_not_used_yet_fail_no_write(char serializer) =>
         Assert.Empty(Write(await RollBackAsync(serializer, "Unused"), "ChangeLine"));
 
+    [Theory]
+    [InlineData('B', 1)]
+    [InlineData('N', 1)]
+    [InlineData('S', 1)]
+    [InlineData('B', 2)]
+    [InlineData('N', 2)]
+    [InlineData('S', 2)]
+    public async Task Optional_parameters_and_subclasses_outlast_its_writes(char serializer, int number)
+    {
+        var deployments = await RollBackAsync(serializer, "Filled", number);
+
+        Assert.Empty(deployments.Replace(First.Value, 0, deployments.Read(First.Value, 0)));
+
+        Assert.Equal(true, Next.Value.Call(number, "IsKept", deployments.Read(Next.Value, 0)));
+    }
+
     private static string[] Write(Deployments deployments, string change)
     {
         var state = deployments.Read(First.Value, 0);
@@ -71,12 +114,12 @@ public sealed class ForeignMemberTests
         return deployments.Replace(First.Value, 0, state);
     }
 
-    private static async Task<Deployments> RollBackAsync(char serializer, string state)
+    private static async Task<Deployments> RollBackAsync(char serializer, string state, int number = 0)
     {
-        var deployments = new Deployments(0, serializer);
+        var deployments = new Deployments(number, serializer);
         Assert.Null(await deployments.StartAsync(First.Value));
         Assert.Null(await deployments.StartAsync(Next.Value));
-        Assert.True(deployments.TryAdd(Next.Value, Next.Value.Call(0, state)!));
+        Assert.True(deployments.TryAdd(Next.Value, Next.Value.Call(number, state)!));
         Assert.Null(await deployments.StartAsync(First.Value));
         Assert.Empty(deployments.ViewOf(First.Value).FindMisread(deployments.Stored[0]));
         return deployments;

@@ -21,6 +21,13 @@ public sealed class LayoutTests
     private const string Swapped = "[G] class L { [1] int A {;} [0] int B {;} }";
     private const string One = "new L { A = 1, B = 2 }";
     private const string Card = "[G] abstract class P { [0] int Sum {;} } [G] class Card : P { [0] string No {;} }";
+    private const string Transparent =
+        "[SerializerTransparent] public abstract class B { } [G] class D : B { [0] L V {;} }";
+    private const string Checked = "int _c; [9] int C { get => _c; set => _c = value; }";
+    private const string Cached = "[field: NonSerialized] [Nj.JsonIgnore, Sj.JsonIgnore] public int Cache {;}";
+    private const string View =
+        "[G] class View : S { [0] int A {;} public int N { get; private set; } "
+        + "public S Set() { N = 5; return this; } }";
     private const string Stage = "[G] class S { [0] E V {;} } public enum E ";
 
     private static readonly Case[] Cases =
@@ -220,6 +227,17 @@ public sealed class LayoutTests
         Inside("ImmutableDictionary<int, L>", $"ImmutableDictionary<int, L>.Empty.Add(1, {One})"),
         Inside("SortedDictionary<int, L>", $"new() {{ {{ 1, {One} }} }}"),
         Inside("Dictionary<L, int>", $"new() {{ {{ {One}, 1 }} }}"),
+        Inside("ICollection<L>", $"new HashSet<L> {{ {One} }}"),
+        Inside("IList<L>", $"new List<L> {{ {One} }}.AsReadOnly()"),
+        Inside("IEnumerable<L>", $"ImmutableArray.Create({One})"),
+        Inside("IReadOnlyCollection<L>", $"[{One}]"),
+        Inside("IImmutableList<L>", $"ImmutableList.Create({One})"),
+        Inside("IDictionary<int, L>", $"new SortedDictionary<int, L> {{ {{ 1, {One} }} }}"),
+        Inside("IReadOnlyDictionary<int, L>", $"ImmutableDictionary<int, L>.Empty.Add(1, {One})"),
+        Inside("List<P>", $"[new Q(), new Q {{ V = {One} }}]", "[G] class P { } [G] class Q : P { [0] L V {;} }"),
+        Inside("D", $"new() {{ V = {One} }}", Transparent),
+        Inside("R", $"new({One})", "[G] record R(L V, E? Kind = E.B); public enum E { A, B }"),
+        Inside("C", $"new({One})", "[G] class C(L V) { [0] L V {;} = V; }"),
         Inside("Immutable<L>", $"new({One})"),
         Inside("(int, L)", $"(1, {One})"),
         Inside("Tuple<int, L>", $"new(1, {One})"),
@@ -319,6 +337,67 @@ public sealed class LayoutTests
             "++w",
             """new() { V = [new Gift { Note = "x" }] }""",
             Holding("List<L>") + Line + "[G] class Gift : L { [0] string Note {;} }"
+        ),
+        new("transient value", "+++", "new() { Cache = 5 }", $"[G] class S {{ {Checked} {Cached} }}"),
+        new(
+            "transient value in an exact member",
+            "+++",
+            "new() { V = [new X { Cache = 5 }] }",
+            $"[G] class S {{ {Checked} [0] List<X> V {{;}} }} [G] sealed class X {{ [0] int A {{;}} {Cached} }}"
+        ),
+        new(
+            "transient value of a subclass",
+            "++.",
+            "new() { V = new X { Cache = 5 } }",
+            $"[G] class S {{ {Checked} [0] P V {{;}} }} [G] abstract class P {{ }} "
+                + $"[G] class X : P {{ [0] int A {{;}} {Cached} }}"
+        ),
+        new(
+            "extension data",
+            ".++",
+            "new()",
+            "[G] class S { [0] int A {;} [Nj.JsonExtensionData, Sj.JsonExtensionData] "
+                + "public Dictionary<string, object> More {;} }"
+        ),
+        new("subclass that is never stored", "+++", Paid, Cents + View + "public class Form : S { }"),
+        new("subclass that forgets a member", "www", "new View().Set()", Cents + View),
+        new(
+            "equality that expects an object",
+            "+++",
+            "new()",
+            $"[G] class S {{ {Checked} public override bool Equals(object o) => ((S)o).C == C; }}"
+        ),
+        new(
+            "overridden property",
+            "+++",
+            "new() { A = 5 }",
+            "[G] class B { [0] virtual int A {;} } [G] class S : B { [0] int C {;} public override int A {;} }"
+        ),
+        new(
+            "required and init-only members",
+            "+++",
+            "new() { A = 5, V = new[] { 1, 2 }, Tags = { 3 } }",
+            "[G] class S { [0] required int A { get; init; } [1] IReadOnlyList<int> V { get; init; } = []; "
+                + "[Sj.JsonObjectCreationHandling(Sj.JsonObjectCreationHandling.Populate)] "
+                + "[2] HashSet<int> Tags { get; } = []; }"
+        ),
+        new(
+            "inherited parameters",
+            "+++",
+            "new(5, new(6), 0)",
+            "[G] abstract record B(int A); [G] record S(int A, M Sum, int Limit = 30) : B(A); "
+                + "[G] readonly record struct M(decimal V);"
+        ),
+        new(
+            "forgotten id that a hook reads",
+            "-++",
+            Paid,
+            Cents,
+            Cents.Replace(
+                "[1] int Cents {;}",
+                "public int Cents {;} [System.Runtime.Serialization.OnDeserialized] void "
+                    + "Up(System.Runtime.Serialization.StreamingContext c) => Owner ??= Cents.ToString();"
+            )
         ),
         new("zero that starts as 30", "+w+", "new() { V = 0 }", "[G] class S { [0] int V {;} = 30; }"),
         new(

@@ -111,7 +111,8 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
         }
     }
 
-    private static bool IsIgnored(FieldInfo field) =>
+    /// <summary>The attributes of a field, with those of its property.</summary>
+    public static IEnumerable<Attribute> AttributesOf(FieldInfo field) =>
         field
             .GetCustomAttributes()
             .Concat(
@@ -121,7 +122,11 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
                         ?.GetCustomAttributes()
                         ?? []
                     : []
-            )
+            );
+
+    /// <summary>Whether an attribute says that a field is transient.</summary>
+    public static bool IsIgnored(FieldInfo field) =>
+        AttributesOf(field)
             .Any(static one =>
                 one is not JsonIgnoreAttribute { Condition: not JsonIgnoreCondition.Always }
                 && one.GetType().Name

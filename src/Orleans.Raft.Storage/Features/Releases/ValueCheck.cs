@@ -23,8 +23,9 @@ internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollec
     private readonly ConcurrentDictionary<Type, Plan> _plans = new();
     private readonly ConcurrentDictionary<Type, Slot?> _roots = new();
 
-    // The members that a hook sets after a read count as transient.
-    private readonly ConcurrentDictionary<string, bool> _upgraded = new();
+    // By class, the members that an attribute excludes or a hook sets after a read. They count as transient.
+    private readonly ConcurrentDictionary<Type, string[]> _skipped = new();
+    private readonly ConcurrentDictionary<Type, bool> _explored = new();
 
     /// <summary>The members that a write would lose or change, each with its path; null if there are none.</summary>
     /// <exception cref="Exception">The serializer can't read the payload.</exception>
@@ -48,11 +49,16 @@ internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollec
             return null;
         }
 
+        foreach (var type in fresh.Select(static one => one.Trait.Class).OfType<Type>().Prepend(typeof(T)))
+        {
+            Explore(type);
+        }
+
         var copy = writer.Deserialize<T>(new(payload.ToArray()));
         var lost = StateComparison.FindChanged(
             state,
             copy,
-            new HashSet<string>([.. transient, .. _upgraded.Keys]),
+            new HashSet<string>([.. transient, .. _skipped.SelectMany(static one => one.Value)]),
             isLenient: true
         );
         if (lost.Count > 0)
@@ -62,6 +68,32 @@ internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollec
 
         fresh.ForEach(static one => one.Slot.Add(one.Trait));
         return null;
+    }
+
+    // The comparison also enters the exact members, which a write does not visit.
+    private void Explore(Type type)
+    {
+        if (_explored.ContainsKey(type))
+        {
+            return;
+        }
+
+        foreach (var one in (contract?.TypesIn(type) ?? []).Append(type).Where(one => !_skipped.ContainsKey(one)))
+        {
+            _skipped[one] =
+            [
+                .. DeclaredStates
+                    .BasesOf(one)
+                    .Prepend(one)
+                    .Where(StateComparison.IsOfApplication)
+                    .SelectMany(static level => level.GetFields(StateComparison.Own))
+                    .Where(StateShapes.IsIgnored)
+                    .Concat(contract?.FieldsOf(one)?.Upgraded ?? [])
+                    .Select(StateComparison.FullNameOf),
+            ];
+        }
+
+        _explored[type] = true;
     }
 
     private List<(Slot, Trait)> FindNew(Slot root, object? state)
@@ -76,7 +108,7 @@ internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollec
             var plan = value is null
                 ? null
                 : _plans.GetOrAdd(value.GetType(), static (type, self) => self.PlanOf(type), this);
-            var trait = plan is null ? default : new Trait(value!.GetType(), value.Equals(plan.Default) ? 0 : 1, null);
+            var trait = plan is null ? default : new Trait(value!.GetType(), Equals(value, plan.Default) ? 0 : 1, null);
 
             // Only a large or circular state pays for remembering its objects.
             if (
@@ -144,13 +176,11 @@ internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollec
     private Plan PlanOf(Type type)
     {
         var known = contract?.FieldsOf(type);
-        foreach (var field in known?.Upgraded ?? [])
-        {
-            _upgraded[StateComparison.FullNameOf(field)] = true;
-        }
 
+        // The links of a stream's handle to the runtime lead to the grain itself.
         var isWrapper = type.IsGenericType && StateComparison.IsOfOrleans(type);
-        var fields = shapes.FieldsOf(type) ?? (isWrapper ? type.GetFields(StateComparison.Own) : []);
+        var fields = shapes.FieldsOf(type)
+            ?? (isWrapper ? type.GetFields(StateComparison.Own).Where(shapes.IsMeantToBeStored) : []);
         var element = StateShapes.ElementOf(type);
         return new(
             [

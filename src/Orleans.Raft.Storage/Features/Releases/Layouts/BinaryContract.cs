@@ -1,4 +1,6 @@
 using System.Buffers.Binary;
+using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using System.Collections.ObjectModel;
 using System.IO.Hashing;
 using System.Reflection;
@@ -49,6 +51,24 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
         typeof(IReadOnlyDictionary<,>),
     ];
 
+    // A member that is declared as an interface may hold one of these, and each is stored in its own way.
+    private static readonly Type[] Collections =
+    [
+        typeof(HashSet<>),
+        typeof(SortedSet<>),
+        typeof(ReadOnlyCollection<>),
+        typeof(ImmutableArray<>),
+        typeof(ImmutableList<>),
+        typeof(ImmutableHashSet<>),
+        typeof(ImmutableSortedSet<>),
+        typeof(SortedList<,>),
+        typeof(SortedDictionary<,>),
+        typeof(ReadOnlyDictionary<,>),
+        typeof(ConcurrentDictionary<,>),
+        typeof(ImmutableDictionary<,>),
+        typeof(ImmutableSortedDictionary<,>),
+    ];
+
     private readonly TypeManifestOptions _manifest = services.GetRequiredService<IOptions<TypeManifestOptions>>().Value;
     private readonly CodecProvider _codecs = services.GetRequiredService<CodecProvider>();
     private readonly TypeConverter _names = services.GetRequiredService<TypeConverter>();
@@ -70,6 +90,12 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
             where implemented.Name == "IFieldCodec`1"
             select DefinitionOf(implemented.GenericTypeArguments[0]),
         ];
+
+    /// <inheritdoc/>
+    protected override object?[]? ArgumentsOf(ConstructorInfo constructor) =>
+        constructor is { IsPublic: true, DeclaringType.IsValueType: false } && constructor.GetParameters() is []
+            ? []
+            : null;
 
     /// <inheritdoc/>
     protected override TypeLayout Describe(Type type)
@@ -130,7 +156,12 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
                         Form = definition.Name,
                         IsExact = true,
                     },
-            { IsInterface: true } => new(definition.Name) { StoredName = name },
+            { IsInterface: true } => new(definition.Name)
+            {
+                StoredName = name,
+                Subclasses = CollectionsOf(type),
+                IsExact = definition == typeof(IComparer<>) || definition == typeof(IEqualityComparer<>),
+            },
             _ => ConvertedOf(type),
         };
 
@@ -140,6 +171,7 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
             {
                 Members = parts,
                 StoredName = name,
+                Subclasses = CollectionsOf(type),
                 IsExact = true,
             };
     }
@@ -174,6 +206,19 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
             )
         );
 
+    // Plain elements can't change without the name of the interface.
+    private SortedDictionary<string, string>? CollectionsOf(Type type) =>
+        SubclassesOf(
+            from definition in type.IsInterface
+            && type.GenericTypeArguments.Any(static one => one.IsEnum || !IsPlain(one))
+                ? Collections
+                : []
+            where definition.GetGenericArguments().Length == type.GenericTypeArguments.Length
+            let collection = definition.MakeGenericType(type.GenericTypeArguments)
+            where collection.IsAssignableTo(type)
+            select (_names.Format(collection), collection)
+        );
+
     private SortedDictionary<string, string>? SubclassesOf(Type type) =>
         SubclassesOf(
             from one in type.IsSealed ? [] : Generated
@@ -201,6 +246,7 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
             var level in DeclaredStates
                 .BasesOf(type)
                 .Where(static one => one != typeof(object) && one != typeof(ValueType))
+                .Where(static one => !one.IsDefined(typeof(SerializerTransparentAttribute), inherit: false))
                 .Reverse()
                 .Append(type)
         )

@@ -16,7 +16,8 @@ internal sealed class ClassFields
     {
         var fields = shapes.FieldsOf(type) ?? [];
         var byName = fields.ToLookup(static one => (one.DeclaringType, one.Name));
-        var touched = new HashSet<FieldInfo>();
+        var namesakes = fields.ToLookup(static one => one.Name);
+        var touched = fields.Where(IsExtensionData).ToHashSet();
         foreach (var (member, layout) in members)
         {
             var own = byName[
@@ -33,6 +34,11 @@ internal sealed class ClassFields
                     one.IsDefined(typeof(System.Runtime.CompilerServices.CompilerGeneratedAttribute))
                 );
             touched.UnionWith(isAutomatic ? [own!] : accessors.SelectMany(MethodCode.FieldsOf).SelectMany(Own));
+
+            // A property and the one that overrides it have a field each, of which only one is used.
+            touched.UnionWith(
+                accessors.Any(static one => one.IsVirtual) ? namesakes[$"<{member.Info.Name}>k__BackingField"] : []
+            );
             if (
                 isAutomatic
                 && member.Converter is null
@@ -47,7 +53,7 @@ internal sealed class ClassFields
         Upgraded.UnionWith(
             HooksOf(type)
                 .SelectMany(static hook => MethodCode.Reached(hook))
-                .Where(static one => one.Operand is FieldInfo)
+                .Where(MayChangeField)
                 .SelectMany(one => Own((FieldInfo)one.Operand))
         );
         Lost =
@@ -72,6 +78,15 @@ internal sealed class ClassFields
     public FieldInfo[] Lost { get; }
 
     public bool AreAllExact { get; }
+
+    // Code that loads an object may go on to change it.
+    private static bool MayChangeField(Instruction instruction) =>
+        instruction.Operand is FieldInfo { FieldType: var type }
+        && (instruction.Code != OpCodes.Ldfld || !SimpleValues.IsSimple(Nullable.GetUnderlyingType(type) ?? type));
+
+    // JSON stores its entries beside the members.
+    private static bool IsExtensionData(FieldInfo field) =>
+        StateShapes.AttributesOf(field).Any(static one => one.GetType().Name is "JsonExtensionDataAttribute");
 
     // A field that only a constructor sets to a plain value may be a constant, or follow from the stored members.
     private static bool HoldsData(FieldInfo field)

@@ -66,34 +66,44 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
 
     public StateLayout LayoutOf(DeclaredKind kind, uint serializerId)
     {
-        var (root, types) = Reach(kind.Stored, static _ => true);
+        var (root, types) = Reach(kind.Stored, static type => type.Named);
         return new StateLayout(StateShapes.NameOf(kind.Class), serializerId, kind.Wrapper, root, types).Tagged();
     }
 
     /// <summary>
-    /// The members that a state would lose. A class that only a member of the type <c>object</c> could hold may never
-    /// be stored.
+    /// The members that a state would lose. Only an abstract type shows that its subclasses are stored. Any other
+    /// subclass may never be, and is left to <see cref="ValueCheck"/>.
     /// </summary>
     public IEnumerable<string> FaultsOf(Type stored) =>
-        Reach(stored, static type => type.Runtime != typeof(object))
+        Reach(stored, static type =>
+            type.Runtime is { IsAbstract: true } ? type.Named : type.AllMembers.Select(static one => one.Type)
+        )
             .Types.Values.SelectMany(static one => one.Faults)
             .Distinct();
 
     /// <summary>Whether the types alone show that each value of a member is read as it was written.</summary>
     public bool IsExact(Type declared) =>
         _exact.GetOrAdd(declared, one =>
-            Reach(one, static type => type.IsExact).Types.Values.All(static type => type.IsExact)
+            Reach(one, static type => type.IsExact ? type.Named : []).Types.Values.All(static type => type.IsExact)
         );
+
+    /// <summary>The types that the values of a type can contain.</summary>
+    public IEnumerable<Type> TypesIn(Type declared) =>
+        Reach(declared, static type => type.Named).Types.Values.Select(static one => one.Runtime).OfType<Type>();
 
     /// <summary>Which fields of a class are stored; null if it is not stored by its members.</summary>
     public ClassFields? FieldsOf(Type type)
     {
-        Reach(type, static _ => false);
+        Reach(type, static _ => []);
         return _fields.GetValueOrDefault(type);
     }
 
     /// <summary>Describes a type that is no enum and can't be null.</summary>
     protected abstract TypeLayout Describe(Type type);
+
+    /// <summary>What a constructor gets if a payload has no members; null if the serializer does not call it.</summary>
+    protected virtual object?[]? ArgumentsOf(ConstructorInfo constructor) =>
+        new object?[constructor.GetParameters().Length];
 
     /// <summary>The name by which a member refers to a type, which is described later.</summary>
     /// <param name="type">The type.</param>
@@ -160,7 +170,7 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
     /// <summary>Describes a class by its stored members.</summary>
     protected TypeLayout ObjectOf(Type type, IReadOnlyList<StoredMember> members)
     {
-        var initials = new InitialValues(type, StoredOf);
+        var initials = new InitialValues(type, StoredOf, ArgumentsOf);
         var layouts = members
             .Select(one => new MemberLayout(
                 StateComparison.IsOfApplication(one.Info.DeclaringType!)
@@ -230,7 +240,10 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
         }
     }
 
-    private (string Root, SortedDictionary<string, TypeLayout> Types) Reach(Type root, Func<TypeLayout, bool> isEntered)
+    private (string Root, SortedDictionary<string, TypeLayout> Types) Reach(
+        Type root,
+        Func<TypeLayout, IEnumerable<string>> follow
+    )
     {
         lock (_lock)
         {
@@ -245,13 +258,9 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
             while (open.TryDequeue(out var next))
             {
                 var type = _described.GetValueOrDefault(next = next.TrimEnd('?'));
-                if (
-                    type is not (null or { Form: TypeLayout.Value, IsExact: true })
-                    && types.TryAdd(next, type)
-                    && isEntered(type)
-                )
+                if (type is not (null or { Form: TypeLayout.Value, IsExact: true }) && types.TryAdd(next, type))
                 {
-                    type.Named.ToList().ForEach(open.Enqueue);
+                    follow(type).ToList().ForEach(open.Enqueue);
                 }
             }
 

@@ -11,7 +11,12 @@ namespace Orleans.Raft.Storage.Releases;
 /// </summary>
 /// <param name="type">The class.</param>
 /// <param name="store">Serializes a value of a type; null if that fails.</param>
-internal sealed class InitialValues(Type type, Func<Type, object, StoredValue?> store)
+/// <param name="argumentsOf">What the serializer gives a constructor; null if it does not call it.</param>
+internal sealed class InitialValues(
+    Type type,
+    Func<Type, object, StoredValue?> store,
+    Func<ConstructorInfo, object?[]?> argumentsOf
+)
 {
     private static readonly string[] Sources =
     [
@@ -22,8 +27,8 @@ internal sealed class InitialValues(Type type, Func<Type, object, StoredValue?> 
         "TimeProvider",
     ];
 
-    private readonly object? _first = Create(type);
-    private readonly object? _second = Create(type);
+    private readonly object? _first = Create(type, argumentsOf);
+    private readonly object? _second = Create(type, argumentsOf);
 
     // Two objects that are created in a row have the same day, and often the same time. So the code is asked too.
     private HashSet<string> Varying => field ??= [.. FindVarying()];
@@ -62,15 +67,17 @@ internal sealed class InitialValues(Type type, Func<Type, object, StoredValue?> 
             .Where(one => !one.GetParameters().Any(parameter => parameter.ParameterType == type))
             .MinBy(static one => one.GetParameters().Length);
 
-    private static object? Create(Type type)
+    private static object? Create(Type type, Func<ConstructorInfo, object?[]?> argumentsOf)
     {
         try
         {
-            return type.IsAbstract || StateShapes.OwnsResources(type) || ConstructorOf(type) is not { } constructor
+            return
+                type.IsAbstract
+                || StateShapes.OwnsResources(type)
+                || ConstructorOf(type) is not { } constructor
+                || argumentsOf(constructor) is not { } arguments
                 ? null
-                : constructor.Invoke([
-                    .. constructor.GetParameters().Select(static one => one.HasDefaultValue ? one.DefaultValue : null),
-                ]);
+                : constructor.Invoke(arguments);
         }
         catch (TargetInvocationException)
         {
@@ -105,7 +112,7 @@ internal sealed class InitialValues(Type type, Func<Type, object, StoredValue?> 
     private bool IsAsConstructed(Type declared, object value, string? content) =>
         value is not (IEnumerable or Enum)
         && StateComparison.IsOfApplication(value.GetType())
-        && Create(value.GetType()) is { } created
+        && Create(value.GetType(), argumentsOf) is { } created
         && store(declared, created)?.Content == content;
 
     // An initializer is the run of instructions that ends by setting its member.

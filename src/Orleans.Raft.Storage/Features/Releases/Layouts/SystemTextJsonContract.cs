@@ -41,6 +41,10 @@ internal sealed class SystemTextJsonContract(
             : base.Use(type, converter);
 
     /// <inheritdoc/>
+    protected override object?[] ArgumentsOf(ConstructorInfo constructor) =>
+        [.. constructor.GetParameters().Select(static one => one.HasDefaultValue ? Type.Missing : null)];
+
+    /// <inheritdoc/>
     protected override TypeLayout Describe(Type type)
     {
         if (IsPlain(type))

@@ -14,7 +14,8 @@ namespace Orleans.Raft.Storage.Releases;
 /// A field begins with a tag: three bits for its wire type, two that say whether the name of its class follows, and
 /// three for the distance of its number from that of the field before. An object is a run of fields in sections, one
 /// for each of its base classes and one for a record's parameters. All fields are counted from 1 in the order in which
-/// they begin, and a reference has the count of its target, or 0 for null.
+/// they begin, and a reference has the count of its target, or 0 for null. The names of classes are counted in the same
+/// way: each is spelled out once, and later fields have only its count.
 /// </remarks>
 internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadFormat
 {
@@ -40,7 +41,7 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
         using var session = sessions.GetSession();
         var reader = Reader.Create(payload.Span, session);
         var number = 0U;
-        return ReadField(ref reader, payload, reader.ReadByte(), section: 0, ref number, []);
+        return ReadField(ref reader, payload, reader.ReadByte(), section: 0, ref number, [], []);
     }
 
     /// <inheritdoc/>
@@ -50,7 +51,7 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
         var bytes = new ArrayBufferWriter<byte>();
         var writer = Writer.Create(bytes, session);
         var count = 0U;
-        WriteField(ref writer, root, distance: 0, [], ref count);
+        WriteField(ref writer, root, distance: 0, [], [], ref count);
         writer.Commit();
         return bytes.WrittenSpan.ToArray();
     }
@@ -61,7 +62,8 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
         byte first,
         int section,
         ref uint number,
-        List<StoredValue> all
+        List<StoredValue> all,
+        List<StoredClass> classes
     )
     {
         RuntimeHelpers.EnsureSufficientExecutionStack();
@@ -69,11 +71,10 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
         number += tag.FieldIdDelta == ExtendedDistance ? reader.ReadVarUInt32() : tag.FieldIdDelta;
         var value = new StoredValue(KeyOf(section, number));
         all.Add(value);
-        var start = (int)reader.Position;
-        value.TypeName = ReadTypeName(ref reader, tag.SchemaType);
-        var header = new Header(section, number, tag.WireType, tag.SchemaType, payload[start..(int)reader.Position]);
+        var header = new Header(section, number, tag.WireType, ReadClass(ref reader, payload, tag.SchemaType, classes));
+        value.TypeName = header.Class?.Name;
         value.Source = header;
-        start = (int)reader.Position;
+        var start = (int)reader.Position;
         switch (tag.WireType)
         {
             case WireType.Reference:
@@ -91,7 +92,9 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
                     }
                     else
                     {
-                        value.Parts.Add(ReadField(ref reader, payload, next, header.LastSection, ref last, all));
+                        value.Parts.Add(
+                            ReadField(ref reader, payload, next, header.LastSection, ref last, all, classes)
+                        );
                     }
                 }
 
@@ -119,16 +122,29 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
         return value;
     }
 
-    // A name has a version byte, a hash and a length before it.
-    private static string? ReadTypeName(ref Reader<SpanReaderInput> reader, SchemaType schema)
+    private static StoredClass? ReadClass(
+        ref Reader<SpanReaderInput> reader,
+        ReadOnlyMemory<byte> payload,
+        SchemaType schema,
+        List<StoredClass> classes
+    )
     {
-        if (schema is not SchemaType.Encoded)
+        var start = (int)reader.Position;
+        switch (schema)
         {
-            return schema is SchemaType.Expected ? null : $"#{reader.ReadVarUInt32()}";
+            case SchemaType.Expected:
+                return null;
+            case SchemaType.Referenced:
+                return classes[(int)reader.ReadVarUInt32() - 1];
+            case SchemaType.WellKnown:
+                return new($"#{reader.ReadVarUInt32()}", schema, payload[start..(int)reader.Position]);
+            default:
+                // A name has a version byte, a hash and a length before it.
+                reader.Skip(1 + sizeof(int));
+                var name = Encoding.UTF8.GetString(reader.ReadBytes(reader.ReadVarUInt32()));
+                classes.Add(new(name, schema, payload[start..(int)reader.Position]));
+                return classes[^1];
         }
-
-        reader.Skip(1 + sizeof(int));
-        return Encoding.UTF8.GetString(reader.ReadBytes(reader.ReadVarUInt32()));
     }
 
     private static void WriteField(
@@ -136,22 +152,33 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
         StoredValue value,
         uint distance,
         Dictionary<StoredValue, uint> written,
+        Dictionary<string, uint> classes,
         ref uint count
     )
     {
         RuntimeHelpers.EnsureSufficientExecutionStack();
         var content = value.Resolved;
-        var own = (Header)value.Source!;
+        var own = ((Header)value.Source!).Class;
         var stored = (Header)content.Source!;
         var isReference = !written.TryAdd(content, ++count) || content.IsNull;
         var wire = isReference ? WireType.Reference : stored.Wire;
-        writer.WriteByte((byte)((uint)wire | (uint)own.Schema | Math.Min(distance, ExtendedDistance)));
+        var isNamed = own is { Schema: SchemaType.Encoded } && !classes.TryAdd(own.Name, (uint)classes.Count + 1);
+        var schema = isNamed ? SchemaType.Referenced : own?.Schema ?? SchemaType.Expected;
+        writer.WriteByte((byte)((uint)wire | (uint)schema | Math.Min(distance, ExtendedDistance)));
         if (distance >= ExtendedDistance)
         {
             writer.WriteVarUInt32(distance);
         }
 
-        writer.Write(own.Type.Span);
+        if (isNamed)
+        {
+            writer.WriteVarUInt32(classes[own!.Name]);
+        }
+        else if (own is not null)
+        {
+            writer.Write(own.Bytes.Span);
+        }
+
         if (isReference)
         {
             writer.WriteVarUInt32(content.IsNull ? 0 : written[content]);
@@ -173,7 +200,7 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
             foreach (var part in sections[section])
             {
                 var number = ((Header)part.Source!).Number;
-                WriteField(ref writer, part, number - last, written, ref count);
+                WriteField(ref writer, part, number - last, written, classes, ref count);
                 last = number;
             }
 
@@ -181,7 +208,9 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
         }
     }
 
-    private sealed record Header(int Section, uint Number, WireType Wire, SchemaType Schema, ReadOnlyMemory<byte> Type)
+    private sealed record StoredClass(string Name, SchemaType Schema, ReadOnlyMemory<byte> Bytes);
+
+    private sealed record Header(int Section, uint Number, WireType Wire, StoredClass? Class)
     {
         public ReadOnlyMemory<byte> Body { get; set; }
 
