@@ -166,6 +166,11 @@ internal sealed class RaftGrainStorage(
     )
     {
         var id = Names.IdOf(grainId, stateName);
+        if (Guard?.EventWritesOf<T>(grainId) is { HasFailed: true } events)
+        {
+            return ReadEventsAsync(events, id, grainState, cancellationToken);
+        }
+
         var read = router.RejectEarly(grainId, id.StateName, isRead: true)
             ?? seams.Attachments.TryReadAsync(this, id, grainState, cancellationToken)
             ?? ReadAsync(id, grainState, staged: null, cancellationToken);
@@ -199,7 +204,9 @@ internal sealed class RaftGrainStorage(
         CancellationToken cancellationToken
     )
     {
-        return Guard?.StoreAsync(id, state, StoreAsync) ?? StoreAsync();
+        return !isClear && Guard?.EventWritesOf<T>(id.GrainId) is { } events
+            ? events.WriteAsync(state, StoreAsync)
+            : Guard?.StoreAsync(id, state, StoreAsync) ?? StoreAsync();
 
         Task StoreAsync() =>
             seams.Attachments.TryStoreAsync(this, id, state, isClear, cancellationToken)
@@ -210,6 +217,23 @@ internal sealed class RaftGrainStorage(
                     : WriteAsync(id, state, attachment: null, cancellationToken)
             );
     }
+
+    // Orleans may read into another object than the one whose write is in doubt.
+    private Task ReadEventsAsync<T>(
+        EventWrites events,
+        RaftStateId id,
+        IGrainState<T> state,
+        CancellationToken cancellationToken
+    ) => events.ReadAsync(state, isInDoubt =>
+        {
+            if (isInDoubt)
+            {
+                state.ETag = null;
+                inDoubt.Add(state);
+            }
+
+            return ReadAsync(id, state, staged: null, cancellationToken);
+        });
 
     private async ValueTask<StateLocation> LocateAsync(RaftStateId id, CancellationToken cancellationToken)
     {

@@ -156,7 +156,11 @@ internal static class RaftGrainStorageFactory
     // Only a silo has grains.
     private static FailedWriteGuard? GuardOf(IServiceProvider services, ProviderOutbox? outbox) =>
         services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(Silo))
-            ? new(services.GetRequiredService<IGrainContextAccessor>(), outbox)
+            ? new(
+                services.GetRequiredService<IGrainContextAccessor>(),
+                outbox,
+                services.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId
+            )
             : null;
 
     private static StateCopier ForeignOf(IServiceProvider services, string name, RaftGrainStorageOptions options) =>

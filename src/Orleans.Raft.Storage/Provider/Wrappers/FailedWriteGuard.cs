@@ -6,8 +6,27 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>Reports what a grain does with its own states to its <see cref="FailedChanges"/>.</summary>
 /// <param name="contexts">Finds the activation whose code is running.</param>
 /// <param name="outbox">The provider's outboxes; null if it can have none.</param>
-internal sealed class FailedWriteGuard(IGrainContextAccessor contexts, ProviderOutbox? outbox)
+/// <param name="clusterId">The name of this cluster's bit in an event-sourced state.</param>
+internal sealed class FailedWriteGuard(IGrainContextAccessor contexts, ProviderOutbox? outbox, string clusterId)
 {
+    /// <summary>
+    /// What the current activation knows of its event-sourced state; null for any other caller or state.
+    /// </summary>
+    public EventWrites? EventWritesOf<T>(GrainId grain)
+    {
+        if (!EventWrites.AreOf<T>() || ActivationOf(grain) is not { } activation)
+        {
+            return null;
+        }
+
+        if (activation.GetComponent<EventWrites>() is not { } writes)
+        {
+            activation.SetComponent(writes = new EventWrites(activation, clusterId));
+        }
+
+        return writes;
+    }
+
     /// <summary>Waits for a read that the current code has begun.</summary>
     public Task WatchReadAsync(GrainId grain, object state, Task read) =>
         ActivationOf(grain)?.GetComponent<FailedChanges>() is { } changes ? ReadAsync(changes, state, read) : read;

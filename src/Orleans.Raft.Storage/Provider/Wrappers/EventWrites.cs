@@ -1,0 +1,119 @@
+using System.Globalization;
+using System.Reflection;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// Lets Orleans' event sourcing learn whether one activation's failed write was stored
+/// (docs/safety/states.md#confirmed-events).
+/// </summary>
+/// <remarks>
+/// <para>
+/// Orleans flips a bit of the state with each write. After a failure it reads the state, and confirms the events if the
+/// bit is as it has set it. That goes wrong in two ways. A write in doubt may be applied after that read. And the bit
+/// belongs to the whole cluster, so the write of a second activation passes for the first one's.
+/// </para>
+/// <para>
+/// So each write also leaves a <em>mark</em> of its activation and version. The marks are in the text that has the bit,
+/// whose other entries every writer keeps. The read after a failure first resolves the doubt, and then sets the bit by
+/// whether it finds the mark.
+/// </para>
+/// </remarks>
+internal sealed class EventWrites(IGrainContext activation, string clusterId)
+{
+    // Of so many activations, the state has the last mark.
+    private const int MaxMarks = 4;
+    private const char MarkStart = '~';
+
+    private readonly string _own = string.Create(
+        CultureInfo.InvariantCulture,
+        $"{MarkStart}{Platform.Current.Id ^ (Platform.Current.NextSerial() << 40):x}."
+    );
+    private Failure? _failure;
+
+    /// <summary>Whether the next read must be <see cref="ReadAsync"/>.</summary>
+    public bool HasFailed => _failure is not null;
+
+    /// <summary>Whether a class is one in which Orleans' event sourcing stores a state or a log.</summary>
+    public static bool AreOf<T>() => Members<T>.Vector is not null && Members<T>.Version is not null;
+
+    /// <summary>Marks a state, and writes it.</summary>
+    public async Task WriteAsync<T>(IGrainState<T> state, Func<Task> write)
+    {
+        var entries = EntriesOf(state);
+        var version = (int)Members<T>.Version!.GetValue(state.State)!;
+        var others = entries.Where(one => one[0] is MarkStart && !one.StartsWith(_own, StringComparison.Ordinal));
+        SetEntries(
+            state,
+            [.. entries.Where(static one => one[0] is not MarkStart), .. others.TakeLast(MaxMarks - 1), MarkOf(version)]
+        );
+        try
+        {
+            await write();
+        }
+        catch (Exception exception)
+        {
+            var isInDoubt = exception is not (RaftException or InconsistentStateException);
+            _failure = new(version, entries.Contains(clusterId), isInDoubt);
+            throw;
+        }
+    }
+
+    /// <summary>Reads the state after a failed write.</summary>
+    /// <param name="state">Gets the state.</param>
+    /// <param name="read">Reads it. It is told whether it must keep a write in doubt from being applied later.</param>
+    public async Task ReadAsync<T>(IGrainState<T> state, Func<bool, Task> read)
+    {
+        var failure = _failure!;
+        await read(failure.IsInDoubt);
+        var entries = EntriesOf(state);
+        var isStored = entries.Contains(MarkOf(failure.Version));
+        var later = entries.Count(one =>
+            one[0] is MarkStart && int.Parse(one.Split('.')[^1], CultureInfo.InvariantCulture) > failure.Version
+        );
+        if (failure.IsInDoubt && !isStored && later >= MaxMarks)
+        {
+            // The events must be neither confirmed nor written again. Orleans repeats this read until the activation
+            // ends.
+            var unknown = new OutcomeUnknownException(
+                "Other activations have written this state so often that it no longer shows whether a write of this one was stored."
+            );
+            activation.Deactivate(new(DeactivationReasonCode.ApplicationError, unknown, unknown.Message));
+            throw unknown;
+        }
+
+        SetEntries(
+            state,
+            [
+                .. isStored == failure.Bit ? [clusterId] : Array.Empty<string>(),
+                .. entries.Where(one => one != clusterId),
+            ]
+        );
+        _failure = null;
+    }
+
+    private static string[] EntriesOf<T>(IGrainState<T> state) =>
+        ((string?)Members<T>.Vector!.GetValue(state.State) ?? "").Split(',', StringSplitOptions.RemoveEmptyEntries);
+
+    // Orleans looks at the first occurrence of the cluster's id, so the marks come last.
+    private static void SetEntries<T>(IGrainState<T> state, string[] entries) =>
+        Members<T>.Vector!.SetValue(state.State, string.Concat(entries.Select(static one => $",{one}")));
+
+    private string MarkOf(int version) => string.Create(CultureInfo.InvariantCulture, $"{_own}{version}");
+
+    private sealed record Failure(int Version, bool Bit, bool IsInDoubt);
+
+    // They are public, in a package that this one does not depend on.
+    private static class Members<T>
+    {
+        public static PropertyInfo? Vector { get; } = Find("WriteVector");
+
+        public static PropertyInfo? Version { get; } = Find("GlobalVersion");
+
+        private static PropertyInfo? Find(string name) =>
+            States.DeclaredStates.KindOfStored(typeof(T)) is States.StateKind.EventSourced
+                ? typeof(T).GetProperty(name)
+                : null;
+    }
+}
