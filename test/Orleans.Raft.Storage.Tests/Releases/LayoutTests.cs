@@ -408,6 +408,25 @@ public sealed class LayoutTests
         ),
         new("stack", "+ww", "new() { V = new([1, 2]) }", Holding("Stack<int>")),
         new(
+            "exception beside a setter",
+            "+..",
+            "new() { V = T.Thrown() }",
+            $"[G] class S {{ {Checked} [0] Exception V {{;}} }} public static partial class T {{ public static Exception Thrown() "
+                + "{ try { throw new InvalidOperationException(); } catch (Exception e) { return e; } } }"
+        ),
+        new(
+            "document of Json.NET",
+            ".+.",
+            """new() { V = Nj.Linq.JObject.Parse("{ a: 1, b: ['x'] }") }""",
+            Holding("Nj.Linq.JObject")
+        ),
+        new(
+            "document of System.Text.Json",
+            "..+",
+            """new() { V = new() { ["a"] = 1 } }""",
+            Holding("System.Text.Json.Nodes.JsonObject")
+        ),
+        new(
             "forgotten id behind object",
             "w+w",
             "new() { V = new X { B = 5 } }",

@@ -4,6 +4,8 @@ using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
+using Newtonsoft.Json.Linq;
 
 namespace Orleans.Raft.Storage.States;
 
@@ -140,6 +142,14 @@ internal sealed class StateComparison
                 return one.GrainId == other.GrainId;
             case (byte[] one, byte[] other):
                 return one.AsSpan().SequenceEqual(other);
+            case (JsonNode one, JsonNode other):
+                return JsonNode.DeepEquals(one, other);
+            case (JToken one, JToken other):
+                return one.ToString() == other.ToString();
+
+            // No serializer brings back the links of a thrown exception to the runtime.
+            case (Exception one, Exception other):
+                return one.GetType() == other.GetType() && one.Message == other.Message;
         }
 
         var shape = ShapeOf(original.GetType());
