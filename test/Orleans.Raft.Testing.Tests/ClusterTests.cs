@@ -86,13 +86,14 @@ public sealed class ClusterTests
         var (log, offset) = (new MistakenSilo(), 0);
         await using var test = await RaftTestCluster.StartAsync(3, silo =>
         {
-            var added = offset;
+            // The hash of the selector's code does not show what is in an array.
+            int[] added = [offset];
             SharedCluster.Configure(silo.UseRaftSingleActivation());
             silo.Services.AddSingleton<ILoggerProvider>(log);
             silo.AddRaftGrainStorage("raft", options =>
             {
                 options.Indexes.Add(
-                    RaftIndex.For<BasketGrain, Basket>("basket").On("size", one => one.Items.Count + added)
+                    RaftIndex.For<BasketGrain, Basket>("basket").On("size", one => one.Items.Count + added[0])
                 );
                 options.Indexes.Add(Open);
             });
