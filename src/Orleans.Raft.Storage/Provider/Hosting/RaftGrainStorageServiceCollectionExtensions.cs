@@ -76,6 +76,12 @@ public static class RaftGrainStorageServiceCollectionExtensions
                 RaftGrainStorageSerializerConfigurator
             >()
         );
+        services.TryAddEnumerable(
+            ServiceDescriptor.Transient<
+                IPostConfigureOptions<Serialization.SystemTextJsonGrainStorageSerializerOptions>,
+                TransactionJson
+            >()
+        );
         services.ConfigureNamedOptionForLogging<RaftGrainStorageOptions>(name);
         services.TryAddSingleton<HotStateTracker>();
         services.TryAddSingleton(static _ => BaseCache.ForMemory(Platform.Current.MemoryBytes));
