@@ -36,8 +36,6 @@ internal sealed partial class ClusterCheck(
 
     public KindMetadataStore Metadata => field ??= new(_host);
 
-    public bool GuardsStates => release.Kinds.Count > 0 || Selectors.Codes.Count > 0;
-
     private SelectorCheck Selectors =>
         field ??= new(
             services.GetRequiredKeyedService<LocalIndexes>(release.Provider),
@@ -93,7 +91,7 @@ internal sealed partial class ClusterCheck(
 
         if (!seesStates)
         {
-            check.IsKnown &= isRunning || Selectors.Codes.Values.All((history.Selectors ?? []).Contains);
+            check.IsKnown &= isRunning || !Selectors.HasChanged(history);
             return check;
         }
 
@@ -118,6 +116,11 @@ internal sealed partial class ClusterCheck(
                 from code in other.Selectors ?? []
                 select code;
             await Selectors.CheckAsync(check, isRunning, [.. inUse], cancellationToken);
+        }
+
+        if (release.Kinds.Count + Selectors.Codes.Count == 0 && history.ReleaseOf(_host.Silo) is null)
+        {
+            return check;
         }
 
         check.History = check.History.WithSilo(

@@ -99,7 +99,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
 
         // A missing serializer destroys nothing, so a release without classes holds no state back.
         Payloads.Begin(Check.Metadata);
-        if (Check.GuardsStates)
+        if (Release.Kinds.Count > 0)
         {
             Serializers.Gate.Close();
             Serializers.WriteGate.Close();

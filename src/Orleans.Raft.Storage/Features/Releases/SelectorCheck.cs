@@ -38,6 +38,10 @@ internal sealed class SelectorCheck(
                 static one => $"{one.Id:x16} {HashOf(one.Declared.Declaration.Selectors):x8}"
             );
 
+    /// <summary>Whether a history has only other code for one of the indexes.</summary>
+    public bool HasChanged(ReleaseHistory history) =>
+        history.Selectors is { } known && Codes.Values.Except(known).Any(code => OthersThan(code, known) is not []);
+
     /// <summary>Runs the selectors on the stored states if other code may have filled their index.</summary>
     /// <param name="check">Gets the refusals.</param>
     /// <param name="isRunning">Whether the release has passed this check before, and has not been replaced.</param>
@@ -54,11 +58,11 @@ internal sealed class SelectorCheck(
         var next = known.ToList();
         foreach (var (index, code) in Codes)
         {
-            var others = Array.FindAll(known, one => one != code && one.Split(' ')[0] == code.Split(' ')[0]);
+            var others = OthersThan(code, known);
             var isAlone = !others.Any(inUse.Contains);
             var isNew = !isRunning && !known.Contains(code);
             var isDue = (isNew || (isAlone && others is not [])) && !_verified.Contains((index.Id, isAlone));
-            if (isDue && await FindStaleAsync(index, cancellationToken) is { } grain)
+            if (isDue && await FindStaleAsync(index, isFirst: others is [], cancellationToken) is { } grain)
             {
                 if (isNew)
                 {
@@ -78,6 +82,9 @@ internal sealed class SelectorCheck(
 
         check.History = next.SequenceEqual(known) ? check.History : check.History with { Selectors = [.. next] };
     }
+
+    private static string[] OthersThan(string code, string[] known) =>
+        Array.FindAll(known, one => one != code && one.Split(' ')[0] == code.Split(' ')[0]);
 
     private static string Explain(LocalIndex index, GrainId grain) =>
         $"The selectors of index {index} give other values for grain {grain} than its entries have, so queries "
@@ -126,6 +133,20 @@ internal sealed class SelectorCheck(
         }
 
         return XxHash32.HashToUInt32(Encoding.UTF8.GetBytes(text.ToString()));
+    }
+
+    // An index without a recorded hash is new, or from 0.6.0. Nothing says that its code has changed, so a group
+    // without a majority must not keep the silo from serving the others.
+    private async Task<GrainId?> FindStaleAsync(LocalIndex index, bool isFirst, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await FindStaleAsync(index, cancellationToken);
+        }
+        catch (RaftException) when (isFirst)
+        {
+            return null;
+        }
     }
 
     // A state that a selector fails on stops the index's queries by itself, and one that is pending has no entries yet.
