@@ -147,9 +147,9 @@ public sealed class MixedReleaseTests : ReleaseScene
         await StartAsync(typeof(UnsampledPurseGrain), [0]);
         await StartAsync(typeof(ClassPurseGrain), [1], options => options.Indexes.Add(cents));
         await Until.AsyncTrue(async () => await States.Query(cents).CountAsync(), static _ => true);
-        await Until.AsyncTrue(RecordedAsync, static found => found.History.Selectors?.Length == 1);
+        await Until.AsyncTrue(HistoryAsync, static found => found.History.Selectors?.Length == 1);
         await StartAsync(typeof(ClassPurseGrain), [2], options => options.Indexes.Add(euros));
-        await Until.AsyncTrue(RecordedAsync, static found => found.History.Selectors?.Length == 2);
+        await Until.AsyncTrue(HistoryAsync, static found => found.History.Selectors?.Length == 2);
         await PayInAsync<PurseClass>(1);
 
         await Silos.StopAsync(1);

@@ -86,14 +86,18 @@ public abstract class ReleaseScene : IAsyncLifetime
             );
         });
 
+    private protected Task<StoredHistory> HistoryAsync() =>
+        new HistoryStore(Silos[0].GetRequiredKeyedService<GroupRouter>(Provider)).ReadAsync(
+            RaftReadOptions.Linearizable,
+            default
+        );
+
     /// <summary>Waits until the first silo has recorded its release.</summary>
     private protected async Task<StoredHistory> RecordedAsync()
     {
         var gate = Silos[0].GetRequiredKeyedService<StateSerializers>(Provider).WriteGate;
-        var store = new HistoryStore(Silos[0].GetRequiredKeyedService<GroupRouter>(Provider));
-        return await Until.AsyncTrue(
-            () => store.ReadAsync(RaftReadOptions.Linearizable, default),
-            found => gate.IsOpen && Founders.All(silo => found.History.ReleaseOf(silo) is not null)
+        return await Until.AsyncTrue(HistoryAsync, found =>
+            gate.IsOpen && Founders.All(silo => found.History.ReleaseOf(silo) is not null)
         );
     }
 
