@@ -5,6 +5,7 @@ namespace Orleans.Raft;
 /// <summary>
 /// The ids of the latest calls that have changed a state. As a member of that state it is stored with each change, so a
 /// grain can recognize a repeated call. It works with the binary serializer and with JSON.
+/// <see cref="RecentCalls{TAnswer}"/> also keeps each call's answer.
 /// </summary>
 /// <remarks>
 /// Ids come from <see cref="Guid.CreateVersion7()"/>, and so are ordered by time. It keeps those of the last five minutes,
@@ -37,20 +38,7 @@ public sealed class RecentCalls
     public bool TryAdd(Guid id, int capacity = 256)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(capacity, 1);
-        if (id.Version != 7)
-        {
-            throw new ArgumentException($"{id} has no time. Create ids with Guid.CreateVersion7().", nameof(id));
-        }
-
-        if (id <= Forgotten)
-        {
-            throw new OutcomeUnknownException(
-                $"The call {id} is older than the {Ids.Count} that the state remembers, so an earlier attempt may have "
-                    + "been applied. This one was not. Check the caller's clock, or raise the capacity in RecentCalls.TryAdd."
-            );
-        }
-
-        var place = Ids.BinarySearch(id);
+        var place = PlaceOf(id);
         if (place >= 0)
         {
             return false;
@@ -67,6 +55,25 @@ public sealed class RecentCalls
         }
 
         return true;
+    }
+
+    /// <summary>The place of an id, or the complement of the place that it would get.</summary>
+    internal int PlaceOf(Guid id)
+    {
+        if (id.Version != 7)
+        {
+            throw new ArgumentException($"{id} has no time. Create ids with Guid.CreateVersion7().", nameof(id));
+        }
+
+        if (id <= Forgotten)
+        {
+            throw new OutcomeUnknownException(
+                $"The call {id} is older than the {Ids.Count} that the state remembers, so an earlier attempt may have "
+                    + "been applied. This one was not. Check the caller's clock, or raise the capacity in RecentCalls.TryAdd."
+            );
+        }
+
+        return Ids.BinarySearch(id);
     }
 
     private static long MillisecondsOf(Guid id)

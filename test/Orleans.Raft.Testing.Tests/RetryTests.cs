@@ -92,6 +92,40 @@ public sealed class RetryTests(SharedCluster shared)
         Assert.Equal(Guid.Empty, calls.Forgotten);
     }
 
+    [Fact]
+    public void An_answer_stays_with_its_id_until_both_are_forgotten_with_every_serializer()
+    {
+        var ids = Enumerable
+            .Range(1, 4)
+            .Select(day => Guid.CreateVersion7(DateTimeOffset.UnixEpoch.AddDays(day)))
+            .ToArray();
+        var calls = new RecentCalls<string?>();
+        Assert.All([2, 0, 3, 1], index => calls.Add(ids[index], index == 3 ? null : $"{index}", capacity: 3));
+
+        IGrainStorageSerializer[] serializers =
+        [
+            ActivatorUtilities.CreateInstance<JsonGrainStorageSerializer>(_test.Services),
+            ActivatorUtilities.CreateInstance<OrleansGrainStorageSerializer>(_test.Services),
+        ];
+        var copies = serializers
+            .Select(one => one.Deserialize<RecentCalls<string?>>(one.Serialize(calls))!)
+            .Append(
+                System.Text.Json.JsonSerializer.Deserialize<RecentCalls<string?>>(
+                    System.Text.Json.JsonSerializer.Serialize(calls)
+                )!
+            );
+        Assert.All(copies, copy =>
+        {
+            Assert.Equal(
+                ["1", "2", null],
+                ids[1..].Select(id => copy.TryGetAnswer(id, out var answer) ? answer : "none")
+            );
+            Assert.False(copy.TryGetAnswer(Guid.CreateVersion7(), out _));
+            Assert.Throws<OutcomeUnknownException>(() => copy.TryGetAnswer(ids[0], out _));
+            Assert.Throws<ArgumentException>(() => copy.Add(ids[1], "again"));
+        });
+    }
+
     // Earlier releases read and write exactly these members.
     [Fact]
     public void The_stored_form_has_only_the_ids_and_the_newest_forgotten_one() =>

@@ -179,13 +179,13 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
         return created;
     }
 
-    // This product's own classes keep their stored forms readable by themselves.
+    // This product's own classes keep their stored forms readable by themselves, except for their type arguments.
     private static bool IsObject(Type type) =>
         type.IsAssignableTo(typeof(ITuple))
         || (type.IsGenericType && type.GetGenericTypeDefinition() == typeof(KeyValuePair<,>))
         || (
             StateComparison.IsOfApplication(type)
-            && type.Assembly != typeof(RecentCalls).Assembly
+            && (type.Assembly != typeof(RecentCalls).Assembly || type.IsGenericType)
             && type is { IsEnum: false, IsArray: false, IsPointer: false }
             && !type.IsAssignableTo(typeof(Delegate))
             && !type.IsAssignableTo(typeof(IAddressable))

@@ -130,7 +130,7 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
     /// <summary>Whether a type is stored as a whole, by code of .NET or Orleans that does not change.</summary>
     protected static bool IsPlain(Type type) =>
         type.IsAssignableTo(typeof(IAddressable))
-        || type.Assembly == typeof(RecentCalls).Assembly
+        || (type.Assembly == typeof(RecentCalls).Assembly && !type.IsGenericType)
         || type == typeof(byte[])
         || (
             !StateComparison.IsOfApplication(type)
