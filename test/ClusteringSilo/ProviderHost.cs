@@ -24,6 +24,7 @@ namespace ClusteringSilo;
 /// Behind these may stand <c>initial=name,…</c>, where the groups' founders are not the voters, <c>groups=N</c>,
 /// <c>budget=SECONDS</c> for a request, <c>settle=SECONDS</c>, and <c>reminders=N</c> for reminders in N groups, see
 /// <see cref="ReminderCaller"/>. With <c>index=true</c>, <c>ID query TAG TOKEN -</c> reads <see cref="NoteQueries"/>.
+/// <c>unique=true</c> makes the texts of the states named <c>name</c> unique.
 /// <c>chains=true</c> adds <see cref="MovingChains"/>. An option that begins with <c>Orleans:</c> is a key of the
 /// silo's configuration, and <c>evict=soon</c> applies <see cref="SiloHost.EvictSoon"/>.
 /// </summary>
@@ -127,6 +128,12 @@ internal static class ProviderHost
         if (more.ContainsKey("evict"))
         {
             SiloHost.EvictSoon(orleans);
+        }
+
+        if (more.ContainsKey("unique"))
+        {
+            var names = RaftIndex.For<Note>(GrainType.Create("note"), "name").On("by-name", static note => note.Text);
+            orleans.AddRaftGrainStorage("raft", options => options.Indexes.Add(names.Unique()));
         }
 
         if (more.ContainsKey("chains"))

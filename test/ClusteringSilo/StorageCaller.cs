@@ -6,8 +6,8 @@ namespace ClusteringSilo;
 
 /// <summary>What became of an operation on a grain storage.</summary>
 /// <param name="Outcome">
-/// <c>done</c>, <c>conflict</c>, <c>failed</c> (not done, and never will be), <c>unknown</c>, <c>lost</c> where the
-/// process died with it; anything else is an error that no caller should ever see.
+/// <c>done</c>, <c>conflict</c>, <c>duplicate</c>, <c>failed</c> (not done, and never will be), <c>unknown</c>,
+/// <c>lost</c> where the process died with it; anything else is an error that no caller should ever see.
 /// </param>
 /// <param name="ETag">The state's ETag afterwards; null for none.</param>
 /// <param name="Text">What the state holds; null where there is no record.</param>
@@ -53,6 +53,10 @@ public static class StorageCaller
         catch (InconsistentStateException)
         {
             return new ProviderAnswer("conflict", state.ETag, null);
+        }
+        catch (RaftDuplicateValueException)
+        {
+            return new ProviderAnswer("duplicate", state.ETag, null);
         }
         catch (RaftException exception) when (!exception.Message.Contains(" bytes: ", StringComparison.Ordinal))
         {

@@ -82,6 +82,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         ),
         new("States", $"{Storage}/Provider/States", $"{Storage}.States", $"{OnHosting} Client Metadata Records Rows"),
         new("Indexes", $"{Storage}/Features/Indexes", $"{Storage}.Indexes", $"{OnRows} States"),
+        new("Unique", $"{Storage}/Features/Unique", $"{Storage}.Unique", $"{OnRows} States Indexes"),
         new("Outbox", $"{Storage}/Features/Outbox", $"{Storage}.Outbox", $"{OnRows} States Streams"),
         new("Expiry", $"{Storage}/Features/Expiry", $"{Storage}.Expiry", $"{OnRows} States Indexes Outbox"),
         // Other storages have stored the full name of MoveMarker.
@@ -91,7 +92,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Provider",
             $"{Storage}/Provider",
             $"{Storage}.Provider",
-            $"{OnRows} EngineHosting States Indexes Outbox Expiry Moves Releases"
+            $"{OnRows} EngineHosting States Indexes Unique Outbox Expiry Moves Releases"
         ),
         new(
             "StreamHosting",

@@ -49,6 +49,12 @@ internal sealed class IndexView(string provider, RaftIndexStatus index, GrainKey
 
     public IEnumerable<object> Failures => keys is null ? [] : Describe(index.Failures, keys);
 
+    public bool IsUnique => index.IsUnique;
+
+    public string? WhyNotUnique => index.WhyNotUnique;
+
+    public IEnumerable<object> Duplicates => keys is null ? [] : Describe(index.Duplicates, keys);
+
     public static IEnumerable<object> Describe(IEnumerable<RaftIndexFinding> findings, GrainKeys keys) =>
         findings.Select(finding => new { Grain = keys.Describe(finding.GrainId), finding.Reason });
 }

@@ -39,6 +39,29 @@ internal sealed partial class CommandProposer(
         StateCall<T> call,
         GrainCommand command,
         CancellationToken cancellationToken
+    ) =>
+        command.Kind is GrainCommandKind.Write && seams.Coordinator is { } coordinator && coordinator.Covers(call.Id)
+            ? CoordinateAsync(coordinator, call, command, cancellationToken)
+            : EncodeAsync(call, command, cancellationToken);
+
+    private Task<GrainAnswer> CoordinateAsync<T>(
+        IWriteCoordinator coordinator,
+        StateCall<T> call,
+        GrainCommand command,
+        CancellationToken cancellationToken
+    ) =>
+        coordinator.SendAsync(
+            call.Id,
+            call.State,
+            command,
+            coordinated => EncodeAsync(call, coordinated, cancellationToken),
+            cancellationToken
+        );
+
+    private Task<GrainAnswer> EncodeAsync<T>(
+        StateCall<T> call,
+        GrainCommand command,
+        CancellationToken cancellationToken
     )
     {
         // A serializer's buffer may be much larger than what it has written there.
@@ -136,9 +159,9 @@ internal sealed partial class CommandProposer(
             return await SendAsync(call, command, wait, cancellationToken);
         }
 
-        // These two refusals leave an earlier write in doubt. The encoder sends another form after the second.
+        // These refusals leave an earlier write in doubt. The encoder or the coordinator may send another command.
         attachment?.ThrowIfRefused(answer, location.Group.Id);
-        if (answer.Result is GrainResult.NoBase)
+        if (answer.Result is GrainResult.NoBase or GrainResult.Unreserved or GrainResult.Undeclared)
         {
             return answer;
         }

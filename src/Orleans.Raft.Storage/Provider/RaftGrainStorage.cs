@@ -103,6 +103,7 @@ internal sealed class RaftGrainStorage(
         state.RecordExists = found is { Exists: true };
         state.ETag = expectation.AfterReading(found).ToETag();
         inDoubt.Remove(state);
+        seams.Coordinator?.OnRead(id, state, found);
         staged?.OnRead(isReplaced: true);
         return found;
     }

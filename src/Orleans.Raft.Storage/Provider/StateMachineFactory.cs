@@ -4,6 +4,7 @@ using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Storage.Unique;
 using Tags = Orleans.Raft.StoredTags.StateMessageTags;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -34,11 +35,12 @@ internal static class StateMachineFactory
         var indexes = new IndexRows();
         var moves = new MoveRows(constants, layout, indexes);
         var tombstones = new Tombstones(constants, layout);
+        var unique = new UniqueCheck(indexes);
         var writes = new WriteDecider(
             constants,
             gate: moves,
-            checks: [tombstones],
-            effects: [indexes, moves, tombstones]
+            checks: [tombstones, unique],
+            effects: [indexes, moves, tombstones, unique]
         );
         var states = new StateHandler(constants, layout, gate: moves, writes);
         return new GrainStateMachine(
@@ -52,6 +54,7 @@ internal static class StateMachineFactory
                 [Tags.Outbox] = new OutboxRows(constants, writes, lane => signal?.OnAdded?.Invoke(origin.Id, lane)),
                 [Tags.IndexCommand] = new IndexBuild(constants, layout, indexes),
                 [Tags.IndexRead] = new IndexReadHandler(constants, layout),
+                [Tags.Unique] = new UniqueRows(constants, indexes),
                 [Tags.Move] = moves,
                 [Tags.Purge] = tombstones,
                 [Tags.Batch] = new StateBatchCommand(writes),

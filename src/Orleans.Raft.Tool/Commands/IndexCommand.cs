@@ -85,6 +85,9 @@ internal sealed class IndexCommand : IRemoteCommand
                 index.Is("isDeclared") ? null : "The answering silo does not declare it.",
                 index["reason"]?.ToString(),
                 .. index.Items("failures").Select(failure => $"{failure["grain"]}: {failure["reason"]}"),
+                index.Is("isUnique") ? "It is unique." : null,
+                index["whyNotUnique"] is { } why ? $"It is not unique yet: {why}." : null,
+                .. index.Items("duplicates").Select(duplicate => $"{duplicate["grain"]}: {duplicate["reason"]}"),
             ];
             foreach (var remark in remarks.OfType<string>())
             {

@@ -46,6 +46,7 @@ internal static class StoredTags
         public const byte IndexCommand = 91;
         public const byte IndexRead = 92;
         public const byte IndexPage = 93;
+        public const byte Unique = 94;
         public const byte Move = 100;
         public const byte Purge = 110;
         public const byte Batch = 120;
@@ -130,6 +131,14 @@ internal static class StoredTags
         public const byte PurgePass = 110;
         public const byte PurgeState = 111;
         public const byte PurgeFence = 112;
+    }
+
+    /// <summary>The byte after the id in a row of <see cref="StateRows.IndexEntry"/>. Entries have 0 to 2.</summary>
+    public abstract class IndexPositions
+    {
+        public const byte Reservation = 3;
+        public const byte Review = 4;
+        public const byte Fence = 5;
     }
 
     /// <summary>The tables of a group of reminders. Here and below, an odd table sorts by slot and an even one by name.</summary>

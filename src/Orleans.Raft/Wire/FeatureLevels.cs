@@ -68,6 +68,9 @@ internal static class FeatureLevels
     /// <summary>The catalog records a pause of the autopilot, and tells a drained silo from a removed one.</summary>
     public const int OperatorHolds = 17;
 
+    /// <summary>Groups of grain states keep reservations for unique indexes, and writes have part 132.</summary>
+    public const int UniqueIndexes = 17;
+
     /// <summary>The highest that these binaries know.</summary>
     public const int Known = SecuredPorts;
 
@@ -84,7 +87,7 @@ internal static class FeatureLevels
 
     /// <summary>The features that wait for <see cref="Known"/>.</summary>
     public const string AboveFloor =
-        "pausing the autopilot, and closing the silo port and the clustering port to plain connections";
+        "unique indexes, pausing the autopilot, and closing the silo port and the clustering port to plain connections";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

@@ -51,6 +51,39 @@ public sealed class IndexAdviceTests
     }
 
     [Fact]
+    [Trait("Remedy", "index-duplicates: index list")]
+    public async Task Stored_states_with_one_value_degrade_the_health_status_until_one_of_them_changes()
+    {
+        RaftIndex[] declared = [];
+        await using var scene = new AdminScene(silos: 1, founders: 1, groups: 2, (orleans, _) =>
+            orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions storage) =>
+                Array.ForEach(declared, storage.Indexes.Add)
+            )
+        );
+        var person = new Operator(scene.Url(0));
+        await scene.StartAsync(0);
+        await scene.Grains.GetGrain<IPassGrain>("first").SetAsync(DateTimeOffset.UnixEpoch);
+        await scene.Grains.GetGrain<IPassGrain>("second").SetAsync(DateTimeOffset.UnixEpoch);
+
+        declared =
+        [
+            RaftIndex.For<Pass>(GrainType.Create("pass"), "pass").On("by-end", pass => pass.ValidUntil).Unique(),
+        ];
+        await scene.Silos.StopAsync(0);
+        await scene.StartAsync(0);
+        var finding = await person.FindAsync("index-duplicates", "stored states have the same value");
+        var list = await person.FollowAsync(finding, "index list");
+        Assert.Contains("pass/first", list, StringComparison.Ordinal);
+        Assert.Contains("pass/second", list, StringComparison.Ordinal);
+
+        await scene.Grains.GetGrain<IPassGrain>("second").SetAsync(null);
+        await person.BecomeHealthyAsync();
+        var management = scene.Silos[0].GetRequiredKeyedService<IRaftIndexManagement>("shop");
+        await Until.AsyncTrue(() => management.ListAsync(), static all => all[0].IsUnique);
+        await scene.ExpectAsync("index list", 0, "It is unique.");
+    }
+
+    [Fact]
     public async Task The_status_of_expiry_counts_the_states_on_which_its_selector_fails()
     {
         RaftIndex[] declared = [];

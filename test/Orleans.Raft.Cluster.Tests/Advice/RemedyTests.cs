@@ -58,6 +58,7 @@ public sealed partial class RemedyTests
         "IndexGroups.cs",
         "IndexReader.cs",
         "GateRefusal.cs",
+        "GrainAnswer.cs",
         "MovingGrainStorage.cs",
         "Release.cs",
         "PayloadGuard.cs",

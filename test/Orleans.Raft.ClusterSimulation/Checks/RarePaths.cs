@@ -27,6 +27,7 @@ internal static class RarePaths
     public const string EventsDiscarded = "a call discards its events";
     public const string FeedCompared = "the change feed is compared with the writes";
     public const string QueryJudged = "all pages of a query are judged";
+    public const string DuplicateRefused = "a unique index refuses a duplicate";
     public const string JointRead = "several groups are read from one view";
     public const string HealthyJudged = "a verdict of healthy is judged";
     public const string FindingJudged = "a verdict with problems is judged";
@@ -65,6 +66,7 @@ internal static class RarePaths
             ExpiryResumed,
             FeedCompared,
             QueryJudged,
+            DuplicateRefused,
             HealthyJudged,
             FindingJudged,
             StopJudged,

@@ -75,6 +75,10 @@ internal sealed record Mix
     public TimeSpan DeadAfter { get; init; } = Seconds(20);
     public TimeSpan SettleTime { get; init; } = Seconds(5);
     public TimeSpan AuditInterval { get; init; } = TimeSpan.FromDays(1);
+
+    /// <summary>Whether the run has a <see cref="UniqueWorkload"/>.</summary>
+    public bool HasUniqueNames { get; init; }
+
     public bool WaitsForRestore { get; init; }
     public TimeSpan? KeepIncrements { get; init; }
 
@@ -173,6 +177,7 @@ internal sealed record Mix
             storage.ChangeFeedProvider = HasChangeFeed ? SiloServices.Streams : null;
             storage.ChangeFeedStream = HasChangeFeed ? FeedCheck.StreamOf : null;
             ExpiringGrain.Declare(Has(Work.Expiry) ? storage.Indexes : []);
+            Array.ForEach<RaftIndex>(HasUniqueNames ? [UniqueWorkload.ByName] : [], storage.Indexes.Add);
             Array.ForEach(indexes, index => storage.Indexes.Add(index.Declaration));
         });
         silo.ConfigureRaftBackups(Configure);

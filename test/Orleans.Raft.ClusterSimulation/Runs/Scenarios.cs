@@ -45,6 +45,7 @@ internal static class Scenarios
             13 => StateMoveScenarios.BusyStateMoves(world),
             14 => PurgeScenarios.BusyPurges(world),
             15 => VoterStory.BusyVoters(world),
+            16 => UniqueScenarios.BusyUniqueNames(world),
             _ => new Story(world, Mix.Choose(world.Random)).RunAsync(),
         };
 

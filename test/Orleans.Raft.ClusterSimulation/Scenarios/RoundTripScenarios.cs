@@ -27,6 +27,34 @@ internal static class RoundTripScenarios
     public static Task RoundTripsWithLeases(World world) =>
         CountAsync(world, factor: 3, RaftReadMode.Lease, reads: [0, 1, 1], wakingReads: [1, 1, 2]);
 
+    [Scenario(Seeds = 1)]
+    public static async Task RoundTripsOfUniqueValues(World world)
+    {
+        var byText = RaftIndex
+            .For<Note>(GrainType.Create("note"), "note")
+            .On("text", static note => note.Text)
+            .Unique();
+        using var silos = await StartAsync(world, groups: 4, factor: 3, Zones, static _ => { }, byText);
+        await world.WaitAsync(Seconds(5));
+        foreach (var (silo, write) in ((int, int)[])[(0, 1), (1, 2), (3, 2)])
+        {
+            await Task.WhenAll(Enumerable.Range(10, 40).Select(key => silos.WriteAsync(silo, key, $"{silo} {key}")));
+            var state = new GrainState<Note>();
+            foreach (var (text, writes) in ((string, int)[])[("new", 2), ("new", 1), ("changed", 2)])
+            {
+                state.State = new Note { Text = $"{text} {silo}" };
+                var taken = await TimeAsync(silos, () => silos.WriteAsync(silo, silo, state));
+                Judge(
+                    world,
+                    $"a write of '{text}' on silo {silo}",
+                    taken,
+                    (writes * write) - 0.05,
+                    (writes * write) + 0.05
+                );
+            }
+        }
+    }
+
     // Sixteen calls arrive in each round trip, which is more than any window holds.
     [Scenario(Seeds = 1)]
     public static async Task RoundTripsUnderLoad(World world)
@@ -160,11 +188,12 @@ internal static class RoundTripScenarios
         int groups,
         int factor,
         TimeSpan roundTrip,
-        Action<RaftOptions> configure
+        Action<RaftOptions> configure,
+        params RaftIndex[] indexes
     )
     {
         var silos = new Scene(world, factor + 1, orleans => orleans
-                .AddNotes(groups, factor)
+                .AddNotes(groups, factor, indexes)
                 .Configure<RaftOptions>(raft =>
                 {
                     (raft.InitialSilos, raft.Autopilot) = (Scene.Names(factor), RaftAutopilotMode.Advise);

@@ -10,10 +10,16 @@ internal static class Notes
     private const string Name = "note";
 
     /// <summary>Adds their provider. It does not pack, so a long text makes a large row.</summary>
-    public static ISiloBuilder AddNotes(this ISiloBuilder orleans, int groups, int factor = 3) =>
-        orleans.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions options) =>
-            (options.Groups, options.ReplicationFactor, options.Packing) = (groups, factor, RaftStatePacking.None)
-        );
+    public static ISiloBuilder AddNotes(
+        this ISiloBuilder orleans,
+        int groups,
+        int factor = 3,
+        params RaftIndex[] indexes
+    ) => orleans.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions options) =>
+        {
+            (options.Groups, options.ReplicationFactor, options.Packing) = (groups, factor, RaftStatePacking.None);
+            Array.ForEach(indexes, options.Indexes.Add);
+        });
 
     public static async Task<GrainState<Note>> ReadAsync(this Scene silos, int silo, int key)
     {

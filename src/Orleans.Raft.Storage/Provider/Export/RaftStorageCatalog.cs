@@ -7,6 +7,7 @@ using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Storage.Unique;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -36,6 +37,9 @@ internal sealed class RaftStorageCatalog(
 
     /// <summary>Judges the history of the state classes in a backup.</summary>
     public required HistoryChanges History { get; init; }
+
+    /// <summary>Reserves the values of imported states.</summary>
+    public required UniqueImports Unique { get; init; }
 
     /// <summary>Converts states to the present serializer.</summary>
     public required StateRewriter Rewriter { get; init; }
@@ -215,7 +219,7 @@ internal sealed class RaftStorageCatalog(
 
         // A copy that is run again must not bring back what the grains here have cleared since.
         var holds = await ImportHolds.BeginAsync(_holds, cancellationToken);
-        var import = new StateImport(router, maxStateSize, RaftImportMode.KeepCleared)
+        var import = new StateImport(router, Unique, maxStateSize, RaftImportMode.KeepCleared)
         {
             WritesUntraced = true,
             Holds = holds,
@@ -275,7 +279,7 @@ internal sealed class RaftStorageCatalog(
         RequireWhole();
         var writer = await serializers.ChooseAsync(cancellationToken);
         var holds = mode is RaftImportMode.KeepCleared ? await ImportHolds.BeginAsync(_holds, cancellationToken) : null;
-        var import = new StateImport(router, maxStateSize, mode) { Holds = holds };
+        var import = new StateImport(router, Unique, maxStateSize, mode) { Holds = holds };
         var counts = await ImportRun.RunAsync(records, WriteAsync, progress, cancellationToken);
         await (holds?.CompleteAsync(cancellationToken) ?? Task.CompletedTask);
         return counts;

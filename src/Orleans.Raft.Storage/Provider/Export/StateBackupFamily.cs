@@ -183,7 +183,7 @@ internal sealed class StateBackupFamily(
 
         if (TakesBatches)
         {
-            var import = new StateImport(router, options.MaxStateSize, RaftImportMode.RestoreCleared)
+            var import = new StateImport(router, catalog.Unique, options.MaxStateSize, RaftImportMode.RestoreCleared)
             {
                 Fences = _approvedFences,
             };
@@ -208,8 +208,15 @@ internal sealed class StateBackupFamily(
     )
     {
         var record = restored.Record;
-        var import = new StateImport(router, options.MaxStateSize, RaftImportMode.RestoreCleared, IsStrayAsync)
+        var import = new StateImport(
+            router,
+            catalog.Unique,
+            options.MaxStateSize,
+            RaftImportMode.RestoreCleared,
+            IsStrayAsync
+        )
         {
+            IsRestore = true,
             IndexKeys = restored.IndexKeys,
             Fences = _approvedFences,
             BeforeReviving = () => approve(null),

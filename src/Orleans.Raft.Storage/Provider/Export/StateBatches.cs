@@ -23,8 +23,8 @@ internal static class StateBatches
     )
     {
         var others = new List<RestoredState>();
-        var batches = new List<Batch>();
-        var open = new Dictionary<int, Batch>();
+        var small = new List<(RestoredState State, IRaftGroup Group)>();
+        var writes = new List<(RaftStateRecord Record, GrainCommand Command)>();
         foreach (var state in states)
         {
             if (state.Record.Payload.Length >= MaxStateBytes)
@@ -34,17 +34,21 @@ internal static class StateBatches
             }
 
             var at = await router.LocateAsync(state.Record.GrainId, state.Record.StateName, cancellationToken);
-            var write = (
-                import.InsertOf(at, state.Record) with
-                {
-                    IndexKeys = state.IndexKeys,
-                    Fence = import.Fences.Of(at),
-                }
-            ).Encode();
+            var insert = import.InsertOf(at, state.Record);
+            small.Add((state, at.Group));
+            writes.Add((state.Record, insert with { IndexKeys = state.IndexKeys, Fence = import.Fences.Of(at) }));
+        }
+
+        await import.Unique.ReserveAllAsync(writes, cancellationToken);
+        var batches = new List<Batch>();
+        var open = new Dictionary<int, Batch>();
+        foreach (var ((state, group), (_, command)) in small.Zip(writes))
+        {
+            var write = command.Encode();
             var size = StateBatchCommand.SizeOf(write);
-            if (!open.TryGetValue(at.Group.Id.Index, out var batch) || batch.Bytes + size > StateBatchCommand.MaxBytes)
+            if (!open.TryGetValue(group.Id.Index, out var batch) || batch.Bytes + size > StateBatchCommand.MaxBytes)
             {
-                batches.Add(batch = open[at.Group.Id.Index] = new Batch(at.Group));
+                batches.Add(batch = open[group.Id.Index] = new Batch(group));
             }
 
             batch.Add(state, write);

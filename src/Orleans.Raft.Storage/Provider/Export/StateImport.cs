@@ -1,15 +1,18 @@
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Storage.Unique;
 
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>Writes the states of one import according to its mode. An interrupted import can be run again.</summary>
 /// <param name="router">Finds the states' groups.</param>
+/// <param name="unique">Reserves their values in unique indexes.</param>
 /// <param name="maxStateSize">The provider's limit.</param>
 /// <param name="mode">What becomes of existing and cleared states.</param>
 /// <param name="mayReplace">Asked about an existing state that the mode would keep.</param>
 internal sealed class StateImport(
     GroupRouter router,
+    UniqueImports unique,
     int maxStateSize,
     RaftImportMode mode,
     Func<Task<bool>>? mayReplace = null
@@ -25,6 +28,11 @@ internal sealed class StateImport(
     /// Called after a group has shown a cleared state or a new fence, and before that is passed. It may throw.
     /// </summary>
     public Func<Task>? BeforeReviving { get; init; }
+
+    /// <summary>Whether it stores a state although another one has its value in a unique index.</summary>
+    public bool IsRestore { get; init; }
+
+    public UniqueImports Unique => unique;
 
     /// <summary>The fences that its commands name.</summary>
     public PurgeFenceCache Fences { get; init; } = router.Fences;
@@ -66,11 +74,7 @@ internal sealed class StateImport(
             var fence = namesFence ? Fences.Of(location) : 0;
             try
             {
-                answer = await router.ProposeAsync(
-                    location,
-                    (command with { Fence = fence }).Encode(),
-                    cancellationToken
-                );
+                answer = await SendAsync(state, location, command with { Fence = fence }, cancellationToken);
             }
             catch (OutcomeUnknownException) when (attempt < ImportRun.MaxAttempts)
             {
@@ -109,11 +113,27 @@ internal sealed class StateImport(
                     };
                     break;
                 default:
+                    answer.RequireDeclared(new(state.GrainId, state.StateName));
                     throw new RaftException(
                         $"Group {location.Group.Id} answered {answer.Result} to the import of state "
                             + $"'{state.StateName}' of grain {state.GrainId}, at attempt {attempt}."
                     );
             }
         }
+    }
+
+    private Task<GrainAnswer> SendAsync(
+        RaftStateRecord state,
+        StateLocation location,
+        GrainCommand command,
+        CancellationToken cancellationToken
+    )
+    {
+        return IsRestore
+            ? unique.RestoreAsync(state, command, ProposeAsync, cancellationToken)
+            : unique.ImportAsync(state, command, ProposeAsync, cancellationToken);
+
+        async Task<GrainAnswer> ProposeAsync(GrainCommand reserved) =>
+            await router.ProposeAsync(location, reserved.Encode(), cancellationToken);
     }
 }

@@ -51,6 +51,7 @@ internal static class IndexRegistration
             )
             {
                 Watch = IsOfCluster(provider) ? Get<IndexMonitor>(provider) : null,
+                Shortcut = Get<IIndexShortcut>(provider),
                 Builder = HasBuilder(provider, name) ? Get<IndexBuilder>(provider) : null,
 
                 // The payloads in a backing storage are read by the replica of each group.

@@ -13,6 +13,7 @@ using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Storage.Unique;
 using Orleans.Serialization.Serializers;
 using Orleans.Storage;
 
@@ -80,7 +81,12 @@ internal static class RaftGrainStorageFactory
             ExpiryOf(services, name, options),
             services.GetService<IWriteInterceptor>(),
             services.GetRequiredKeyedService<PayloadGuard>(name)
-        );
+        )
+        {
+            Coordinator = UniqueRegistration.IsDeclared(services, name)
+                ? services.GetRequiredKeyedService<UniqueWrites>(name)
+                : null,
+        };
         var codec = new StateCodec(name, options, router, serializers, activators, seams, logger);
         var inDoubt = new InDoubtWrites(router);
         var proposer = new CommandProposer(router, inDoubt, seams, logger);
@@ -112,6 +118,7 @@ internal static class RaftGrainStorageFactory
         {
             Foreign = ForeignOf(services, name, options),
             History = new(release, router),
+            Unique = services.GetRequiredKeyedService<UniqueImports>(name),
             Rewriter = new(release, router, services.GetRequiredKeyedService<PayloadGuard>(name), options.MaxStateSize),
             RequireWhole = () => MoveHost.RequireWhole(services, name),
             Expiry = ExpiryOf(services, name, options),
@@ -123,7 +130,10 @@ internal static class RaftGrainStorageFactory
     {
         var (_, router, serializers) = PartsOf(services, name);
         var catalog = IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>());
-        return new IndexGroups(name, router, new StateRecords(router, serializers), catalog);
+        return new IndexGroups(name, router, new StateRecords(router, serializers), catalog)
+        {
+            Host = catalog.IsOfCluster ? services.GetRequiredService<IFeatureHost>() : null,
+        };
     }
 
     /// <summary>Creates what deletes the provider's overdue states.</summary>

@@ -121,6 +121,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         );
         services.AddRaftGroups(name);
         services.AddIndexes(name);
+        services.AddUniqueIndexes(name);
         services.AddBackupFamily(provider => RaftGrainStorageFactory.CreateBackupFamily(provider, name));
         services.AddKeyedTransient<IMoveOptions>(name, (provider, _) =>
             provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name)

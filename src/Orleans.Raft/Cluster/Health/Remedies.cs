@@ -610,6 +610,13 @@ internal static class Remedies
                 + "clear those states, or deploy a corrected selector."
         );
 
+    /// <summary>Stored states keep an index from becoming unique.</summary>
+    public static Remedy IndexDuplicates() =>
+        new(
+            "index-duplicates",
+            "'orleans-raft index list' names states that have the same value. Change or clear all but one of them."
+        );
+
     // Removed grain classes.
 
     /// <summary>Reminders belong to a grain type whose class no silo has had for ten minutes.</summary>

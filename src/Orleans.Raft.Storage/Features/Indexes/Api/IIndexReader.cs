@@ -50,6 +50,9 @@ internal readonly record struct IndexQuery(string Index, int Version, IndexKeyRa
     /// <summary>The caller's condition on the state; null for none. This silo must declare the index.</summary>
     public Func<object?, bool>? Filter { get; init; }
 
+    /// <summary>The index key, if the query fixes all columns to one value each; else empty.</summary>
+    public ReadOnlyMemory<byte> OnlyValue { get; init; }
+
     public bool IsReversed { get; init; }
 
     public IndexResult Result { get; init; }
@@ -65,6 +68,7 @@ internal readonly record struct IndexQuery(string Index, int Version, IndexKeyRa
             IndexKeys = ranges.Length == 0 ? default : new IndexKeyRange(ranges[0].From, ranges[^1].To),
             Parts = ranges.Length > 1 ? ranges : null,
             Check = filter.Check,
+            OnlyValue = filter.FixesAll && ranges is [var only] ? only.From : default,
         };
     }
 }

@@ -41,6 +41,9 @@ public abstract class RaftIndex
 
     internal ImmutableArray<RaftIndexColumn> Columns { get; }
 
+    /// <summary>Whether no two states may have the same values.</summary>
+    internal bool IsUnique { get; private protected init; }
+
     /// <summary>The functions that give its values.</summary>
     internal abstract IEnumerable<Delegate> Selectors { get; }
 

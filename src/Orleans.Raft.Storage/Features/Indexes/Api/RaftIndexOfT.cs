@@ -20,11 +20,13 @@ public sealed class RaftIndex<TState> : RaftIndex
         string name,
         int version,
         ImmutableArray<RaftIndexColumn> columns,
-        ImmutableArray<Func<TState, object?>> selectors
+        ImmutableArray<Func<TState, object?>> selectors,
+        bool isUnique = false
     )
         : base(target, name, version, columns)
     {
         _selectors = selectors;
+        IsUnique = isUnique;
     }
 
     /// <summary>The index's name.</summary>
@@ -72,7 +74,21 @@ public sealed class RaftIndex<TState> : RaftIndex
     /// </summary>
     /// <exception cref="ArgumentException">The column does not hold strings or characters.</exception>
     public RaftIndex<TState> IgnoreCase() =>
-        new(Target, Name, VersionNumber, Columns.SetItem(Columns.Length - 1, Columns[^1].WithoutCase()), _selectors);
+        new(
+            Target,
+            Name,
+            VersionNumber,
+            Columns.SetItem(Columns.Length - 1, Columns[^1].WithoutCase()),
+            _selectors,
+            IsUnique
+        );
+
+    /// <summary>
+    /// Lets no two states have the same values in all columns, unless one of them is null. Such a write
+    /// throws <see cref="RaftDuplicateValueException"/>, and is not applied. Declare the index on all silos.
+    /// <see cref="RaftIndexStatus.IsUnique"/> says whether the states that were stored before are unique too.
+    /// </summary>
+    public RaftIndex<TState> Unique() => new(Target, Name, VersionNumber, Columns, _selectors, isUnique: true);
 
     /// <summary>
     /// Sets the version, which is 1 by default. Raise it whenever you change the columns or what a selector returns.
@@ -82,7 +98,7 @@ public sealed class RaftIndex<TState> : RaftIndex
     public RaftIndex<TState> Version(int version)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(version, 1);
-        return new(Target, Name, version, Columns, _selectors);
+        return new(Target, Name, version, Columns, _selectors, IsUnique);
     }
 
     internal override byte[][] IndexKeysOf(object state)
@@ -137,6 +153,6 @@ public sealed class RaftIndex<TState> : RaftIndex
 
         return column.IsCollection && Columns.Any(other => other.IsCollection)
             ? throw new ArgumentException($"Index '{Name}' has a column over a collection, and can have only one.")
-            : new(Target, Name, VersionNumber, Columns.Add(column), _selectors.Add(state => selector(state)));
+            : new(Target, Name, VersionNumber, Columns.Add(column), _selectors.Add(state => selector(state)), IsUnique);
     }
 }

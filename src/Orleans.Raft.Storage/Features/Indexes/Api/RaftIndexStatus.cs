@@ -47,6 +47,18 @@ public sealed record RaftIndexStatus
     /// <summary>Some of the pending states on which a selector fails.</summary>
     public IReadOnlyList<RaftIndexFinding> Failures { get; internal init; } = [];
 
+    /// <summary>
+    /// Whether it is declared with <see cref="RaftIndex{TState}.Unique"/>, no two states have the same value, and all
+    /// groups reject a write that would change that.
+    /// </summary>
+    public bool IsUnique { get; internal init; }
+
+    /// <summary>Why an index that is declared unique is not so yet; null if it is, and for any other index.</summary>
+    public string? WhyNotUnique { get; internal init; }
+
+    /// <summary>Up to 20 states whose value another state has too, so that it can't become unique.</summary>
+    public IReadOnlyList<RaftIndexFinding> Duplicates { get; internal init; } = [];
+
     /// <summary>Why it is not ready; null if it is.</summary>
     public string? Reason { get; internal init; }
 }

@@ -15,7 +15,35 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
 {
     private const int Parallelism = 16;
 
+    private volatile Tuple<Catalog, long>? _recovery;
+
     public string Provider => provider;
+
+    /// <summary>Null where a test supplies the groups.</summary>
+    public IFeatureHost? Host { get; init; }
+
+    /// <inheritdoc cref="IFamilyCatalog.FeatureLevel"/>
+    public int FeatureLevel => catalog.FeatureLevel;
+
+    /// <summary>The version of the catalog at the last recovery of one of the groups; 0 if there was none.</summary>
+    public long RecoveredAt
+    {
+        get
+        {
+            if (Host?.Catalog is not { } now)
+            {
+                return 0;
+            }
+
+            if (_recovery is not { } known || !ReferenceEquals(known.Item1, now))
+            {
+                var own = now.Placements.Values.Where(one => one.Group.Name == provider);
+                _recovery = known = new(now, own.Select(static one => one.RecoveredAt).DefaultIfEmpty().Max());
+            }
+
+            return known.Item2;
+        }
+    }
 
     /// <summary>Holds queries back until the selectors are known to fit the entries.</summary>
     public ReleaseGate Gate => records.Gate;

@@ -1,6 +1,7 @@
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Indexes;
 
@@ -34,11 +35,18 @@ internal sealed class IndexProgressReader(IndexGroups groups, LocalIndexes index
             }
 
             var reason = parts.Select(static part => part.Reason).FirstOrDefault(static reason => reason is not null);
+            var duplicates = parts
+                .SelectMany(static part => DuplicatesOf(part.Index))
+                .Take(IndexManagement.MaxFindings);
+            var whyNotUnique = index.IsUnique ? WhyNotUnique(parts) : null;
             statuses.Add(
                 StatusOf(index, parts.Count) with
                 {
                     IsReady = reason is null,
                     Reason = reason,
+                    IsUnique = index.IsUnique && whyNotUnique is null,
+                    WhyNotUnique = whyNotUnique,
+                    Duplicates = [.. duplicates],
                     BuiltGroups = parts.Count(static part => part.Index?.Stage is IndexStage.Ready),
                     BuiltStates = parts.Sum(static part => part.Index?.Walked ?? 0),
                     PendingStates = parts.Sum(static part => (long)part.Pending),
@@ -49,6 +57,26 @@ internal sealed class IndexProgressReader(IndexGroups groups, LocalIndexes index
 
         return statuses;
     }
+
+    private static IEnumerable<RaftIndexFinding> DuplicatesOf(StoredIndex? index) =>
+        (index?.Unique?.Duplicates ?? []).Select(one => new RaftIndexFinding(
+            IndexGroups.GrainOf(index!, IndexRowKeys.GrainKeyOf(one.Position.Memory).Span),
+            $"Grain {IndexGroups.GrainOf(index!, one.OtherGrain.Span)} has the same value."
+        ));
+
+    private string? WhyNotUnique(List<Part> parts) =>
+        parts.Exists(static part => part.Index?.Unique is { Duplicates.Count: > 0 })
+            ? "stored states have the same value. Change or clear all but one of them"
+        : parts.TrueForAll(part =>
+            part.Index?.Unique is { Stage: not UniqueProgress.Types.Stage.Reserving } progress
+            && progress.RecoveredAt >= groups.RecoveredAt
+        )
+            ? null
+        : parts.Exists(static part => part.Reason is not null) ? "it is not ready"
+        : groups.FeatureLevel < FeatureLevels.UniqueIndexes
+            ? $"it needs feature level {FeatureLevels.UniqueIndexes}. Finish the upgrade of the cluster"
+        : parts.Exists(static part => part.Index?.Unique is null) ? "it waits until all running silos declare it"
+        : "the values of the stored states are being compared";
 
     private LocalIndex? LocalOf(StoredIndex index) => indexes.All.FirstOrDefault(local => local.Id == index.Id);
 

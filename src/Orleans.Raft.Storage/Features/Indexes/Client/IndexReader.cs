@@ -34,6 +34,9 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     /// <inheritdoc cref="IndexScan.Builder"/>
     public IndexBuilder? Builder { get; init; }
 
+    /// <summary>Null if each query asks all groups.</summary>
+    public IIndexShortcut? Shortcut { get; init; }
+
     /// <inheritdoc/>
     public async ValueTask<IndexHits> ReadAsync(
         IndexQuery query,
@@ -54,7 +57,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             );
         }
 
-        return await WhenReadyAsync(index, local, read, ReadPageAsync, cancellationToken);
+        return await WhenReadyAsync(index, local, read, query.OnlyValue, ReadPageAsync, cancellationToken);
 
         async Task<IndexHits> ReadPageAsync(IndexScan scan)
         {
@@ -116,7 +119,14 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
 
         var (index, local) = await FindAsync(query, cancellationToken);
         var read = ReadOf(query, IndexReadKind.Count, index, IndexReadFlags.None) with { MaxRows = CountedRows };
-        return await WhenReadyAsync(index, local, read, scan => scan.CountAsync(cancellationToken), cancellationToken);
+        return await WhenReadyAsync(
+            index,
+            local,
+            read,
+            query.OnlyValue,
+            scan => scan.CountAsync(cancellationToken),
+            cancellationToken
+        );
     }
 
     /// <inheritdoc/>
@@ -128,6 +138,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             index.Stored,
             index,
             read,
+            onlyValue: default,
             scan => scan.CountAsync(cancellationToken),
             cancellationToken
         );
@@ -203,6 +214,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
         StoredIndex index,
         LocalIndex? local,
         IndexRead read,
+        ReadOnlyMemory<byte> onlyValue,
         Func<IndexScan, Task<T>> attempt,
         CancellationToken cancellationToken
     )
@@ -228,8 +240,12 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             try
             {
                 metadataStore?.RequireOpen();
+                var only =
+                    !onlyValue.IsEmpty && local is { Stored.IsUnique: true } && Shortcut is { } shortcut
+                        ? await shortcut.NarrowAsync(local, onlyValue, cancellationToken)
+                        : null;
                 var result = await attempt(
-                    new(groups, owners, index, local, read) { Silos = Silos, Builder = Builder }
+                    new(groups, owners, index, local, read, only) { Silos = Silos, Builder = Builder }
                 );
 
                 // A restore may have begun during the query.

@@ -22,12 +22,14 @@ namespace Orleans.Raft.Storage.Indexes;
 /// <param name="index">The index.</param>
 /// <param name="local">Its selectors; null if this silo does not declare it.</param>
 /// <param name="read">The range, and what is wanted of it.</param>
+/// <param name="only">The slots whose groups are asked; null for all.</param>
 internal sealed class IndexScan(
     IndexGroups groups,
     SlotOwners owners,
     StoredIndex index,
     LocalIndex? local,
-    IndexRead read
+    IndexRead read,
+    SlotRange[]? only = null
 )
 {
     private const int Parallelism = 64;
@@ -39,6 +41,9 @@ internal sealed class IndexScan(
     private readonly PriorityQueue<Cursor, ReadOnlyMemory<byte>> _cursors = new(
         owners
             .PartsOf(SlotMap.All)
+            .Where(part =>
+                only?.Any(some => some.First <= part.Slots.Last && part.Slots.First <= some.Last) is not false
+            )
             .Select(static part => (new Cursor(part.Group, part.Slots, default), ReadOnlyMemory<byte>.Empty)),
         read.Order
     );

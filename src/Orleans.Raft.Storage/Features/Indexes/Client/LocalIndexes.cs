@@ -14,7 +14,7 @@ internal sealed class LocalIndex(DeclaredIndex declared)
             RecordKey.Create(GrainId.Create(declared.GrainType, default(IdSpan)), declared.StateName),
             declared.Name,
             declared.Version,
-            [declared.CountsFromLastWrite ? (byte)1 : (byte)0, .. declared.Columns.SelectMany(ShapeOf)]
+            [KindOf(declared), .. declared.Columns.SelectMany(ShapeOf)]
         )
         {
             IsOfWriteTime = declared.CountsFromLastWrite,
@@ -40,6 +40,11 @@ internal sealed class LocalIndex(DeclaredIndex declared)
     /// <inheritdoc/>
     public override string ToString() => declared.ToString();
 
+    private static byte KindOf(DeclaredIndex index) =>
+        index.CountsFromLastWrite ? (byte)1
+        : index.Declaration.IsUnique ? StoredIndex.UniqueShape
+        : (byte)0;
+
     private static byte[] ShapeOf(RaftIndexColumn column) =>
         [(byte)column.Kind, (byte)((column.IsDescending ? 1 : 0) | (column.IsCollection ? 2 : 0))];
 }
@@ -47,8 +52,8 @@ internal sealed class LocalIndex(DeclaredIndex declared)
 /// <summary>The indexes that this silo declares for a provider. Computes the index keys that its writes carry.</summary>
 internal sealed class LocalIndexes
 {
-    // The size of a command's part, less the index key of the write's time.
-    private const int MaxCommandBytes = ushort.MaxValue - 64;
+    // The size of a command's parts, less the index key of the write's time and the other parts.
+    private const int MaxCommandBytes = ushort.MaxValue - 384;
 
     private readonly Dictionary<(GrainType, string), LocalIndex[]> _byState;
     private readonly Func<CancellationToken, ValueTask<DateTimeOffset>> _stamp;

@@ -20,6 +20,9 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
     /// </summary>
     public Func<object?[], bool>? Check { get; private init; }
 
+    /// <summary>Whether no column is left for a further condition.</summary>
+    public bool FixesAll => Fixed == Columns.Count;
+
     /// <summary>The column to which the next condition applies.</summary>
     public RaftIndexColumn Next =>
         Fixed < Columns.Count

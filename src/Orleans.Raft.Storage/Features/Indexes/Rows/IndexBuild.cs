@@ -106,7 +106,12 @@ internal sealed class IndexBuild(StoredGroupConstants constants, IRowLayout layo
     private void Clear(IScannedRows rows, StoredIndex index, SlotRange owned)
     {
         var from = IndexRowKeys.At(index.Id, index.Cursor.Span);
-        var to = IndexRowKeys.At(index.Id, IndexRowKeys.All.To.Span);
+
+        // A drop also deletes the rows of a unique index, which follow the entries.
+        var to = IndexRowKeys.At(
+            index.Id,
+            index.Stage is IndexStage.Dropping ? [byte.MaxValue] : IndexRowKeys.All.To.Span
+        );
         var entries = rows.Scan(from, to, MaxCleared, long.MaxValue);
 
         // The target of a split may not have copied the other slots yet.

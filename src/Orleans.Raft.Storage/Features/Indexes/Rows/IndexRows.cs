@@ -95,7 +95,8 @@ internal sealed class IndexRows : IWriteEffect
             isCovered = true;
         }
 
-        return isCovered ? indexKeys : default;
+        // Reservations rest on the record's index keys, also before the group has the index.
+        return isCovered || !command.Reserved.IsEmpty ? indexKeys : default;
     }
 
     /// <summary>Deletes the entries of a state's index keys.</summary>
@@ -138,7 +139,7 @@ internal sealed class IndexRows : IWriteEffect
 
         if (indexKeys.IsPending && index.IsResolved)
         {
-            Store(rows, index with { IsResolved = false });
+            Store(rows, index.WithoutReservations() with { IsResolved = false });
         }
     }
 
@@ -160,8 +161,11 @@ internal sealed class IndexRows : IWriteEffect
         _indexes = Array.FindAll(_indexes, other => other.Id != id);
     }
 
-    // In the order of their ids on every replica, because the order of a record's index keys follows from it.
-    private StoredIndex[] Of(IScannedRows rows, GroupConstants facts)
+    /// <summary>
+    /// All definitions as of the commands so far. They are in the order of their ids on every replica, because
+    /// the order of a record's index keys follows from it.
+    /// </summary>
+    public StoredIndex[] Of(IScannedRows rows, GroupConstants facts)
     {
         if (_loadedFor.Generation != rows.Generation || !ReferenceEquals(_loadedFor.Facts, facts))
         {

@@ -1,6 +1,8 @@
 using System.IO.Hashing;
 using System.Text;
+using Google.Protobuf;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Indexes;
 
@@ -23,15 +25,20 @@ internal enum IndexStage : byte
 /// <summary>
 /// The definition of an index in one group, with the progress of its build. Format 1, little-endian: format byte, flags
 /// byte (bit 0 of write time, bit 1 resolved), stage byte, version (4), covered slots (2 + 2),
-/// states walked (8), then states, name, shape, columns and cursor (4 + n each).
+/// states walked (8), then states, name, shape, columns and cursor (4 + n each). Format 2 appends its
+/// <see cref="UniqueProgress"/> (4 + n).
 /// </summary>
 /// <param name="States">What the record keys of its states begin with: grain type and state name.</param>
 /// <param name="Name">The name that the user gave it.</param>
 /// <param name="Version">The version that the user gave its selectors.</param>
-/// <param name="Shape">How its index keys are encoded. The group does not interpret it.</param>
+/// <param name="Shape">Its kind, and how its index keys are encoded.</param>
 internal sealed record StoredIndex(byte[] States, string Name, int Version, byte[] Shape)
 {
+    /// <summary>The first byte of the shape of a unique index.</summary>
+    public const byte UniqueShape = 2;
+
     private const byte Format = 1;
+    private const byte FormatWithProgress = 2;
     private const byte WriteTimeFlag = 1;
     private const byte ResolvedFlag = 2;
 
@@ -64,6 +71,14 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     /// </summary>
     public bool IsResolved { get; init; }
 
+    /// <summary>Whether it is declared unique.</summary>
+    public bool IsUnique => Shape is [UniqueShape, ..];
+
+    /// <summary>
+    /// Null unless the group guards it as unique (docs/safety/unique.md#guard). The object never changes.
+    /// </summary>
+    public UniqueProgress? Unique { get; init; }
+
     /// <summary>Whether writes change its entries.</summary>
     public bool IsMaintained => Stage is IndexStage.Building or IndexStage.Ready;
 
@@ -88,8 +103,11 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
             Covered = covered,
             Walked = walked,
             IsResolved = (flags & ResolvedFlag) != 0,
+            Unique = format == FormatWithProgress ? UniqueProgress.Parser.ParseFrom(reader.Bytes().Span) : null,
         };
-        return reader.IsAtEnd && format == Format && Enum.IsDefined(stage) && states.Length > 0 ? index : null;
+        return reader.IsAtEnd && format is Format or FormatWithProgress && Enum.IsDefined(stage) && states.Length > 0
+            ? index
+            : null;
     }
 
     /// <summary>Decodes the row of a group that owns some slots.</summary>
@@ -100,6 +118,11 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
             ?? throw new NotSupportedException(
                 $"The definition of an index has {row.Length} bytes, and not format {Format}. Upgrade this silo."
             );
+
+        if (index.Unique is { } progress && (progress.First > owned.First || progress.Last < owned.Last))
+        {
+            index = index.WithoutReservations();
+        }
 
         // The target of a split may get the row as the source has changed it after giving up the slots.
         return index.Covered.Contains(owned.First) && index.Covered.Contains(owned.Last)
@@ -116,7 +139,29 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
             Covered = owned,
             Walked = 0,
             IsResolved = false,
+            Unique = stage is IndexStage.Dropping ? null : WithoutReservations().Unique,
         };
+
+    /// <summary>The index once its states may have values that are not reserved. It stays guarded.</summary>
+    public StoredIndex WithoutReservations() =>
+        Unique is not { } progress
+            ? this
+            : this with
+            {
+                Unique = new()
+                {
+                    Round = unchecked(progress.Round + 1),
+                    RecoveredAt = progress.RecoveredAt,
+                    Last = SlotMap.Count - 1,
+                },
+            };
+
+    /// <summary>Whether it is a later version of an index on the same states.</summary>
+    public bool Succeeds(StoredIndex other) =>
+        Name == other.Name
+        && Version > other.Version
+        && Stage is not IndexStage.Dropping
+        && States.AsSpan().SequenceEqual(other.States);
 
     /// <summary>Whether a record belongs to its states.</summary>
     public bool Covers(ReadOnlySpan<byte> recordKey) => recordKey.StartsWith(States);
@@ -131,7 +176,7 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     {
         var name = Encoding.UTF8.GetBytes(Name);
         var writer = new ByteWriter();
-        writer.Byte(Format);
+        writer.Byte(Unique is null ? Format : FormatWithProgress);
         writer.Byte((byte)((IsOfWriteTime ? WriteTimeFlag : 0) | (IsResolved ? ResolvedFlag : 0)));
         writer.Byte((byte)Stage);
         writer.Int32(Version);
@@ -143,6 +188,11 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
         writer.Bytes(Shape);
         writer.Bytes(Columns.Span);
         writer.Bytes(Cursor.Span);
+        if (Unique is not null)
+        {
+            writer.Bytes(Unique.ToByteArray());
+        }
+
         return writer.ToArray();
     }
 

@@ -26,6 +26,9 @@ internal static class CommandParts
     /// <summary>The part for <see cref="GrainCommand.Base"/>.</summary>
     public const byte Base = 131;
 
+    /// <summary>The part for <see cref="GrainCommand.Reserved"/>.</summary>
+    public const byte Reserved = 132;
+
     /// <summary>Finds that part, without any check of the others.</summary>
     public static PatchBasePart? FindBase(ReadOnlyMemory<byte> parts)
     {
@@ -38,6 +41,17 @@ internal static class CommandParts
         }
 
         return found;
+    }
+
+    /// <summary>Writes a part, unless its content is empty.</summary>
+    public static void Write(ref ByteWriter writer, byte number, ReadOnlySpan<byte> content)
+    {
+        if (!content.IsEmpty)
+        {
+            writer.Byte(number);
+            writer.UInt16((ushort)content.Length);
+            writer.Rest(content);
+        }
     }
 
     /// <summary>Adds parts to their command; false if the bytes are not a well-formed sequence of parts.</summary>
@@ -70,6 +84,10 @@ internal static class CommandParts
                 {
                     return false;
                 }
+            }
+            else if (number == Reserved)
+            {
+                command = command with { Reserved = content };
             }
             else if (number >= FirstNeeded)
             {

@@ -34,14 +34,20 @@ internal enum GrainResult : byte
 
     /// <summary>The state has no record, and the command may be older than its purge. Nothing changed.</summary>
     Fenced = 110,
+
+    /// <summary>A new value in a unique index has no reservation, or one behind the fence. Nothing changed.</summary>
+    Unreserved = 120,
+
+    /// <summary>The write lacks the index keys of a unique index. Nothing changed.</summary>
+    Undeclared = 121,
 }
 
 /// <summary>
 /// The answer to a command or to a query for one record. Format 1, little-endian: format byte, result byte, flags byte
 /// (bit 0 a record follows, bit 1 it exists, bit 2 it has index keys), number of groups (2, 0 while it is not fixed),
 /// then of the record version (20), operation (16), and for a read checksum (8), index keys (4 + n, if any) and payload.
-/// The result <see cref="GrainResult.Fenced"/> has the fence (8) in place of a record. With bit 3 of the flags,
-/// the id of the record's base (8) follows the checksum.
+/// The results <see cref="GrainResult.Fenced"/> and <see cref="GrainResult.Unreserved"/> have a fence (8) in place of a
+/// record. With bit 3 of the flags, the id of the record's base (8) follows the checksum.
 /// </summary>
 /// <param name="Result">What was decided.</param>
 /// <param name="Groups">Number of groups of the provider, as the answering group knows it.</param>
@@ -54,18 +60,31 @@ internal readonly record struct GrainAnswer(GrainResult Result, ushort Groups, G
     private const byte BaseFlag = 8;
     private const int HeaderSize = 3 + sizeof(ushort);
 
-    /// <summary>The <see cref="GrainCommand.Fence"/> that a fenced command must name.</summary>
+    /// <summary>The <see cref="GrainCommand.Fence"/> that a fenced command must name, or a stamp to exceed.</summary>
     public ulong Fence { get; init; }
 
     /// <summary>Rejects an answer that a command of this release can't get.</summary>
     /// <exception cref="RaftException">It is not as expected.</exception>
     public void Require(bool isExpected, RaftStateId id, StateLocation location)
     {
+        RequireDeclared(id);
         if (!isExpected)
         {
             throw new RaftException(
                 $"State {id}: group {location.Group.Id} answered {Result}. "
                     + "Do all silos run the same release, and is the group this provider's?"
+            );
+        }
+    }
+
+    /// <exception cref="RaftException">The result is <see cref="GrainResult.Undeclared"/>.</exception>
+    public void RequireDeclared(RaftStateId id)
+    {
+        if (Result is GrainResult.Undeclared)
+        {
+            throw new RaftException(
+                $"State {id} was not written, because it has a unique index that this silo does not declare. "
+                    + "'orleans-raft index list' shows it. Declare it here too, or remove it from all silos and drop it."
             );
         }
     }
@@ -79,7 +98,7 @@ internal readonly record struct GrainAnswer(GrainResult Result, ushort Groups, G
         var hasBase = withPayload && Record is { BaseId: not 0 };
         payloadSize += hasBase ? sizeof(ulong) : 0;
         payloadSize += indexKeys.IsEmpty ? 0 : sizeof(int) + indexKeys.Length;
-        payloadSize += Result is GrainResult.Fenced ? sizeof(ulong) : 0;
+        payloadSize += HasFence(Result) ? sizeof(ulong) : 0;
         var bytes = new byte[HeaderSize + (Record is null ? 0 : RecordVersion.Size + OperationId.Size) + payloadSize];
         var writer = new ByteWriter(bytes);
         writer.Byte(GrainCommand.Format);
@@ -88,7 +107,7 @@ internal readonly record struct GrainAnswer(GrainResult Result, ushort Groups, G
         flags |= hasBase ? BaseFlag : 0;
         writer.Byte((byte)(indexKeys.IsEmpty ? flags : flags | IndexKeysFlag));
         writer.UInt16(Groups);
-        if (Result is GrainResult.Fenced)
+        if (HasFence(Result))
         {
             writer.UInt64(Fence);
         }
@@ -126,7 +145,7 @@ internal readonly record struct GrainAnswer(GrainResult Result, ushort Groups, G
         var result = (GrainResult)reader.Byte();
         var flags = reader.Byte();
         var groups = reader.UInt16();
-        var fence = result is GrainResult.Fenced ? reader.UInt64() : 0;
+        var fence = HasFence(result) ? reader.UInt64() : 0;
         GrainRecord? record = null;
         if ((flags & RecordFlag) != 0)
         {
@@ -143,16 +162,7 @@ internal readonly record struct GrainAnswer(GrainResult Result, ushort Groups, G
             };
         }
 
-        if (
-            !reader.IsAtEnd
-            || format != GrainCommand.Format
-            || result
-                is < GrainResult.Written
-                    or (
-                        > GrainResult.NoBase
-                        and not (GrainResult.OutboxFull or GrainResult.Moved or GrainResult.Fenced)
-                    )
-        )
+        if (!reader.IsAtEnd || format != GrainCommand.Format || !Enum.IsDefined(result))
         {
             throw new RaftException(
                 $"Group {group} answered {bytes.Length} bytes of format {format} with result {(byte)result}; "
@@ -163,4 +173,6 @@ internal readonly record struct GrainAnswer(GrainResult Result, ushort Groups, G
 
         return new GrainAnswer(result, groups, record) { Fence = fence };
     }
+
+    private static bool HasFence(GrainResult result) => result is GrainResult.Fenced or GrainResult.Unreserved;
 }

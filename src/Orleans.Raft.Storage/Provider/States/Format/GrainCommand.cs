@@ -91,6 +91,9 @@ internal readonly record struct GrainCommand(
     /// <summary>The base that a write sets or keeps, from feature level 16 on.</summary>
     public PatchBasePart? Base { get; init; }
 
+    /// <summary>Which of its values in unique indexes the writer has reserved, from feature level 17 on.</summary>
+    public ReadOnlyMemory<byte> Reserved { get; init; }
+
     /// <summary>XXH64 of a payload.</summary>
     public static ulong ChecksumOf(ReadOnlySpan<byte> payload) => XxHash64.HashToUInt64(payload);
 
@@ -109,6 +112,7 @@ internal readonly record struct GrainCommand(
         var indexKeys = KeepsIndexKeys || !IndexKeys.IsEmpty ? CommandParts.HeaderSize + IndexKeys.Length : 0;
         var parts = indexKeys + (Fence == 0 ? 0 : CommandParts.HeaderSize + sizeof(ulong));
         parts += Base is null ? 0 : CommandParts.HeaderSize + PatchBasePart.Size;
+        parts += Reserved.IsEmpty ? 0 : CommandParts.HeaderSize + Reserved.Length;
         var hasParts = Groups == 0 || parts > 0;
         var size =
             FixedSize
@@ -150,6 +154,7 @@ internal readonly record struct GrainCommand(
             writer.UInt64(Fence);
         }
 
+        CommandParts.Write(ref writer, CommandParts.Reserved, Reserved.Span);
         if (indexKeys > 0)
         {
             writer.Byte(KeepsIndexKeys ? CommandParts.KeepIndexKeys : CommandParts.IndexKeys);

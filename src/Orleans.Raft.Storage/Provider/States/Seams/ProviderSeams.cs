@@ -19,7 +19,11 @@ internal sealed record ProviderSeams(
     IFirstReadFilter? FirstRead,
     IWriteInterceptor? Interceptor,
     IClassGuard Classes
-);
+)
+{
+    /// <summary>Obtains what a write needs from other groups. Unique indexes attach here.</summary>
+    public IWriteCoordinator? Coordinator { get; init; }
+}
 
 /// <summary>A grain storage that is a Raft provider, or passes its calls on to one.</summary>
 internal interface IHasSeams

@@ -1,0 +1,168 @@
+using System.Runtime.CompilerServices;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.States;
+using Orleans.Raft.Wire;
+using Result = Orleans.Raft.Wire.UniqueResult.Types.Kind;
+
+namespace Orleans.Raft.Storage.Unique;
+
+/// <summary>
+/// Reserves the new values of a write, and then sends it. <see cref="UniqueRows"/> explains the protocol.
+/// </summary>
+/// <remarks>
+/// Only the state's group knows which values are new. The writer assumes what the state object was last read or written
+/// with, so a write that keeps its values costs nothing more. If that is wrong, the group refuses the write, and the
+/// writer reads the record.
+/// </remarks>
+internal sealed class UniqueWrites(
+    ReservationGroups groups,
+    LocalIndexes indexes,
+    GroupRouter router,
+    HolderSearch search
+) : IWriteCoordinator
+{
+    private readonly Dictionary<(GrainType, string), LocalIndex[]> _byState = indexes
+        .All.Where(static index => index.Stored.IsUnique)
+        .GroupBy(static index => (index.Declared.GrainType, index.Declared.StateName))
+        .ToDictionary(static state => state.Key, static state => state.ToArray());
+
+    // The index keys that a state object was last read or written with.
+    private readonly ConditionalWeakTable<object, StrongBox<ReadOnlyMemory<byte>>> _held = [];
+    private readonly Lock _lock = new();
+    private long _lastStamp;
+
+    /// <summary>Whether all silos can apply reservations, as far as this one knows.</summary>
+    public bool IsAvailable => groups.Indexes.FeatureLevel >= FeatureLevels.UniqueIndexes;
+
+    /// <summary>The unique indexes on a state.</summary>
+    public LocalIndex[] IndexesOf(RaftStateId id) => _byState.GetValueOrDefault((id.GrainId.Type, id.StateName), []);
+
+    /// <inheritdoc/>
+    public bool Covers(RaftStateId id) => IndexesOf(id).Length > 0;
+
+    /// <inheritdoc/>
+    public void OnRead(RaftStateId id, object state, in GrainRecord? record)
+    {
+        if (Covers(id))
+        {
+            // A copy, because the record's bytes have its payload too.
+            _held.GetOrCreateValue(state).Value = record?.IndexKeys.ToArray();
+        }
+    }
+
+    /// <inheritdoc/>
+    public async Task<GrainAnswer> SendAsync(
+        RaftStateId id,
+        object state,
+        GrainCommand command,
+        Func<GrainCommand, Task<GrainAnswer>> send,
+        CancellationToken cancellationToken
+    )
+    {
+        // A builder may have given the record its index keys since it was read without them.
+        var known = _held.GetOrCreateValue(state);
+        var held =
+            command.Precondition.AcceptsAbsence ? default
+            : Array.TrueForAll(IndexesOf(id), one => HeldIn(known.Value, one) is not null) ? known.Value
+            : command.IndexKeys;
+        var answer = await SendAsync(id, command, held, searches: true, send, cancellationToken);
+        known.Value = answer.Result is GrainResult.Written ? command.IndexKeys : known.Value;
+        return answer;
+    }
+
+    /// <summary>Sends a write until its group has an answer other than <see cref="GrainResult.Unreserved"/>.</summary>
+    /// <param name="id">The state.</param>
+    /// <param name="command">The write, with its index keys.</param>
+    /// <param name="held">The index keys that the record is believed to have.</param>
+    /// <param name="searches">Whether to look for states that have a value without its reservation.</param>
+    /// <param name="send">Proposes the write.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="RaftException">The write was not applied.</exception>
+    public async Task<GrainAnswer> SendAsync(
+        RaftStateId id,
+        GrainCommand command,
+        ReadOnlyMemory<byte> held,
+        bool searches,
+        Func<GrainCommand, Task<GrainAnswer>> send,
+        CancellationToken cancellationToken
+    )
+    {
+        // A group that asks for reservations proves the feature level.
+        if (!IsAvailable && await send(command) is { Result: not GrainResult.Unreserved } unguarded)
+        {
+            return unguarded;
+        }
+
+        var contest = new Contest(groups, cancellationToken);
+        for (var fence = 0L; ; )
+        {
+            var stamp = NextStamp(fence);
+            var all = ValuesOf(id, command, held, stamp);
+            foreach (var values in all.Where(static one => one.Wanted.Count > 0))
+            {
+                var replies = await contest.ReserveAsync(values.Index.Stored, values.Wanted);
+                if (await IsDuplicateAsync(values, replies, searches, cancellationToken))
+                {
+                    throw new RaftDuplicateValueException(
+                        $"State {id} was not written, because another state has one of its values in the unique index "
+                            + $"'{values.Index.Stored.Name}'. Choose another value.",
+                        values.Index.Stored.Name
+                    );
+                }
+            }
+
+            var answer = await send(command with { Reserved = UniqueValues.PartOf(all, stamp) });
+            if (answer.Result is not GrainResult.Unreserved)
+            {
+                return answer;
+            }
+
+            fence = (long)answer.Fence;
+            await contest.PauseAsync(IndexesOf(id)[0].Stored, mayHurry: true);
+            if (fence == 0)
+            {
+                var location = await router.LocateAsync(id.GrainId, id.StateName, cancellationToken);
+                var found = await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken);
+                held = found?.IndexKeys ?? default;
+            }
+        }
+    }
+
+    /// <summary>What a write must reserve in each index for which it has index keys.</summary>
+    public List<UniqueValues> ValuesOf(RaftStateId id, GrainCommand command, ReadOnlyMemory<byte> held, long stamp) =>
+        [
+            .. IndexesOf(id)
+                .Where(index => StateIndexKeys.Find(command.IndexKeys, index.Id) is not null)
+                .Select(index => UniqueValues.Of(index, command, HeldIn(held, index) ?? default, stamp)),
+        ];
+
+    /// <summary>A stamp above a fence, and above this silo's earlier ones.</summary>
+    public long NextStamp(long fence = 0)
+    {
+        var now = groups.Indexes.Budget.Time.GetUtcNow().UtcTicks;
+        lock (_lock)
+        {
+            return _lastStamp = Math.Max(now, Math.Max(_lastStamp, fence) + 1);
+        }
+    }
+
+    private static IndexKeyList? HeldIn(ReadOnlyMemory<byte> indexKeys, LocalIndex index) =>
+        StateIndexKeys.Find(indexKeys, index.Id) is { IsPending: false } list ? list : null;
+
+    private async ValueTask<bool> IsDuplicateAsync(
+        UniqueValues values,
+        ReservationReply[] replies,
+        bool searches,
+        CancellationToken cancellationToken
+    ) =>
+        Array.Exists(replies, static one => one.Kind is Result.Held)
+        || (
+            searches
+            && !Array.TrueForAll(replies, static one => one.IsComplete)
+            && await search.FindsOtherAsync(
+                values,
+                Array.Exists(replies, static one => one.IsGuarded),
+                cancellationToken
+            )
+        );
+}
