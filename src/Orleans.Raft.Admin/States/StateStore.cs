@@ -117,7 +117,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         ListAsync(
             SlotMap.All,
             prefix,
-            ArenaKeySorter.Compare(after, prefix) >= 0 ? after : Before(prefix),
+            ArenaKeySorter.Compare(after, prefix) >= 0 ? after : StateRange.Before(prefix),
             PageBytes,
             cancellationToken
         );
@@ -193,15 +193,6 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         }
     }
 
-    // A key that sorts shortly before a prefix. No text has the byte 255, and ListAsync drops what lies between.
-    private static byte[] Before(byte[] prefix) =>
-        prefix switch
-        {
-            [] => [],
-            [.. var rest, 0] => rest,
-            [.. var rest, var last] => [.. rest, (byte)(last - 1), byte.MaxValue],
-        };
-
     private async IAsyncEnumerable<(RaftGroupId Group, KeyedRecord Item)> ListAsync(
         SlotRange slots,
         byte[] prefix,
@@ -236,7 +227,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
     )
     {
         var kinds = new List<StateKind>();
-        var after = Before(prefix);
+        var after = StateRange.Before(prefix);
         while (
             await ListAsync(slots, prefix, after, pageBytes: 1, cancellationToken)
                 .Select(found => found.Item)

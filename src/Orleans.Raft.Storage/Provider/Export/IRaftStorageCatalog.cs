@@ -29,16 +29,46 @@ public interface IRaftStorageCatalog
     IAsyncEnumerable<RaftStateRecord> ReadAllAsync(RaftReadOptions options, CancellationToken cancellationToken);
 
     /// <summary>
+    /// Streams the existing states of some grains, in the same order and with the same guarantees. The groups skip the
+    /// other states without reading them.
+    /// </summary>
+    /// <param name="grainType">The type of the grains; null for all types.</param>
+    /// <param name="keyPrefix">How their keys begin, as <see cref="GrainId.Key"/> has them; null for all keys.</param>
+    /// <param name="options">How fresh each page must be.</param>
+    /// <param name="cancellationToken">Ends the stream.</param>
+    /// <exception cref="RaftException">A group could not answer.</exception>
+    IAsyncEnumerable<RaftStateRecord> ReadAllAsync(
+        GrainType? grainType,
+        string? keyPrefix,
+        RaftReadOptions options,
+        CancellationToken cancellationToken
+    );
+
+    /// <summary>
     /// Streams all existing states, each group's as of one index. That index covers every write acknowledged before the
     /// group's first state was requested; later writes are not seen. Groups come one after another, each sorted by
     /// grain type, state name and grain key. Two pages are held in memory. One replica keeps a view of the group open
-    /// until the group's last page is read, or until a minute passes without a read.
+    /// until the group's last page is read or the enumerator is disposed, even if the caller is slow.
     /// </summary>
     /// <param name="progress">Reported to after each page; may be null.</param>
     /// <param name="cancellationToken">Ends the export in the middle.</param>
     /// <exception cref="RaftException">A group could not answer, or the replica that held its view has stopped. Begin
     /// anew.</exception>
     IAsyncEnumerable<RaftStateRecord> ExportAsync(
+        IProgress<RaftExportProgress>? progress,
+        CancellationToken cancellationToken
+    );
+
+    /// <summary>The same for the states of some grains. The groups skip the others without reading them.</summary>
+    /// <param name="grainType">The type of the grains; null for all types.</param>
+    /// <param name="keyPrefix">How their keys begin, as <see cref="GrainId.Key"/> has them; null for all keys.</param>
+    /// <param name="progress">Reported to after each page; may be null.</param>
+    /// <param name="cancellationToken">Ends the export in the middle.</param>
+    /// <exception cref="RaftException">A group could not answer, or the replica that held its view has stopped. Begin
+    /// anew.</exception>
+    IAsyncEnumerable<RaftStateRecord> ExportAsync(
+        GrainType? grainType,
+        string? keyPrefix,
         IProgress<RaftExportProgress>? progress,
         CancellationToken cancellationToken
     );

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Text;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Expiry;
@@ -58,15 +59,24 @@ internal sealed class RaftStorageCatalog(
     }
 
     /// <inheritdoc/>
+    public IAsyncEnumerable<RaftStateRecord> ReadAllAsync(
+        RaftReadOptions options,
+        CancellationToken cancellationToken
+    ) => ReadAllAsync(grainType: null, keyPrefix: null, options, cancellationToken);
+
+    /// <inheritdoc/>
     public async IAsyncEnumerable<RaftStateRecord> ReadAllAsync(
+        GrainType? grainType,
+        string? keyPrefix,
         RaftReadOptions options,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
         var owners = await router.OwnersAsync(cancellationToken);
         RequireWhole();
-        var listing = GrainPage.ListingOf(owners, Platform.Current.Limit(PageBytes), options);
-        await foreach (var (group, item) in listing.ReadAsync(SlotMap.All, default, cancellationToken))
+        var listing = RangeOf(grainType, keyPrefix)
+            .ReadAsync(owners, Platform.Current.Limit(PageBytes), options, cancellationToken);
+        await foreach (var (group, item) in listing)
         {
             if (await _records.ToRecordAsync(group, item, options, cancellationToken) is { } record)
             {
@@ -78,12 +88,20 @@ internal sealed class RaftStorageCatalog(
     }
 
     /// <inheritdoc/>
+    public IAsyncEnumerable<RaftStateRecord> ExportAsync(
+        IProgress<RaftExportProgress>? progress,
+        CancellationToken cancellationToken
+    ) => ExportAsync(grainType: null, keyPrefix: null, progress, cancellationToken);
+
+    /// <inheritdoc/>
     public async IAsyncEnumerable<RaftStateRecord> ExportAsync(
+        GrainType? grainType,
+        string? keyPrefix,
         IProgress<RaftExportProgress>? progress,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        await foreach (var page in ExportPagesAsync(default, cancellationToken))
+        await foreach (var page in ExportPagesAsync(RangeOf(grainType, keyPrefix), default, cancellationToken))
         {
             foreach (var record in page.Records)
             {
@@ -104,7 +122,11 @@ internal sealed class RaftStorageCatalog(
         ArgumentNullException.ThrowIfNull(destination);
         var groups = (await router.OwnersAsync(cancellationToken)).Family.Groups;
         var backup = new BackupWriter(destination, provider, groups.Length, time);
-        return await backup.RunAsync(ExportPagesAsync, progress, cancellationToken);
+        return await backup.RunAsync(
+            (before, stopping) => ExportPagesAsync(StateRange.All, before, stopping),
+            progress,
+            cancellationToken
+        );
     }
 
     /// <inheritdoc/>
@@ -296,6 +318,9 @@ internal sealed class RaftStorageCatalog(
         }
     }
 
+    private static StateRange RangeOf(GrainType? grainType, string? keyPrefix) =>
+        new(grainType, Encoding.UTF8.GetBytes(keyPrefix ?? ""));
+
     private RaftStateRecord? ToImported(RaftStateRecord record, StateSerializer writer) =>
         FamilyMetadata.IsMetadata(record.GrainId) || OutboxBackup.IsEvent(record) ? null
         : record.SerializerId.IsNone
@@ -309,6 +334,7 @@ internal sealed class RaftStorageCatalog(
 
     // Exports the groups that are not done yet, one after another, each as of one index.
     private async IAsyncEnumerable<RecordsPage> ExportPagesAsync(
+        StateRange range,
         ExportPosition before,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
@@ -324,7 +350,7 @@ internal sealed class RaftStorageCatalog(
         {
             await foreach (
                 var page in GroupExport
-                    .ReadAsync(group, Platform.Current.Limit(PageBytes), cancellationToken)
+                    .ReadAsync(group, range, Platform.Current.Limit(PageBytes), cancellationToken)
                     .OneAheadAsync()
             )
             {

@@ -91,8 +91,8 @@ internal sealed partial class StateCopier(
         var (storage, type, name) = target;
         var doubt = CheckName(type, name);
         var records = source
-            .ReadAllAsync(RaftReadOptions.Linearizable, cancellationToken)
-            .Where(record => record.GrainId.Type == type && record.StateName == name);
+            .ReadAllAsync(type, keyPrefix: null, RaftReadOptions.Linearizable, cancellationToken)
+            .Where(record => record.StateName == name);
         var written = await ImportRun.RunAsync(records, WriteAsync, progress: null, cancellationToken);
         if (written.Read == 0)
         {

@@ -62,6 +62,10 @@ internal static class RecordKey
             : 0;
     }
 
+    /// <summary>The grain's key in a key; empty if the bytes are none.</summary>
+    public static ReadOnlySpan<byte> GrainKeyOf(ReadOnlySpan<byte> key) =>
+        TryReadPart(ref key, out _) && TryReadPart(ref key, out _) ? key : [];
+
     /// <summary>Writes a part of a key behind its two-byte length, and returns the room that follows.</summary>
     public static Span<byte> WritePart(Span<byte> destination, ReadOnlySpan<byte> part)
     {

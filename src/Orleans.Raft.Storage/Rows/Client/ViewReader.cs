@@ -7,10 +7,14 @@ namespace Orleans.Raft.Storage.Rows;
 /// <summary>
 /// Reads a view page by page. A view shows a replica's rows as of one log index, whatever is written later. Each query
 /// names the view and the key at which the page before it ended, so a query can be repeated. A replica keeps only a few
-/// views open, so a reader that has opened one closes it, however the reading ends.
+/// views open, so a reader that has opened one closes it, however the reading ends. The replica also closes a view that
+/// gets no query, as when its reader's silo has died. So the reader sends some while its consumer is busy with a page.
 /// </summary>
 internal static class ViewReader
 {
+    /// <summary>For so long a consumer may take for one page. One that is dropped undisposed holds its view no longer.</summary>
+    public static readonly TimeSpan LongestPause = TimeSpan.FromDays(1);
+
     /// <summary>Opens a view on any replica, reads all pages from that replica, and closes the view.</summary>
     public static async IAsyncEnumerable<TPage> ReadAsync<TPage>(
         IReplicaReads group,
@@ -23,12 +27,17 @@ internal static class ViewReader
         try
         {
             var (page, replica) = await opening.WaitAsync(cancellationToken);
-            yield return page.Content;
             while (!page.IsLast)
             {
+                using (KeepOpen(group, format.EncodeQuery(page.View, page.Next), replica, cancellationToken))
+                {
+                    yield return page.Content;
+                }
+
                 page = format.DecodePage(group.Id, await ReadAfterAsync(page, replica));
-                yield return page.Content;
             }
+
+            yield return page.Content;
         }
         finally
         {
@@ -63,6 +72,28 @@ internal static class ViewReader
             var query = format.EncodeQuery(group.BarrierId, page.Next);
             page = format.DecodePage(group.Id, await group.ReadAsync(query, cancellationToken));
             yield return page.Content;
+        }
+    }
+
+    // Every release takes the query for the next page as a use. If the view is gone, the real query reports that.
+    private static ITimer KeepOpen(
+        IReplicaReads group,
+        byte[] query,
+        ReplicaId replica,
+        CancellationToken cancellationToken
+    )
+    {
+        var time = Platform.Current.Time;
+        var limit = Deadline.After(LongestPause, time);
+        var interval = OpenViews.IdleLimit / 4;
+        return time.CreateTimer(_ => RenewAsync().Ignore(), null, interval, interval);
+
+        async Task RenewAsync()
+        {
+            if (!limit.HasPassed && !cancellationToken.IsCancellationRequested)
+            {
+                await group.ReadOnAsync(query, replica, cancellationToken);
+            }
         }
     }
 

@@ -20,7 +20,9 @@ public sealed class GroupExportTests : IReplicaReads
     public async Task The_view_of_a_first_page_that_comes_after_the_cancellation_is_closed()
     {
         using var stop = new CancellationTokenSource();
-        await using (var export = GroupExport.ReadAsync(this, pageBytes: 1000, stop.Token).GetAsyncEnumerator())
+        await using (
+            var export = GroupExport.ReadAsync(this, StateRange.All, pageBytes: 1000, stop.Token).GetAsyncEnumerator()
+        )
         {
             var reading = export.MoveNextAsync().AsTask();
             await stop.CancelAsync();
@@ -39,7 +41,10 @@ public sealed class GroupExportTests : IReplicaReads
     {
         var page = new ExportPage(Guid.NewGuid(), 1, new byte[] { 7 }, new([], IsLast: false));
         _first.SetResult(new ReplicaAnswer(new ReplicaId(2), page.Encode()));
-        await using var export = GroupExport.ReadAsync(this, 1000, default).OneAheadAsync().GetAsyncEnumerator();
+        await using var export = GroupExport
+            .ReadAsync(this, StateRange.All, 1000, default)
+            .OneAheadAsync()
+            .GetAsyncEnumerator();
         Assert.True(await export.MoveNextAsync());
         Assert.True(_next.Task.IsCompleted);
         Assert.Equal(GrainQuery.Export(page.View, page.Next, 1000).Encode(), (await _next.Task).Query);
