@@ -43,15 +43,16 @@ internal sealed record Terminal(TextReader Input, TextWriter Output, TextWriter 
             ? AnsiConsole.Console
             : null;
 
-    /// <summary>All of the input. That of the process is not decoded, because it may be in any encoding.</summary>
+    /// <summary>The input. That of the process is not decoded, because it may be in any encoding.</summary>
+    public Stream OpenInput() =>
+        ReferenceEquals(Input, Console.In)
+            ? Console.OpenStandardInput()
+            : new MemoryStream(Encoding.UTF8.GetBytes(Input.ReadToEnd()));
+
+    /// <summary>All of the input.</summary>
     public async Task<byte[]> ReadBytesAsync(CancellationToken interrupted)
     {
-        if (!ReferenceEquals(Input, Console.In))
-        {
-            return Encoding.UTF8.GetBytes(await Input.ReadToEndAsync(interrupted));
-        }
-
-        await using var input = Console.OpenStandardInput();
+        await using var input = OpenInput();
         using var bytes = new MemoryStream();
         await input.CopyToAsync(bytes, interrupted).WaitAsync(interrupted);
         return bytes.ToArray();

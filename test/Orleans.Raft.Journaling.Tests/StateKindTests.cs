@@ -205,6 +205,20 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
         Assert.Equal(1, number);
     }
 
+    [Theory]
+    [InlineData("persistent")]
+    [MemberData(nameof(WrappedKinds))]
+    public async Task A_state_is_imported_as_the_class_that_its_grain_declares(string kind)
+    {
+        var grain = GrainOf(Test, kind);
+        object state = kind is "log" ? new List<Counted> { new(1) } : new Tally { Numbers = [1] };
+        var counts = await Catalog.ImportAsync(NameOf(kind), AsyncEnumerable.Repeat((grain.GetGrainId(), state), 1));
+        Assert.Equal(1, counts.Written);
+        await grain.AddAsync(2);
+        await Test.DeactivateAsync(grain);
+        Assert.Equal("1 2", string.Join(' ', await grain.ListAsync()));
+    }
+
     [Fact]
     public async Task The_test_cluster_resets_every_kind_and_seeds_and_reads_only_persistent_states()
     {

@@ -57,6 +57,15 @@ internal sealed class AdminCall(HttpContext context, Caller caller, AdminSilo si
     public string Required(string name) =>
         Optional(name) ?? throw new AdminException(400, $"The argument '{name}' is missing.");
 
+    /// <summary>An optional argument that is true or false.</summary>
+    public bool Flag(string name) =>
+        Optional(name) switch
+        {
+            null or "false" => false,
+            "true" => true,
+            _ => throw new AdminException(400, $"The argument '{name}' must be true or false."),
+        };
+
     /// <summary>An optional argument that is a JSON array, or a text with commas.</summary>
     public string[] Words(string name) =>
         body[name] is JsonArray array ? [.. array.Select(item => $"{item}")] : Optional(name)?.Split(',') ?? [];

@@ -58,7 +58,7 @@ internal sealed class StateWriteRoutes : IAdminRoutes
         var serializerId = new SerializerId((uint)call.Number("serializerId", 1, (1 << SerializerId.Bits) - 1));
         var payload = await ReadBodyAsync(call);
         var target = await ReadTargetAsync(call, StateId.Parse(call.Required("id")));
-        RequireETag(target, IsDryRun(call) ? call.Optional("etag") ?? target.ETag : call.Required("etag"));
+        RequireETag(target, call.Flag("dryRun") ? call.Optional("etag") ?? target.ETag : call.Required("etag"));
         var writer = target.Store.Serializers.Of(serializerId);
         RequireReadable(choice, target, target.Store.ToRecord(target.Id.Key, writer.SerializerId, payload));
         return await WriteAsync(call, choice, target, new(writer.SerializerId, new BinaryData(payload)), "restored");
@@ -101,7 +101,7 @@ internal sealed class StateWriteRoutes : IAdminRoutes
     )
     {
         var view = StateView.Of(target.Id, choice.Forms);
-        if (IsDryRun(call))
+        if (call.Flag("dryRun"))
         {
             return new
             {
@@ -195,15 +195,7 @@ internal sealed class StateWriteRoutes : IAdminRoutes
         }
     }
 
-    private static bool IsDryRun(AdminCall call) =>
-        call.Optional("dryRun") switch
-        {
-            null or "false" => false,
-            "true" => true,
-            _ => throw new AdminException(400, "The argument 'dryRun' must be true or false."),
-        };
-
-    private static async Task<byte[]> ReadBodyAsync(AdminCall call)
+    public static async Task<byte[]> ReadBodyAsync(AdminCall call)
     {
         if (call.Context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } limit)
         {

@@ -17,7 +17,9 @@ internal sealed record StateKind([property: JsonIgnore] StateStore Store, string
 {
     public string Provider => Store.Provider;
 
-    /// <summary>The record key of a grain's state, which is also the prefix of those of all longer grain keys.</summary>
+    /// <summary>
+    /// The record key of a grain's state, which is also the prefix of those of all longer grain keys.
+    /// </summary>
     public byte[] KeyOf(string grainKey) =>
         [.. RecordKey.Create(new GrainId(GrainType.Create(Type), default), Name), .. Encoding.UTF8.GetBytes(grainKey)];
 }
@@ -46,8 +48,9 @@ internal sealed class StateStore(IServiceProvider services, string provider)
     public StateSerializers Serializers => field ??= services.GetRequiredKeyedService<StateSerializers>(provider);
 
     /// <summary>
-    /// Tells the grain types whose class was removed (docs/safety/console.md#orphans). Only their states are known to be
-    /// unused: a class that runs can open a state of any name, and any code can store one under a made-up grain type.
+    /// Tells the grain types whose class was removed (docs/safety/console.md#orphans). Only their states are known to
+    /// be unused: a class that runs can open a state of any name, and any code can store one under a made-up grain
+    /// type.
     /// </summary>
     public async Task<Func<GrainType, bool>> FindRemovedAsync(
         GrainClasses.View classes,

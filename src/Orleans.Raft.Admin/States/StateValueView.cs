@@ -38,8 +38,14 @@ internal sealed record StateValueView(
     public static StateValueView Of(StateView view, RaftStateRecord record, GrainKeys keys, bool isBrief = false)
     {
         var (value, type, note) = StateJson.Read(record, keys.ClassOf(view.Type));
+
+        // An import turns a value into the binary format only for a plain state that the grain's class declares.
+        var isDeclared = StateJson.FindDeclared(keys.ClassOf(view.Type)).Any(one => one.Name == record.StateName);
         var needsBytes =
-            !isBrief || value is null || (type is not null && JsonRoundTripCheck.WhyUnfit(type) is not null);
+            (record.SerializerId.IsBinary && !isDeclared)
+            || !isBrief
+            || value is null
+            || (type is not null && JsonRoundTripCheck.WhyUnfit(type) is not null);
         return new(
             view with
             {

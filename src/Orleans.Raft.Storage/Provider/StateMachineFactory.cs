@@ -9,7 +9,9 @@ using Tags = Orleans.Raft.StoredTags.StateMessageTags;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Attaches the features to a <see cref="GrainStateMachine"/>: their rows, checks, effects and messages.</summary>
+/// <summary>
+/// Attaches the features to a <see cref="GrainStateMachine"/>: their rows, checks, effects and messages.
+/// </summary>
 internal static class StateMachineFactory
 {
     private static readonly FrozenDictionary<byte, RowKind> RowKinds = new[]
@@ -58,6 +60,7 @@ internal static class StateMachineFactory
                 [Tags.Move] = moves,
                 [Tags.Purge] = tombstones,
                 [Tags.Batch] = new StateBatchCommand(writes),
+                [Tags.ImportBatch] = new StateBatchCommand(writes),
             }
         );
     }

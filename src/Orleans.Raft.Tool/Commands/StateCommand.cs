@@ -63,7 +63,7 @@ internal sealed class StateCommand : IRemoteCommand
     {
         Symbol[] one = [_type, _key, _programKey, _name, _provider, _id];
         Symbol[] many = [_type, _prefix, _programKey, _name, _provider];
-        return new("state", "Lists, shows, exports, writes, restores and clears grain states.")
+        return new("state", "Lists, shows, exports, imports, writes, restores and clears grain states.")
         {
             commands.Make("types", "Lists the grain types that have states.", [_provider], TypesAsync),
             commands.Make("list", "Lists states.", [.. many, _limit], ListAsync),
@@ -75,6 +75,7 @@ internal sealed class StateCommand : IRemoteCommand
                 HistoryAsync
             ),
             commands.Make("export", "Prints states with their values, as JSON Lines.", [.. many, _to], ExportAsync),
+            new StateImportCommand().Create(commands),
             commands.Make("put", "Writes a state from JSON.", [.. one, _etag, _file, commands.Yes], session =>
                 PutAsync(session, commands)
             ),

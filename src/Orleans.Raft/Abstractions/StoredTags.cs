@@ -6,8 +6,8 @@ namespace Orleans.Raft;
 /// </summary>
 /// <remarks>
 /// Each nested class is one position in a message or key, at which no two tags may be equal. A class inherits the tags
-/// of lower layers that occur at the same position. Where one format owns a position alone, such as the kind that follows
-/// a tag, an enum beside that format lists the values. The engine's files have formats of their own.
+/// of lower layers that occur at the same position. Where one format owns a position alone, such as the kind that
+/// follows a tag, an enum beside that format lists the values. The engine's files have formats of their own.
 /// </remarks>
 internal static class StoredTags
 {
@@ -50,6 +50,7 @@ internal static class StoredTags
         public const byte Move = 100;
         public const byte Purge = 110;
         public const byte Batch = 120;
+        public const byte ImportBatch = 121;
     }
 
     /// <summary>The same in a group of reminders, streams or journals.</summary>
@@ -141,7 +142,9 @@ internal static class StoredTags
         public const byte Fence = 5;
     }
 
-    /// <summary>The tables of a group of reminders. Here and below, an odd table sorts by slot and an even one by name.</summary>
+    /// <summary>
+    /// The tables of a group of reminders. Here and below, an odd table sorts by slot and an even one by name.
+    /// </summary>
     public abstract class ReminderRows : GroupRows
     {
         public const byte Ring = 1;

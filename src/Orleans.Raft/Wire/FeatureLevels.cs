@@ -3,12 +3,14 @@ namespace Orleans.Raft.Wire;
 /// <summary>
 /// What binaries can read, as one number. A format or a result that differs from what older binaries know gets the
 /// next number, is read from then on, and is written only where the catalog's level has come to it: when every silo in
-/// service reads it (docs/safety/commands.md#feature-levels, which lists them all). Levels below <see cref="Floor"/> are
-/// named here only if stored entries, catalogs or backups depend on them.
+/// service reads it (docs/safety/commands.md#feature-levels, which lists them all). Levels below <see cref="Floor"/>
+/// are named here only if stored entries, catalogs or backups depend on them.
 /// </summary>
 internal static class FeatureLevels
 {
-    /// <summary>Groups pass over commands that the meta group names (docs/safety/commands.md#skipped-commands).</summary>
+    /// <summary>
+    /// Groups pass over commands that the meta group names (docs/safety/commands.md#skipped-commands).
+    /// </summary>
     public const int SkippedCommands = 2;
 
     /// <summary>
@@ -56,11 +58,18 @@ internal static class FeatureLevels
     /// <summary>The catalog drops a family of groups that no silo registers.</summary>
     public const int Drops = 13;
 
-    /// <summary>Silos secure their ports with the cluster's secret, so those can stop accepting plain connections.</summary>
+    /// <summary>
+    /// Silos secure their ports with the cluster's secret, so those can stop accepting plain connections.
+    /// </summary>
     public const int SecuredPorts = 17;
 
-    /// <summary>The catalog records the groups that continue without their data, and silos refuse their requests.</summary>
+    /// <summary>
+    /// The catalog records the groups that continue without their data, and silos refuse their requests.
+    /// </summary>
     public const int EmptiedGroups = 17;
+
+    /// <summary>Groups of grain states take batches whose answer says why a state was not written.</summary>
+    public const int ImportBatches = 17;
 
     /// <summary>The control group takes <see cref="CatalogStep.RaiseLevel"/>, at any level of its catalog.</summary>
     public const int RaisedLevels = 17;

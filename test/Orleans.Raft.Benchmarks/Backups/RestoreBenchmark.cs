@@ -64,7 +64,7 @@ internal sealed class RestoreBenchmark : IBenchmark
         return JsonSerializer.Serialize(new RestoreTimes(states, restore, backup, verification));
     }
 
-    private static async Task UntilAnsweredAsync(RaftQuery<Purchase> query)
+    public static async Task UntilAnsweredAsync(RaftQuery<Purchase> query)
     {
         for (var clock = Stopwatch.StartNew(); ; )
         {
@@ -95,8 +95,10 @@ internal sealed class RestoreBenchmark : IBenchmark
         var (clock, used, paused) = (Stopwatch.StartNew(), Environment.CpuUsage.TotalTime, GC.GetTotalPauseDuration());
         await step();
         Console.Error.WriteLine(
-            $"    {name}: {clock.Elapsed.TotalSeconds:N1} s, processor {(Environment.CpuUsage.TotalTime - used).TotalSeconds:N1} s, "
-                + $"collections {(GC.GetTotalPauseDuration() - paused).TotalSeconds:N1} s, resident {Environment.WorkingSet / 1e6:N0} MB"
+            $"    {name}: {clock.Elapsed.TotalSeconds:N1} s, processor "
+                + $"{(Environment.CpuUsage.TotalTime - used).TotalSeconds:N1} s, "
+                + $"collections {(GC.GetTotalPauseDuration() - paused).TotalSeconds:N1} s, resident "
+                + $"{Environment.WorkingSet / 1e6:N0} MB"
         );
         return clock.Elapsed.TotalSeconds;
     }

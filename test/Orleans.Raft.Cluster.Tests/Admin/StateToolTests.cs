@@ -39,6 +39,7 @@ public sealed class StateToolTests : IDisposable
         await RestoreAsync(scene, $"--url {balancer.Urls.Single()}");
         await PutAsync(scene);
         await ExportAsync(scene);
+        await ImportAsync(scene);
         await ReportWithoutAMajorityAsync(scene);
     }
 
@@ -157,6 +158,54 @@ public sealed class StateToolTests : IDisposable
             line => JsonNode.Parse(line)!["value"]!
         );
         Assert.Equal((1006, 1999, "Grüntee"), (lines.Count, (int)lines["1999"], $"{lines[Customer]["Items"]![1]}"));
+    }
+
+    private async Task ImportAsync(AdminScene scene)
+    {
+        await scene.ExpectAsync($"state import {PathOf("all.jsonl")} --from-line 1001", 0, "6 read, 0 written, 6 kept");
+
+        // The same states under new keys, as different programs save them.
+        var exported = (await scene.ExpectAsync("state export basket")).Output.Split('\n')[0];
+        (string End, Encoding Encoding)[] forms =
+        [
+            ("\n", new UTF8Encoding()),
+            ("\r\n", Encoding.UTF8),
+            ("\r\n\r\n \n", Encoding.Unicode),
+        ];
+        foreach (var (form, (end, encoding)) in forms.Index())
+        {
+            var copy = JsonNode.Parse(exported)!;
+            copy["key"] = $"copy-{form}";
+            string[] lines = [copy.PrintLine(), $$"""{"type":"till","programKey":{{5000 + form}},"value":7}"""];
+            await File.WriteAllTextAsync(PathOf("new.jsonl"), string.Join(end, lines), encoding);
+            await scene.ExpectAsync(
+                $"state import {PathOf("new.jsonl")} --dry-run",
+                0,
+                "would end with: 2 read, 2 written"
+            );
+            await scene.ExpectAsync($"state import {PathOf("new.jsonl")}", 0, "States: 2 read, 2 written, 0 refused.");
+            Assert.True(
+                JsonNode.DeepEquals(copy["value"], (await scene.ExpectAsync($"state get basket copy-{form}")).Json)
+            );
+        }
+
+        await scene.ExpectAsync("state clear till --program-key 5000 --yes");
+        const string Mixed = """
+            {"type":"till","programKey":5000,"value":8}
+
+            {"type":"till","programKey":6000,"value":"many"}
+            {"type":"till","key":6001,"value":8}
+            {"type":"basket","key":"b","value":{"Itemz":["tea"]}}
+            {"type":"basket","key":"c","serializerId":1,"payload":"////"}
+            {"type":"basket",
+            {"type":"basket","key":"d","value":{"Items":["tea"]}}
+            """;
+        var run = await scene.ExpectAsync("state import -", 1, "7 read, 1 written, 1 cleared, 5 refused", Mixed);
+        Assert.Equal(
+            ["Line 1, till/1388", "Line 3, till/1770", "Line 4", "Line 5, basket/b", "Line 6, basket/c", "Line 7"],
+            run.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Split(':')[0])
+        );
+        Assert.Equal(1, await scene.Grains.GetGrain<IBasketGrain>("d").CountAsync());
     }
 
     private async Task ReportWithoutAMajorityAsync(AdminScene scene)

@@ -22,9 +22,6 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
     /// <summary>What happens to the next proposal of any group; then back to normal.</summary>
     public Fate NextProposal { get; set; }
 
-    /// <summary>The groups are slower than any cancellation: a proposal that can be cancelled waits for that.</summary>
-    public bool AreSlow { get; init; }
-
     /// <summary>Each proposal and each read, for which the argument is true, first waits for this.</summary>
     public Func<bool, Task>? BeforeRequest { get; set; }
 
@@ -127,11 +124,7 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
         )
         {
             await (owner.BeforeRequest?.Invoke(false) ?? Task.CompletedTask);
-            if (owner.AreSlow && cancellationToken.CanBeCanceled)
-            {
-                return await new TaskCompletionSource<ReadOnlyMemory<byte>>().Task.WaitAsync(cancellationToken);
-            }
-
+            cancellationToken.ThrowIfCancellationRequested();
             lock (owner._groups)
             {
                 var fate = owner.NextProposal;

@@ -1,6 +1,9 @@
+using System.Runtime.CompilerServices;
 using Orleans.Storage;
 
 namespace Orleans.Raft;
+
+#pragma warning disable RS0026 // The overloads differ in their required parameters, so no call is ambiguous.
 
 /// <summary>
 /// Enumerates and queries the states of a Raft grain storage provider. A keyed service under the provider's name:
@@ -150,27 +153,60 @@ public interface IRaftStorageCatalog
     );
 
     /// <summary>
-    /// Writes records returned by <see cref="ExportAsync"/> or <see cref="ReadAllAsync"/> of any provider or cluster. A
-    /// state that exists here is kept; a state that was cleared here is restored.
+    /// Writes objects as the states of grains, in batches and without activating the grains. By default it writes
+    /// absent states, overwrites none, and leaves out those that are known to be cleared or erased.
     /// </summary>
+    /// <typeparam name="T">Type of the state, as the grain declares it, also if that is transactional or event-sourced.
+    /// With <c>LogStorage</c> it is the list of the events.</typeparam>
+    /// <param name="stateName">Name of the state, as in the grain's <c>[PersistentState]</c>.</param>
+    /// <param name="states">The grains with their states. Each is serialized before the next one is taken.</param>
+    /// <param name="options">Null for the defaults.</param>
+    /// <param name="cancellationToken">Ends the import in the middle.</param>
+    /// <exception cref="RaftException">A group could not answer; the import can be repeated. Or all other rows are
+    /// written, and some were refused, as for <see cref="RaftSkipReason.Refused"/>, and there is no
+    /// <see cref="RaftImportOptions.OnSkipped"/>.</exception>
+    /// <exception cref="ArgumentException">The grains' class declares the name in another case, or for another
+    /// provider.</exception>
+    Task<RaftImportProgress> ImportAsync<T>(
+        string stateName,
+        IAsyncEnumerable<(GrainId Grain, T State)> states,
+        RaftImportOptions? options = null,
+        CancellationToken cancellationToken = default
+    );
+
+    /// <summary>The same for the records that a listing of any provider or cluster has returned.</summary>
     /// <param name="records">The records.</param>
-    /// <param name="progress">Reported to after each state; may be null.</param>
+    /// <param name="options">How the import runs.</param>
+    /// <param name="cancellationToken">Ends the import in the middle.</param>
+    /// <exception cref="RaftException">A group could not answer; the import can be repeated. Or all other rows are
+    /// written, and some were refused, as for <see cref="RaftSkipReason.Refused"/>, and there is no
+    /// <see cref="RaftImportOptions.OnSkipped"/>.</exception>
+    [OverloadResolutionPriority(-1)]
+    Task<RaftImportProgress> ImportAsync(
+        IAsyncEnumerable<RaftStateRecord> records,
+        RaftImportOptions options,
+        CancellationToken cancellationToken = default
+    );
+
+    /// <summary>Writes the records of a listing with the mode <see cref="RaftImportMode.AddMissing"/>.</summary>
+    /// <param name="records">The records.</param>
+    /// <param name="progress">Reported to after every few thousand states; may be null.</param>
     /// <param name="cancellationToken">Ends the copy in the middle.</param>
-    /// <exception cref="RaftException">A state is too large, or a group could not take it.</exception>
+    /// <exception cref="RaftException">A group could not answer; the import can be repeated. Or all other rows are
+    /// written, and some were refused, as for <see cref="RaftSkipReason.Refused"/>.</exception>
     Task<RaftImportProgress> ImportAsync(
         IAsyncEnumerable<RaftStateRecord> records,
         IProgress<RaftImportProgress>? progress,
         CancellationToken cancellationToken
     );
 
-    /// <summary>
-    /// Writes records returned by <see cref="ExportAsync"/> or <see cref="ReadAllAsync"/> of any provider or cluster.
-    /// </summary>
+    /// <summary>Writes the records of a listing, except those of grains that were erased.</summary>
     /// <param name="records">The records.</param>
     /// <param name="mode">What happens to states that exist here or were cleared.</param>
-    /// <param name="progress">Reported to after each state; may be null.</param>
+    /// <param name="progress">Reported to after every few thousand states; may be null.</param>
     /// <param name="cancellationToken">Ends the copy in the middle.</param>
-    /// <exception cref="RaftException">A state is too large, or a group could not take it.</exception>
+    /// <exception cref="RaftException">A group could not answer; the import can be repeated. Or all other rows are
+    /// written, and some were refused, as for <see cref="RaftSkipReason.Refused"/>.</exception>
     Task<RaftImportProgress> ImportAsync(
         IAsyncEnumerable<RaftStateRecord> records,
         RaftImportMode mode,
@@ -179,7 +215,7 @@ public interface IRaftStorageCatalog
     );
 
     /// <summary>
-    /// Writes all existing states to a stream, each group's as of one index, as in <see cref="ExportAsync"/>. To resume
+    /// Writes all existing states to a stream, each group's as of one index, as an export does. To resume
     /// an interrupted backup, open its file for reading and writing and pass it again, or pass the same readable,
     /// seekable stream again: the backup continues after the last complete group.
     /// </summary>
@@ -200,11 +236,12 @@ public interface IRaftStorageCatalog
 
     /// <summary>
     /// Restores a backup made by <see cref="BackupAsync"/> of any provider or cluster. A seekable stream is verified
-    /// completely before the first state is written. Repeat the call if it was interrupted.
+    /// completely before the first state is written. Grains that were erased are left out. Repeat the call if
+    /// it was interrupted.
     /// </summary>
     /// <param name="source">The backup.</param>
     /// <param name="mode">What happens to states that exist here or were cleared.</param>
-    /// <param name="progress">Reported to after each state; may be null.</param>
+    /// <param name="progress">Reported to after every few thousand states; may be null.</param>
     /// <param name="cancellationToken">Ends it in the middle.</param>
     /// <exception cref="InvalidDataException">The stream is not a backup, is damaged or ends too early; the message has
     /// the position. If the stream can't seek, the states before that position have been written.</exception>

@@ -36,6 +36,9 @@ internal sealed class RaftStorageCatalog(
     /// <summary>Copies states from and to other kinds of grain storage.</summary>
     public required StateCopier Foreign { get; init; }
 
+    /// <summary>Writes records and objects.</summary>
+    public required StateImporter Importer { get; init; }
+
     /// <summary>Judges the history of the state classes in a backup.</summary>
     public required HistoryChanges History { get; init; }
 
@@ -145,8 +148,8 @@ internal sealed class RaftStorageCatalog(
         await (Expiry?.PauseForRestoreAsync(cancellationToken) ?? Task.CompletedTask);
         var counts = await ImportAsync(
             backup.ReadAsync(provider, cancellationToken),
-            mode,
-            progress,
+            new RaftImportOptions { Mode = mode, Progress = progress },
+            ImportSource.Backup,
             cancellationToken
         );
 
@@ -241,15 +244,11 @@ internal sealed class RaftStorageCatalog(
 
         // A copy that is run again must not bring back what the grains here have cleared since.
         var holds = await ImportHolds.BeginAsync(_holds, cancellationToken);
-        var import = new StateImport(router, Unique, maxStateSize, RaftImportMode.KeepCleared)
-        {
-            WritesUntraced = true,
-            Holds = holds,
-        };
+        var import = new StateImport(router, Unique, maxStateSize, RaftImportMode.AddMissing) { Holds = holds };
         var counts = await Foreign.ImportAsync<T>(
             (source, stateName),
             grains,
-            (import, writer),
+            (import, writer, await ErasedKeys.ReadAsync(router, cancellationToken)),
             progress,
             cancellationToken
         );
@@ -286,51 +285,85 @@ internal sealed class RaftStorageCatalog(
         IAsyncEnumerable<RaftStateRecord> records,
         IProgress<RaftImportProgress>? progress,
         CancellationToken cancellationToken
-    ) => ImportAsync(records, RaftImportMode.RestoreCleared, progress, cancellationToken);
+    ) => ImportAsync(records, RaftImportMode.AddMissing, progress, cancellationToken);
 
     /// <inheritdoc/>
-    public async Task<RaftImportProgress> ImportAsync(
+    public Task<RaftImportProgress> ImportAsync(
         IAsyncEnumerable<RaftStateRecord> records,
         RaftImportMode mode,
         IProgress<RaftImportProgress>? progress,
         CancellationToken cancellationToken
+    ) => ImportAsync(records, new() { Mode = mode, Progress = progress }, ImportSource.Code, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task<RaftImportProgress> ImportAsync(
+        IAsyncEnumerable<RaftStateRecord> records,
+        RaftImportOptions options,
+        CancellationToken cancellationToken
+    ) => ImportAsync(records, options, ImportSource.Code, cancellationToken);
+
+    /// <inheritdoc/>
+    public async Task<RaftImportProgress> ImportAsync<T>(
+        string stateName,
+        IAsyncEnumerable<(GrainId Grain, T State)> states,
+        RaftImportOptions? options,
+        CancellationToken cancellationToken
+    )
+    {
+        ArgumentException.ThrowIfNullOrEmpty(stateName);
+        ArgumentNullException.ThrowIfNull(states);
+        options ??= new();
+        var writer = await BeginImportAsync(options, cancellationToken);
+        var given = ImportedClass.Of(typeof(T), stateName, provider);
+        var number = 0L;
+        var rows = states.Select(one =>
+            Importer.RowOf(
+                ++number,
+                one.Grain,
+                Importer.RequireNoOther(one.Grain.Type, stateName) ?? given,
+                one.State,
+                writer
+            )
+        );
+        return await Importer.RunAsync(rows, options, ImportSource.Code, cancellationToken);
+    }
+
+    private async Task<RaftImportProgress> ImportAsync(
+        IAsyncEnumerable<RaftStateRecord> records,
+        RaftImportOptions options,
+        ImportSource source,
+        CancellationToken cancellationToken
     )
     {
         ArgumentNullException.ThrowIfNull(records);
-        ImportRun.RequireDefined(mode);
+        ArgumentNullException.ThrowIfNull(options);
+        var writer = await BeginImportAsync(options, cancellationToken);
+        var number = 0L;
+        var rows = records
+            .Select(record => ToImported(record, writer))
+            .Select(record => new ImportRow(++number, record.GrainId, record.StateName) { Record = record });
+        return await Importer.RunAsync(rows, options, source, cancellationToken);
+    }
+
+    private ValueTask<StateSerializer> BeginImportAsync(RaftImportOptions options, CancellationToken cancellationToken)
+    {
+        ImportRun.RequireDefined(options.Mode);
         RequireWhole();
-        var writer = await serializers.ChooseAsync(cancellationToken);
-        var holds = mode is RaftImportMode.KeepCleared ? await ImportHolds.BeginAsync(_holds, cancellationToken) : null;
-        var import = new StateImport(router, Unique, maxStateSize, mode) { Holds = holds };
-        var counts = await ImportRun.RunAsync(records, WriteAsync, progress, cancellationToken);
-        await (holds?.CompleteAsync(cancellationToken) ?? Task.CompletedTask);
-        return counts;
-
-        async Task<ImportOutcome> WriteAsync(RaftStateRecord record, CancellationToken stopping)
-        {
-            if (ToImported(record, writer) is not { } state)
-            {
-                return ImportOutcome.Absent;
-            }
-
-            holds?.Pass(state.GrainId, state.StateName);
-            return await import.WriteAsync(state, stopping);
-        }
+        return Importer.FindWriterAsync(options.DryRun, cancellationToken);
     }
 
     private static StateRange RangeOf(GrainType? grainType, string? keyPrefix) =>
         new(grainType, Encoding.UTF8.GetBytes(keyPrefix ?? ""));
 
-    private RaftStateRecord? ToImported(RaftStateRecord record, StateSerializer writer) =>
-        FamilyMetadata.IsMetadata(record.GrainId) || OutboxBackup.IsEvent(record) ? null
-        : record.SerializerId.IsNone
+    private RaftStateRecord ToImported(RaftStateRecord record, StateSerializer writer) =>
+        record.SerializerId.IsNone && !FamilyMetadata.IsMetadata(record.GrainId) && !OutboxBackup.IsEvent(record)
             ? new RaftStateRecord(
                 texts.Restore(record.GrainId),
                 record.StateName,
                 serializers.SerializerIdOf(writer, record.Payload),
                 record.Payload
             )
-        : record;
+            : record;
 
     // Exports the groups that are not done yet, one after another, each as of one index.
     private async IAsyncEnumerable<RecordsPage> ExportPagesAsync(

@@ -7,7 +7,8 @@ namespace Orleans.Raft;
 /// <summary>The methods of <see cref="IRaftStorageCatalog"/> for callers that need no progress reports.</summary>
 public static class RaftStorageCatalogExtensions
 {
-    /// <inheritdoc cref="IRaftStorageCatalog.ExportAsync" path="/*[not(self::param[@name='progress'])]"/>
+    /// <inheritdoc cref="IRaftStorageCatalog.ExportAsync(IProgress{RaftExportProgress}, CancellationToken)"
+    /// path="/*[not(self::param[@name='progress'])]"/>
     public static IAsyncEnumerable<RaftStateRecord> ExportAsync(
         this IRaftStorageCatalog catalog,
         CancellationToken cancellationToken = default
@@ -17,7 +18,8 @@ public static class RaftStorageCatalogExtensions
         return catalog.ExportAsync(progress: null, cancellationToken);
     }
 
-    /// <inheritdoc cref="IRaftStorageCatalog.ImportAsync{T}" path="/*[not(self::param[@name='progress'])]"/>
+    /// <inheritdoc cref="IRaftStorageCatalog.ImportAsync{T}(IGrainStorage, string, IAsyncEnumerable{GrainId},
+    /// IProgress{RaftImportProgress}, CancellationToken)" path="/*[not(self::param[@name='progress'])]"/>
     public static Task<RaftImportProgress> ImportAsync<T>(
         this IRaftStorageCatalog catalog,
         IGrainStorage source,
@@ -30,7 +32,8 @@ public static class RaftStorageCatalogExtensions
         return catalog.ImportAsync<T>(source, stateName, grains, progress: null, cancellationToken);
     }
 
-    /// <inheritdoc cref="IRaftStorageCatalog.ImportAsync(IAsyncEnumerable{RaftStateRecord}, IProgress{RaftImportProgress}, CancellationToken)" path="/*[not(self::param[@name='progress'])]"/>
+    /// <inheritdoc cref="IRaftStorageCatalog.ImportAsync(IAsyncEnumerable{RaftStateRecord},
+    /// IProgress{RaftImportProgress}, CancellationToken)" path="/*[not(self::param[@name='progress'])]"/>
     public static Task<RaftImportProgress> ImportAsync(
         this IRaftStorageCatalog catalog,
         IAsyncEnumerable<RaftStateRecord> records,
@@ -41,7 +44,8 @@ public static class RaftStorageCatalogExtensions
         return catalog.ImportAsync(records, progress: null, cancellationToken);
     }
 
-    /// <inheritdoc cref="IRaftStorageCatalog.ImportAsync(IAsyncEnumerable{RaftStateRecord}, RaftImportMode, IProgress{RaftImportProgress}, CancellationToken)" path="/*[not(self::param[@name='progress'])]"/>
+    /// <inheritdoc cref="IRaftStorageCatalog.ImportAsync(IAsyncEnumerable{RaftStateRecord}, RaftImportMode,
+    /// IProgress{RaftImportProgress}, CancellationToken)" path="/*[not(self::param[@name='progress'])]"/>
     public static Task<RaftImportProgress> ImportAsync(
         this IRaftStorageCatalog catalog,
         IAsyncEnumerable<RaftStateRecord> records,

@@ -11,7 +11,9 @@ internal sealed class RestoredIndexes(IndexGroups groups, LocalIndexes indexes, 
 {
     private const int Parallelism = 16;
 
-    /// <summary>Builds the indexes in the empty groups. A group ignores the index keys of an index that it lacks.</summary>
+    /// <summary>
+    /// Builds the indexes in the empty groups. A group ignores the index keys of an index that it lacks.
+    /// </summary>
     public async Task DefineAsync(CancellationToken cancellationToken)
     {
         var parts = (await groups.OwnersAsync(cancellationToken)).PartsOf(SlotMap.All);
@@ -58,31 +60,45 @@ internal sealed class RestoredIndexes(IndexGroups groups, LocalIndexes indexes, 
         return states;
     }
 
+    public bool Covers(RaftStateRecord record) => indexes.Of(record.GrainId.Type, record.StateName) is not null;
+
+    /// <summary>The index keys of a state that is covered.</summary>
+    /// <exception cref="RaftException">The state can't be read, or an index can't take it.</exception>
+    public ValueTask<ReadOnlyMemory<byte>> RequireIndexKeysAsync(
+        RaftStateRecord record,
+        CancellationToken cancellationToken
+    )
+    {
+        var own = indexes.Of(record.GrainId.Type, record.StateName)!;
+        return indexes.WithWriteTimeAsync(own, Compute(own, record), cancellationToken);
+    }
+
     private ReadOnlyMemory<byte> IndexKeysOf(LocalIndex[] own, RaftStateRecord stored)
     {
-        if (own is not [var first, ..])
-        {
-            return default;
-        }
-
         try
         {
-            var record = new RaftStateRecord(
-                stored.GrainId,
-                stored.StateName,
-                stored.SerializerId,
-                stored.Payload,
-                "",
-                serializers
-            );
-            var isOneType = Array.TrueForAll(own, index => TypeOf(index) == TypeOf(first));
-            return LocalIndexes.Compute(own, record.GrainId, isOneType ? first.Declared.StateOf(record) : record);
+            return own is [] ? default : Compute(own, stored);
         }
         catch (RaftException)
         {
             // The state is restored without index keys. A builder meets the same failure, and reports it.
             return default;
         }
+    }
+
+    private ReadOnlyMemory<byte> Compute(LocalIndex[] own, RaftStateRecord stored)
+    {
+        var first = own[0];
+        var record = new RaftStateRecord(
+            stored.GrainId,
+            stored.StateName,
+            stored.SerializerId,
+            stored.Payload,
+            "",
+            serializers
+        );
+        var isOneType = Array.TrueForAll(own, index => TypeOf(index) == TypeOf(first));
+        return LocalIndexes.Compute(own, record.GrainId, isOneType ? first.Declared.StateOf(record) : record);
 
         static Type TypeOf(LocalIndex index) => index.Declared.Declaration.Target.StateType;
     }

@@ -110,6 +110,7 @@ internal sealed class StateBackupFamily(
         await foreach (var page in GroupExport.ReadAsync(group, pageBytes, cancellationToken))
         {
             var records = await catalog.ToRecordsAsync(group.Id, page.Page.Records, cancellationToken);
+            records.AddRange(page.Page.Records.Where(ErasedKeys.IsRecord).Select(ErasedKeys.ToBackup));
             if (page.Page.IsLast)
             {
                 await foreach (var events in OutboxBackup.ReadAsync(group, cancellationToken))
@@ -154,6 +155,7 @@ internal sealed class StateBackupFamily(
             }
 
             records.AddRange(await catalog.ToRecordsAsync(group.Id, existing, cancellationToken));
+            records.AddRange(existing.Where(ErasedKeys.IsRecord).Select(ErasedKeys.ToBackup));
             yield return new BarrierViewPage(records, page.Index, page.IsLast)
             {
                 Metadata = HistoryStore.FindIn(existing),
@@ -228,6 +230,11 @@ internal sealed class StateBackupFamily(
         {
             var grain = record.GrainId;
             var state = record.StateName;
+            if (FamilyMetadata.IsMetadata(grain))
+            {
+                return false;
+            }
+
             var found = await catalog.ReadAsync(grain, state, RaftReadOptions.Linearizable, cancellationToken);
             if (found is not null && found.Payload.Span.SequenceEqual(record.Payload.Span))
             {

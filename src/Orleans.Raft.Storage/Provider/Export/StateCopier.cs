@@ -34,7 +34,7 @@ internal sealed partial class StateCopier(
     public async Task<RaftImportProgress> ImportAsync<T>(
         (IGrainStorage Storage, string StateName) source,
         IAsyncEnumerable<GrainId> grains,
-        (StateImport Import, StateSerializer Writer) target,
+        (StateImport Import, StateSerializer Writer, ErasedKeys Erased) target,
         IProgress<RaftImportProgress>? progress,
         CancellationToken cancellationToken
     )
@@ -65,6 +65,11 @@ internal sealed partial class StateCopier(
             }
 
             target.Import.Holds?.Pass(grain, stateName);
+            if (target.Erased.Contains(grain))
+            {
+                return ImportOutcome.Erased;
+            }
+
             var state = new GrainState<T>();
             await source.Storage.ReadStateAsync(stateName, grain, state, stopping);
             if (!state.RecordExists)

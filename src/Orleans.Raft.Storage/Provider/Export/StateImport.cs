@@ -18,9 +18,6 @@ internal sealed class StateImport(
     Func<Task<bool>>? mayReplace = null
 )
 {
-    /// <summary>Whether a state that may have been purged is written, although the mode keeps cleared states.</summary>
-    public bool WritesUntraced { get; init; }
-
     /// <summary>Keeps the tombstones that a repetition of the import needs; null if it needs none.</summary>
     public ImportHolds? Holds { get; init; }
 
@@ -40,8 +37,10 @@ internal sealed class StateImport(
     /// <summary>The index keys of the state, if the import writes only one.</summary>
     public ReadOnlyMemory<byte> IndexKeys { get; init; }
 
-    /// <summary>The command that writes a state if it has no record.</summary>
-    public GrainCommand InsertOf(StateLocation location, RaftStateRecord state)
+    private bool KeepsCleared => mode is RaftImportMode.KeepCleared or RaftImportMode.AddMissing;
+
+    /// <exception cref="RaftException">The state is too large.</exception>
+    public static void RequireFit(RaftStateRecord state, int maxStateSize)
     {
         if (state.Payload.Length > maxStateSize)
         {
@@ -50,7 +49,42 @@ internal sealed class StateImport(
                     + $"takes up to {maxStateSize}."
             );
         }
+    }
 
+    /// <summary>
+    /// The fence that a command names. Without one, it can't create a state that may have been purged.
+    /// </summary>
+    public ulong FenceOf(StateLocation location) => mode is RaftImportMode.KeepCleared ? 0 : Fences.Of(location);
+
+    /// <summary>
+    /// What an attempt to insert a state means; null if the mode lets the state replace what was found.
+    /// </summary>
+    public ImportOutcome? OutcomeOf(BatchResult result, ulong fence) =>
+        result switch
+        {
+            BatchResult.Stored when mode is RaftImportMode.AddMissing && fence != 0 => ImportOutcome.WrittenUntraced,
+            BatchResult.Stored => ImportOutcome.Written,
+            BatchResult.Exists when mode is not RaftImportMode.Replace => ImportOutcome.Kept,
+            BatchResult.Cleared when KeepsCleared => ImportOutcome.Cleared,
+            _ => null,
+        };
+
+    /// <summary>What <see cref="WriteAsync"/> would do, as far as the state's record tells.</summary>
+    public async Task<ImportOutcome> PredictAsync(RaftStateRecord state, CancellationToken cancellationToken)
+    {
+        var location = await router.LocateAsync(state.GrainId, state.StateName, cancellationToken);
+        return await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken) switch
+        {
+            null => ImportOutcome.Written,
+            { Exists: true } => OutcomeOf(BatchResult.Exists, fence: 0) ?? ImportOutcome.Written,
+            _ => OutcomeOf(BatchResult.Cleared, fence: 0) ?? ImportOutcome.Restored,
+        };
+    }
+
+    /// <summary>The command that writes a state if it has no record.</summary>
+    public GrainCommand InsertOf(StateLocation location, RaftStateRecord state)
+    {
+        RequireFit(state, maxStateSize);
         var command = GrainCommand.Write(
             location,
             OperationIds.Next(state.SerializerId),
@@ -66,12 +100,11 @@ internal sealed class StateImport(
         var location = await router.LocateAsync(state.GrainId, state.StateName, cancellationToken);
         var command = InsertOf(location, state) with { IndexKeys = IndexKeys };
         await (Holds?.HoldAsync(location.Key, cancellationToken) ?? Task.CompletedTask);
-        var namesFence = WritesUntraced || mode is not RaftImportMode.KeepCleared;
         var written = ImportOutcome.Written;
         for (var attempt = 1; ; attempt++)
         {
             GrainAnswer answer;
-            var fence = namesFence ? Fences.Of(location) : 0;
+            var fence = FenceOf(location);
             try
             {
                 answer = await SendAsync(state, location, command with { Fence = fence }, cancellationToken);
@@ -91,13 +124,13 @@ internal sealed class StateImport(
             {
                 case { Result: GrainResult.Written }:
                 case { Result: GrainResult.Conflict, Record: { } ours } when ours.Operation == command.Operation:
-                    return WritesUntraced && fence != 0 ? ImportOutcome.WrittenUntraced : written;
+                    return written is ImportOutcome.Restored ? written : OutcomeOf(BatchResult.Stored, fence)!.Value;
                 case { Result: GrainResult.Conflict, Record.Exists: true }
                     when mode is not RaftImportMode.Replace && (mayReplace is null || !await mayReplace()):
                     return ImportOutcome.Kept;
-                case { Result: GrainResult.Conflict, Record.Exists: false } when mode is RaftImportMode.KeepCleared:
+                case { Result: GrainResult.Conflict, Record.Exists: false } when KeepsCleared:
                     return ImportOutcome.Cleared;
-                case { Result: GrainResult.Fenced } when !namesFence:
+                case { Result: GrainResult.Fenced } when mode is RaftImportMode.KeepCleared:
                     return ImportOutcome.Untraced;
                 case { Result: GrainResult.Fenced }:
                     Fences.Learn(location, answer.Fence);

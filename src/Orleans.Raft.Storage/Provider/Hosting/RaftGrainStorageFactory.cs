@@ -117,12 +117,21 @@ internal static class RaftGrainStorageFactory
         return new RaftStorageCatalog(name, router, serializers, texts, options.MaxStateSize, time, declared, reader)
         {
             Foreign = ForeignOf(services, name, options),
+            Importer = services.GetRequiredKeyedService<StateImporter>(name),
             History = new(release, router),
             Unique = services.GetRequiredKeyedService<UniqueImports>(name),
             Rewriter = new(release, router, services.GetRequiredKeyedService<PayloadGuard>(name), options.MaxStateSize),
             RequireWhole = () => MoveHost.RequireWhole(services, name),
             Expiry = ExpiryOf(services, name, options),
         };
+    }
+
+    /// <summary>Creates what imports rows into the provider.</summary>
+    public static StateImporter CreateImporter(IServiceProvider services, string name)
+    {
+        var (options, router, serializers) = PartsOf(services, name);
+        var guard = services.GetRequiredKeyedService<PayloadGuard>(name);
+        return new(name, options, (router, serializers, IndexesOf(services, name), guard), services);
     }
 
     /// <summary>Creates what reaches the groups for the provider's indexes.</summary>
@@ -152,16 +161,18 @@ internal static class RaftGrainStorageFactory
     /// <summary>Creates the provider's part in backups of the whole cluster.</summary>
     public static IBackupFamily CreateBackupFamily(IServiceProvider services, string name)
     {
-        var (options, router, serializers) = PartsOf(services, name);
+        var (options, router, _) = PartsOf(services, name);
         var catalog = (RaftStorageCatalog)CreateCatalog(services, name);
         var time = SiloTime.Of(services);
-        var indexes = new RestoredIndexes(
+        return new StateBackupFamily(name, catalog, router, options, IndexesOf(services, name), time);
+    }
+
+    private static RestoredIndexes IndexesOf(IServiceProvider services, string name) =>
+        new(
             services.GetRequiredKeyedService<IndexGroups>(name),
             services.GetRequiredKeyedService<LocalIndexes>(name),
-            serializers
+            services.GetRequiredKeyedService<StateSerializers>(name)
         );
-        return new StateBackupFamily(name, catalog, router, options, indexes, time);
-    }
 
     // Only a silo has grains.
     private static FailedWriteGuard? GuardOf(IServiceProvider services, ProviderOutbox? outbox) =>

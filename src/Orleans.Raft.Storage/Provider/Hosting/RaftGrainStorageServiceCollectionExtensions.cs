@@ -86,6 +86,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.TryAddSingleton<HotStateTracker>();
         services.TryAddSingleton(static _ => BaseCache.ForMemory(Platform.Current.MemoryBytes));
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateCatalog(provider, name));
+        services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateImporter(provider, name));
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateRouter(provider, name));
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateSerializers(provider, name));
         services.TryAddKeyedSingleton<ISerializersById>(name, (provider, _) =>

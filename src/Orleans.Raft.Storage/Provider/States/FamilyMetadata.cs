@@ -9,7 +9,8 @@ namespace Orleans.Raft.Storage.States;
 /// </summary>
 internal sealed class FamilyMetadata(GroupRouter router)
 {
-    private static readonly GrainType Type = GrainType.Create("orleans-raft-serializer");
+    /// <summary>That grain type.</summary>
+    public static readonly GrainType Type = GrainType.Create("orleans-raft-serializer");
 
     /// <summary>Names the serializer for writes if the options name none; one metadata row per provider.</summary>
     private const string Chosen = "chosen";
@@ -72,7 +73,9 @@ internal sealed class FamilyMetadata(GroupRouter router)
         return (serializerIds.Length == 0 || serializerIds.Contains(preferred) ? preferred : serializerIds[0], false);
     }
 
-    /// <summary>Which serializer wrote the unmarked states of a state's group; null if that was never recorded.</summary>
+    /// <summary>
+    /// Which serializer wrote the unmarked states of a state's group; null if that was never recorded.
+    /// </summary>
     public Task<SerializerId?> FindUnmarkedAsync(
         StateLocation state,
         RaftReadOptions options,
@@ -141,7 +144,8 @@ internal sealed class FamilyMetadata(GroupRouter router)
         record.Payload.Length == sizeof(uint)
             ? new SerializerId(BinaryPrimitives.ReadUInt32LittleEndian(record.Payload.Span))
             : throw new RaftException(
-                $"Group {group}: the metadata row of a serializer has {record.Payload.Length} bytes instead of {sizeof(uint)}. "
+                $"Group {group}: the metadata row of a serializer has {record.Payload.Length} bytes instead "
+                    + $"of {sizeof(uint)}. "
                     + "Upgrade this silo."
             );
 }

@@ -12,7 +12,9 @@ namespace Orleans.Raft.Storage.Rows;
 /// </summary>
 internal static class ViewReader
 {
-    /// <summary>For so long a consumer may take for one page. One that is dropped undisposed holds its view no longer.</summary>
+    /// <summary>
+    /// For so long a consumer may take for one page. One that is dropped undisposed holds its view no longer.
+    /// </summary>
     public static readonly TimeSpan LongestPause = TimeSpan.FromDays(1);
 
     /// <summary>Opens a view on any replica, reads all pages from that replica, and closes the view.</summary>
@@ -60,7 +62,9 @@ internal static class ViewReader
         }
     }
 
-    /// <summary>Reads the view at a backup's barrier entry, which the backup has opened on all replicas and closes itself.</summary>
+    /// <summary>
+    /// Reads the view at a backup's barrier entry, which the backup has opened on all replicas and closes itself.
+    /// </summary>
     public static async IAsyncEnumerable<TPage> ReadAsync<TPage>(
         BarrierView group,
         IViewFormat<TPage> format,

@@ -230,7 +230,7 @@ public sealed class BackupTests
             .WriteStateAsync("s", Grains[0], new GrainState<Cart>(new Cart("last")));
         using var backup = new MemoryStream();
         await Catalog(from).BackupAsync(backup, null, CancellationToken.None);
-        var into = new FakeRaftGroups { AreSlow = true };
+        var into = new FakeRaftGroups { BeforeRequest = static async _ => await Task.Yield() };
         await using var to = into.Services();
 
         await Assert.ThrowsAsync<InvalidDataException>(() => RestoreAsync(to, new OneWay(backup.ToArray()[..^1])));

@@ -10,6 +10,8 @@ internal enum ImportOutcome
     Cleared,
     Untraced,
     WrittenUntraced,
+    Erased,
+    Refused,
 }
 
 /// <summary>What imports of states and of reminders have in common: several items at once, and the counts.</summary>
@@ -54,7 +56,7 @@ internal static class ImportRun
                 var outcome = await WriteWhenAdmittedAsync(item, write, cancellationToken);
                 lock (gate)
                 {
-                    counts = Add(counts with { Read = counts.Read + 1 }, outcome);
+                    counts = Add(counts, outcome);
                     progress?.Report(counts);
                 }
             }
@@ -62,9 +64,10 @@ internal static class ImportRun
         return counts;
     }
 
-    private static async Task<ImportOutcome> WriteWhenAdmittedAsync<T>(
+    /// <summary>Offers an item again while it is rejected as busy.</summary>
+    public static async Task<TResult> WriteWhenAdmittedAsync<T, TResult>(
         T item,
-        Func<T, CancellationToken, Task<ImportOutcome>> write,
+        Func<T, CancellationToken, Task<TResult>> write,
         CancellationToken cancellationToken
     )
     {
@@ -81,7 +84,11 @@ internal static class ImportRun
         }
     }
 
-    private static RaftImportProgress Add(RaftImportProgress counts, ImportOutcome outcome) =>
+    /// <summary>The counts with one more item.</summary>
+    public static RaftImportProgress Add(RaftImportProgress counts, ImportOutcome outcome) =>
+        Count(counts with { Read = counts.Read + 1 }, outcome);
+
+    private static RaftImportProgress Count(RaftImportProgress counts, ImportOutcome outcome) =>
         outcome switch
         {
             ImportOutcome.Absent => counts with { Absent = counts.Absent + 1 },
@@ -92,6 +99,8 @@ internal static class ImportRun
                 Written = counts.Written + 1,
                 WrittenUntraced = counts.WrittenUntraced + 1,
             },
+            ImportOutcome.Erased => counts with { Erased = counts.Erased + 1 },
+            ImportOutcome.Refused => counts with { Refused = counts.Refused + 1 },
             ImportOutcome.Kept => counts with { Kept = counts.Kept + 1 },
             ImportOutcome.Cleared => counts with { Cleared = counts.Cleared + 1 },
             ImportOutcome.Untraced => counts with { Untraced = counts.Untraced + 1 },

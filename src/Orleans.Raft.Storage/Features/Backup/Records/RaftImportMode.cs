@@ -21,4 +21,11 @@ public enum RaftImportMode
     /// an <see cref="Orleans.Storage.InconsistentStateException"/>.
     /// </summary>
     Replace,
+
+    /// <summary>
+    /// Writes states that are absent, and keeps existing ones. A cleared state stays cleared for as long as the
+    /// provider has its record, which is until
+    /// <see cref="Configuration.RaftGrainStorageOptions.ClearedStateRetention"/> has passed. The default of imports.
+    /// </summary>
+    AddMissing,
 }

@@ -4,22 +4,20 @@ using Orleans.Raft.Storage.Rows;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// A family whose part of a cluster's backup is a file of <see cref="BackupFormat"/>, which the family's catalog can also
-/// restore on its own. A derived class only says how to read a page and how to write records.
+/// A family whose part of a cluster's backup is a file of <see cref="BackupFormat"/>, which the family's catalog can
+/// also restore on its own. A derived class only says how to read a page and how to write records.
 /// </summary>
 internal abstract class RecordBackupFamily(string name, string kind, TimeProvider time) : IBackupFamily
 {
     // A restore writes chunks of the file, several at once. It has the cluster to itself, so it keeps more writes under
     // way than an import does.
-    private const int ChunkBytes = 1 << 20;
+    private const int ChunkRecords = 1024;
     private const int MaxChunks = 8;
     private const int WritesPerChunk = 32;
 
     // Outlasts the restart of a silo without which a group has no majority.
     private static readonly TimeSpan RetryLimit = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
-
-    private static int ChunkRecords => Platform.Current.Limit(1024);
 
     /// <inheritdoc/>
     public string Name => name;
@@ -86,44 +84,14 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     )
     {
         await RetryAsync(() => PrepareAsync(cancellationToken), approve, cancellationToken);
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var open = new Queue<(int Records, Task Writing)>();
         var written = 0L;
-        var next = new ChunkTurn(Task.CompletedTask);
-        try
-        {
-            await foreach (var chunk in ChunksAsync(records, cancellationToken))
-            {
-                var turn = next;
-                next = turn.Next();
-                open.Enqueue((chunk.Count, Task.Run(() => WriteChunkAsync(chunk, turn), stop.Token)));
-                await FinishAsync(keep: MaxChunks - 1);
-            }
-
-            await FinishAsync(keep: 0);
-        }
-        finally
-        {
-            await stop.CancelAsync();
-            await Task.WhenAll(open.Select(static one => one.Writing))
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-
-        async Task WriteChunkAsync(List<RaftStateRecord> chunk, ChunkTurn turn)
-        {
-            await RetryAsync(() => AddAllAsync(chunk, turn, approve, stop.Token), approve, stop.Token);
-            turn.Pass();
-        }
-
-        // In their order, because a later run skips the records that were reported.
-        async Task FinishAsync(int keep)
-        {
-            while (open.TryPeek(out var first) && (open.Count > keep || first.Writing.IsCompleted))
-            {
-                await open.Dequeue().Writing;
-                await onProgress(written += first.Records);
-            }
-        }
+        await ChunkPipeline.RunAsync(
+            ChunkPipeline.ChunksAsync(records, static record => record, ChunkRecords, cancellationToken),
+            (chunk, turn, stopping) => RetryAsync(() => AddAllAsync(chunk, turn, approve, stopping), approve, stopping),
+            chunk => onProgress(written += chunk.Count),
+            MaxChunks,
+            cancellationToken
+        );
     }
 
     /// <inheritdoc/>
@@ -164,7 +132,9 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         CancellationToken cancellationToken
     );
 
-    /// <summary>The records of a group's view that have changed from a round on, each once, in at least one page.</summary>
+    /// <summary>
+    /// The records of a group's view that have changed from a round on, each once, in at least one page.
+    /// </summary>
     protected abstract IAsyncEnumerable<BarrierViewPage> ReadChangesAsync(
         BarrierView group,
         uint since,
@@ -189,32 +159,9 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         CancellationToken cancellationToken
     ) => ImportRun.RunAsync(items.ToAsyncEnumerable(), add, progress: null, cancellationToken, WritesPerChunk);
 
-    private static async IAsyncEnumerable<List<RaftStateRecord>> ChunksAsync(
-        IAsyncEnumerable<RaftStateRecord> records,
-        [EnumeratorCancellation] CancellationToken cancellationToken
-    )
-    {
-        var chunk = new List<RaftStateRecord>();
-        var bytes = 0L;
-        await foreach (var record in records.WithCancellation(cancellationToken))
-        {
-            chunk.Add(record);
-            bytes += record.GrainId.Key.Value.Length + record.Payload.Length;
-            if (bytes >= ChunkBytes || chunk.Count >= ChunkRecords)
-            {
-                yield return chunk;
-                chunk = [];
-                bytes = 0;
-            }
-        }
-
-        if (chunk.Count > 0)
-        {
-            yield return chunk;
-        }
-    }
-
-    /// <summary>Repeats a step of a restore while a group is unavailable, with an approval before each attempt.</summary>
+    /// <summary>
+    /// Repeats a step of a restore while a group is unavailable, with an approval before each attempt.
+    /// </summary>
     protected async Task RetryAsync(
         Func<Task> attempt,
         Func<string?, Task> approve,

@@ -1,0 +1,358 @@
+using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
+using System.Runtime.ExceptionServices;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Configuration;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.States;
+using Orleans.Raft.Storage.Unique;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>One row of an import. It has a record, unless it was refused before it got one.</summary>
+internal sealed class ImportRow(long number, GrainId grain, string stateName)
+{
+    public long Number => number;
+
+    public RaftStateRecord? Record { get; init; }
+
+    /// <summary>Null until the row is decided.</summary>
+    public ImportOutcome? Outcome { get; set; }
+
+    private string? Error { get; set; }
+
+    /// <summary>Its report; null if it was written, or is no state.</summary>
+    public RaftSkippedState? Skipped =>
+        Outcome switch
+        {
+            ImportOutcome.Kept => new(number, grain, stateName, RaftSkipReason.Kept, null),
+            ImportOutcome.Cleared => new(number, grain, stateName, RaftSkipReason.Cleared, null),
+            ImportOutcome.Untraced => new(number, grain, stateName, RaftSkipReason.Untraced, null),
+            ImportOutcome.Erased => new(number, grain, stateName, RaftSkipReason.Erased, null),
+            ImportOutcome.Refused => new(number, grain, stateName, RaftSkipReason.Refused, Error),
+            _ => null,
+        };
+
+    /// <summary>Whether a failure concerns one row, and would not pass if that were sent again.</summary>
+    public static bool IsOwnFailure(Exception exception) =>
+        exception
+            is not (
+                RaftUnavailableException
+                or RaftBusyException
+                or OutcomeUnknownException
+                or OperationCanceledException
+                or TimeoutException
+            );
+
+    public ImportRow Refuse(string error)
+    {
+        Outcome = ImportOutcome.Refused;
+        Error = error;
+        return this;
+    }
+}
+
+/// <summary>Where the rows of an import come from.</summary>
+internal enum ImportSource
+{
+    /// <summary>The application's code.</summary>
+    Code,
+
+    /// <summary>A backup, whose states are written even if this silo can't read them.</summary>
+    Backup,
+
+    /// <summary>A part of a file. It holds back no purge, since the parts before it would not be covered.</summary>
+    Part,
+}
+
+/// <summary>Imports rows into one provider (docs/safety/backups.md#imports).</summary>
+/// <remarks>
+/// The rows go through the chunks and batches of a restore, a few chunks at a time, so memory does not grow with the
+/// input. A row is first read as its grain would read it, and gets its index keys. A batch writes only states that have
+/// no record, and tells what it has found for the others. What a batch can't decide goes to <see cref="StateImport"/>.
+/// </remarks>
+internal sealed class StateImporter(
+    string provider,
+    RaftGrainStorageOptions storage,
+    (GroupRouter Router, StateSerializers Serializers, RestoredIndexes Indexes, IClassGuard Guard) parts,
+    IServiceProvider services
+)
+{
+    private const int MaxChunks = 3;
+    private const int ChunkRows = 4096;
+    private const int ParallelRows = 32;
+    private const int MaxNamedRefusals = 5;
+
+    // How long an import goes on without knowing of a new erasure.
+    private static readonly TimeSpan ErasedKeysAge = TimeSpan.FromSeconds(10);
+
+    private readonly TimeProvider _time = SiloTime.Of(services);
+    private readonly ConcurrentDictionary<GrainType, ImportedClass[]> _classes = new();
+
+    private UniqueImports Unique => field ??= services.GetRequiredKeyedService<UniqueImports>(provider);
+
+    /// <inheritdoc cref="ImportedClass.AllOf"/>
+    public ImportedClass[] ClassesOf(GrainType type) => _classes.GetOrAdd(type, ImportedClass.AllOf, services);
+
+    /// <summary>The serializer for new rows. A dry run does not decide it.</summary>
+    public ValueTask<StateSerializer> FindWriterAsync(bool isDryRun, CancellationToken cancellationToken) =>
+        isDryRun
+            ? parts.Serializers.PredictAsync(RaftReadOptions.Linearizable, cancellationToken)
+            : parts.Serializers.ChooseAsync(cancellationToken);
+
+    /// <summary>The row of an object, which the caller may change afterwards.</summary>
+    public ImportRow RowOf(long number, GrainId grain, ImportedClass stored, object? state, StateSerializer writer)
+    {
+        try
+        {
+            return new(number, grain, stored.StateName) { Record = stored.Write(grain, state, writer, parts.Guard) };
+        }
+        catch (Exception exception)
+        {
+            // Serializers and the state's own properties may throw anything.
+            return new ImportRow(number, grain, stored.StateName).Refuse(exception.Message);
+        }
+    }
+
+    /// <summary>The class as which a grain reads a state; null if its class does not show the state.</summary>
+    /// <exception cref="ArgumentException">It shows the name in another case, or for another provider.</exception>
+    public ImportedClass? RequireNoOther(GrainType type, string stateName) =>
+        FindClass(type, stateName)
+        ?? (
+            Array.Find(ClassesOf(type), one => stateName.Equals(one.StateName, StringComparison.OrdinalIgnoreCase))
+                is { } other
+                ? throw new ArgumentException(
+                    $"The grain type '{type}' has no state '{stateName}' in '{provider}', but '{other.StateName}' in "
+                        + $"'{other.Provider}'. Import into that one.",
+                    nameof(stateName)
+                )
+                : null
+        );
+
+    /// <summary>Imports rows. If their source fails, those before the failure are written.</summary>
+    public async Task<RaftImportProgress> RunAsync(
+        IAsyncEnumerable<ImportRow> rows,
+        RaftImportOptions options,
+        ImportSource source,
+        CancellationToken cancellationToken
+    )
+    {
+        await (source is ImportSource.Backup ? default : parts.Serializers.WriteGate.PassAsync(cancellationToken));
+        var keepsCleared = options.Mode is RaftImportMode.KeepCleared or RaftImportMode.AddMissing;
+        var holds =
+            keepsCleared && !options.DryRun && source is not ImportSource.Part
+                ? await ImportHolds.BeginAsync(new(parts.Router, _time), cancellationToken)
+                : null;
+        var run = new Run(options, source, holds);
+        var refused = new List<RaftSkippedState>();
+        RaftImportProgress counts = default;
+        await ChunkPipeline.RunAsync(
+            ChunkPipeline.ChunksAsync(
+                UntilFailureAsync(rows, run, cancellationToken),
+                static row => row.Record,
+                ChunkRows,
+                cancellationToken
+            ),
+            (chunk, turn, stopping) => DecideAsync(chunk, run, turn, stopping),
+            ReportAsync,
+            MaxChunks,
+            cancellationToken
+        );
+        run.Failure?.Throw();
+        await (holds?.CompleteAsync(cancellationToken) ?? Task.CompletedTask);
+        return options.OnSkipped is null && counts.Refused > 0
+            ? throw new RaftException(
+                $"The import into '{provider}' has ended with {counts}. Correct the refused rows, and import them "
+                    + $"again. The first ones:{string.Concat(refused.Select(static one => Environment.NewLine + one))}"
+            )
+            : counts;
+
+        Task ReportAsync(List<ImportRow> chunk)
+        {
+            foreach (var row in chunk)
+            {
+                counts = ImportRun.Add(counts, row.Outcome!.Value);
+                if (row.Skipped is { } skipped)
+                {
+                    options.OnSkipped?.Invoke(skipped);
+                    refused.AddRange(skipped.Error is null || refused.Count == MaxNamedRefusals ? [] : [skipped]);
+                }
+            }
+
+            options.Progress?.Report(counts);
+            return Task.CompletedTask;
+        }
+    }
+
+    private static async IAsyncEnumerable<ImportRow> UntilFailureAsync(
+        IAsyncEnumerable<ImportRow> rows,
+        Run run,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        await using var reader = rows.GetAsyncEnumerator(cancellationToken);
+        while (await MoveNextAsync())
+        {
+            yield return reader.Current;
+        }
+
+        async ValueTask<bool> MoveNextAsync()
+        {
+            try
+            {
+                return await reader.MoveNextAsync();
+            }
+            catch (Exception exception)
+            {
+                run.Failure = ExceptionDispatchInfo.Capture(exception);
+                return false;
+            }
+        }
+    }
+
+    private ImportedClass? FindClass(GrainType type, string stateName) =>
+        Array.Find(ClassesOf(type), one => one.StateName == stateName && one.Provider == provider);
+
+    private async Task DecideAsync(List<ImportRow> chunk, Run run, ChunkTurn turn, CancellationToken stopping)
+    {
+        var erased = await ErasedKeysAsync(run, stopping);
+        var open = new List<(ImportRow Row, RestoredState State)>();
+        foreach (var row in chunk.Where(static row => row.Outcome is null))
+        {
+            var record = row.Record!;
+            run.Holds?.Pass(record.GrainId, record.StateName);
+            row.Outcome =
+                FamilyMetadata.IsMetadata(record.GrainId) || OutboxBackup.IsEvent(record) ? ImportOutcome.Absent
+                : erased.Contains(record.GrainId) ? ImportOutcome.Erased
+                : null;
+            if (row.Outcome is null && await CheckAsync(row, run, stopping) is { } indexKeys)
+            {
+                open.Add((row, new(record, indexKeys)));
+            }
+        }
+
+        // A backing storage takes one call for each state, so batches would only time out before it.
+        if (!run.Options.DryRun && storage.BackingStorageName is null && await TakesBatchesAsync(stopping))
+        {
+            var states = open.ConvertAll(static one => one.State);
+            var outcomes = await StateBatches.ImportAsync(parts.Router, ImportOf(run, default), states, turn, stopping);
+            foreach (var ((row, _), outcome) in open.Zip(outcomes))
+            {
+                row.Outcome = outcome;
+            }
+        }
+
+        await ImportRun.RunAsync(
+            open.Where(static one => one.Row.Outcome is null).ToAsyncEnumerable(),
+            async (one, token) => (one.Row.Outcome = await DecideAloneAsync(one.Row, one.State, run, token)).Value,
+            progress: null,
+            stopping,
+            ParallelRows
+        );
+    }
+
+    // The row's index keys; null if it is refused.
+    private async ValueTask<ReadOnlyMemory<byte>?> CheckAsync(ImportRow row, Run run, CancellationToken stopping)
+    {
+        var record = row.Record!;
+        var indexKeys = ReadOnlyMemory<byte>.Empty;
+        byte[] key;
+        try
+        {
+            key = RecordKey.Create(record.GrainId, record.StateName);
+            StateImport.RequireFit(record, storage.MaxStateSize);
+            if (run.Source is ImportSource.Backup)
+            {
+                indexKeys = (await parts.Indexes.AddIndexKeysAsync([record], stopping))[0].IndexKeys;
+            }
+            else if (parts.Indexes.Covers(record))
+            {
+                indexKeys = await parts.Indexes.RequireIndexKeysAsync(record, stopping);
+            }
+            else
+            {
+                RequireReadable(record);
+            }
+        }
+        catch (Exception exception) when (ImportRow.IsOwnFailure(exception))
+        {
+            row.Refuse(exception.Message);
+            return null;
+        }
+
+        await (run.Holds?.HoldAsync(key, stopping) ?? Task.CompletedTask);
+        return indexKeys;
+    }
+
+    private void RequireReadable(RaftStateRecord record)
+    {
+        var stored = FindClass(record.GrainId.Type, record.StateName);
+        try
+        {
+            stored?.Read(parts.Serializers.Of(record.SerializerId), record.Payload);
+        }
+        catch (Exception exception)
+        {
+            // Serializers and the state's own constructors and properties may throw anything.
+            throw new RaftException($"It cannot be read as {stored!.Type.Name}: {exception.Message}", exception);
+        }
+    }
+
+    private async Task<ImportOutcome> DecideAloneAsync(
+        ImportRow row,
+        RestoredState state,
+        Run run,
+        CancellationToken stopping
+    )
+    {
+        var import = ImportOf(run, state.IndexKeys);
+        if (run.Options.DryRun)
+        {
+            return await import.PredictAsync(state.Record, stopping);
+        }
+
+        try
+        {
+            return await import.WriteAsync(state.Record, stopping);
+        }
+        catch (RaftException exception) when (ImportRow.IsOwnFailure(exception))
+        {
+            return row.Refuse(exception.Message).Outcome!.Value;
+        }
+    }
+
+    private StateImport ImportOf(Run run, ReadOnlyMemory<byte> indexKeys) =>
+        new(parts.Router, Unique, storage.MaxStateSize, run.Options.Mode) { IndexKeys = indexKeys };
+
+    private async ValueTask<bool> TakesBatchesAsync(CancellationToken stopping) =>
+        (await parts.Router.OwnersAsync(stopping)).Family.Catalog.FeatureLevel >= FeatureLevels.ImportBatches;
+
+    private Task<ErasedKeys> ErasedKeysAsync(Run run, CancellationToken stopping)
+    {
+        lock (run.Gate)
+        {
+            if (run.Erased is not { Until.HasPassed: false })
+            {
+                var reading = run.Options.IncludeErased
+                    ? Task.FromResult(ErasedKeys.None)
+                    : ErasedKeys.ReadAsync(parts.Router, stopping);
+                run.Erased = (reading, Deadline.After(ErasedKeysAge, _time));
+            }
+
+            return run.Erased.Value.Keys;
+        }
+    }
+
+    private sealed record Run(RaftImportOptions Options, ImportSource Source, ImportHolds? Holds)
+    {
+        public Lock Gate { get; } = new();
+
+        public (Task<ErasedKeys> Keys, Deadline Until)? Erased { get; set; }
+
+        public ExceptionDispatchInfo? Failure { get; set; }
+    }
+}

@@ -1,0 +1,129 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.States;
+using Orleans.Raft.Storage.Tests.Provider.Contract;
+using Orleans.Runtime;
+using Orleans.Storage;
+using Xunit;
+
+namespace Orleans.Raft.Storage.Tests.Provider;
+
+/// <summary>Imports of objects and records in batches, and listings of some of them.</summary>
+public sealed class BulkImportTests : IDisposable
+{
+    private readonly FakeRaftGroups _groups = new() { Count = 2 };
+    private readonly ServiceProvider _services;
+
+    public BulkImportTests() => _services = _groups.Services(options => options.Indexes.Add(IndexSilo.ByText));
+
+    private IRaftStorageCatalog Catalog => _services.GetRequiredKeyedService<IRaftStorageCatalog>("raft");
+
+    public void Dispose() => _services.Dispose();
+
+    [Fact]
+    public async Task Objects_are_written_in_batches_and_a_lost_answer_changes_no_count()
+    {
+        var reports = new List<long>();
+        var options = new RaftImportOptions
+        {
+            Mode = RaftImportMode.RestoreCleared,
+            Progress = new Reported(counts => reports.Add(counts.Read)),
+        };
+        _groups.NextProposal = FakeRaftGroups.Fate.IsAppliedButUnanswered;
+
+        var counts = await Catalog.ImportAsync("s", CartsOf("cart", Enumerable.Range(0, 5000)), options);
+
+        Assert.Equal(new RaftImportProgress(5000, 5000, 0, 0), counts);
+        Assert.Equal([4096, 5000], reports);
+        Assert.InRange(_groups.Applied, 1, 50);
+        Assert.Equal(5000, await Catalog.ExportAsync().CountAsync());
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task By_default_existing_cleared_and_erased_states_are_left_alone_and_reported(bool isDryRun)
+    {
+        await Catalog.ImportAsync("s", CartsOf("cart", [1, 2]));
+        var cleared = await Catalog.ReadAsync(IdOf("cart", 2), "s", RaftReadOptions.Linearizable, default);
+        await _services
+            .GetRequiredKeyedService<IGrainStorage>("raft")
+            .ClearStateAsync("s", IdOf("cart", 2), new GrainState<Cart> { ETag = cleared!.ETag });
+        var router = _services.GetRequiredKeyedService<GroupRouter>("raft");
+        await ErasedKeys.AddAsync(router, GrainType.Create("cart"), "3"u8.ToArray(), default);
+        await ErasedKeys.AddAsync(router, GrainType.Create("other"), "5"u8.ToArray(), default);
+        await ErasedKeys.AddAsync(router, type: null, "4"u8.ToArray(), default);
+
+        var skipped = new List<RaftSkippedState>();
+        var options = new RaftImportOptions { DryRun = isDryRun, OnSkipped = skipped.Add };
+        var counts = await Catalog.ImportAsync("s", CartsOf("cart", [1, 2, 3, 30, 41, 5]), options);
+
+        Assert.Equal(new RaftImportProgress(6, 2, 0, 1) { Cleared = 1, Erased = 2 }, counts);
+        Assert.Equal(["1 Kept", "2 Cleared", "3 Erased", "5 Erased"], skipped.Select(one => $"{one.Row} {one.Reason}"));
+        Assert.Equal(isDryRun ? "cart/1" : "cart/1 cart/30 cart/5", await ListAsync(null, null));
+    }
+
+    [Fact]
+    public async Task An_unreadable_row_is_refused_and_the_others_are_written()
+    {
+        await Catalog.ImportAsync("s", CartsOf("cart", [1]));
+        var good = (await Catalog.ExportAsync().SingleAsync()).Payload;
+        RaftStateRecord[] records = [new(IdOf("cart", 2), "s", new byte[] { 255 }), new(IdOf("cart", 3), "s", good)];
+
+        var refusal = await Assert.ThrowsAsync<RaftException>(() => Catalog.ImportAsync(records.ToAsyncEnumerable()));
+
+        Assert.Matches("(?s)1 written.*1 refused.*Row 1, state 's' of cart/2.*cannot be read", refusal.Message);
+        Assert.Equal("cart/1 cart/3", await ListAsync(null, null));
+    }
+
+    [Fact]
+    public async Task The_rows_before_a_failure_of_the_source_are_written()
+    {
+        var rows = CartsOf("cart", [1, 2, 3]).Select(row => row.Item2.Text == "3" ? throw new IOException() : row);
+        await Assert.ThrowsAsync<IOException>(() => Catalog.ImportAsync("s", rows));
+        Assert.Equal("cart/1 cart/2", await ListAsync(null, null));
+    }
+
+    [Fact]
+    public async Task A_listing_by_type_and_prefix_skips_the_other_states()
+    {
+        foreach (var (type, name) in new[] { ("a", "s"), ("b", "s"), ("b", "t"), ("bb", "s") })
+        {
+            await Catalog.ImportAsync(name, CartsOf(type, Enumerable.Range(0, 3000)));
+        }
+
+        Assert.Equal("a/777 b/777 b/777 bb/777", await ListAsync(null, "777"));
+        Assert.Equal("b/2999 b/2999", await ListAsync("b", "2999"));
+        Assert.Equal(1111, (await ListAsync("bb", "1")).Split(' ').Length);
+        Assert.Equal(6000, (await ListAsync("b", null)).Split(' ').Length);
+        Assert.Equal("", await ListAsync("c", null));
+
+        // Pages of one record make each state that is read a request.
+        var reads = 0;
+        _groups.BeforeRequest = _ => Task.FromResult(Interlocked.Increment(ref reads));
+        var owners = await _services.GetRequiredKeyedService<GroupRouter>("raft").OwnersAsync(default);
+        var range = new StateRange(null, "777"u8.ToArray());
+        Assert.Equal(4, await range.ReadAsync(owners, 1, RaftReadOptions.Linearizable, default).CountAsync());
+        Assert.InRange(reads, 1, 40);
+    }
+
+    private static GrainId IdOf(string type, int key) => GrainId.Create(type, $"{key}");
+
+    private static IAsyncEnumerable<(GrainId, Cart)> CartsOf(string type, IEnumerable<int> keys) =>
+        keys.Select(key => (IdOf(type, key), new Cart($"{key}"))).ToAsyncEnumerable();
+
+    // Both listings must agree.
+    private async Task<string> ListAsync(string? type, string? prefix)
+    {
+        GrainType? grainType = type is null ? null : GrainType.Create(type);
+        var listed = await Catalog.ReadAllAsync(grainType, prefix, RaftReadOptions.Linearizable, default).ToListAsync();
+        var exported = await Catalog.ExportAsync(grainType, prefix, null, default).ToListAsync();
+        Assert.Equal(listed.Select(one => $"{one}").Order(), exported.Select(one => $"{one}").Order());
+        return string.Join(' ', listed.Select(one => one.GrainId));
+    }
+
+    private sealed class Reported(Action<RaftImportProgress> report) : IProgress<RaftImportProgress>
+    {
+        public void Report(RaftImportProgress value) => report(value);
+    }
+}
