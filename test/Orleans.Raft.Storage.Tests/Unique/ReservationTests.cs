@@ -25,6 +25,8 @@ public sealed class ReservationTests : IDisposable
 
     private int Commands => Enumerable.Range(0, _model.Family.Count).Sum(group => _model[group].Log.Count);
 
+    private int Reads => Enumerable.Range(0, _model.Family.Count).Sum(group => _model[group].Reads);
+
     public void Dispose()
     {
         _one.Dispose();
@@ -87,6 +89,18 @@ public sealed class ReservationTests : IDisposable
             Assert.Equal(2, await CountAsync(() => _one.WriteAsync(1, "ann,annie")));
             Assert.Equal(2, await CountAsync(() => _other.WriteAsync(1, "anna")));
             Assert.Equal(1, await CountAsync(() => _other.RefuseAsync(2, "anna")));
+        });
+
+    [Theory]
+    [InlineData("ann", 1, 2)]
+    [InlineData("bob", 0, 1)]
+    public void A_query_for_one_value_asks_one_or_two_groups(string name, int found, int reads) =>
+        _model.Order.Run(async () =>
+        {
+            await _one.WriteAsync(1, "ann");
+            var before = Reads;
+            Assert.Equal(found, (await _one.Catalog.Query(ByName).Equal(name).ToIdPageAsync(10)).Ids.Count);
+            Assert.Equal(reads, Reads - before);
         });
 
     [Fact]

@@ -22,6 +22,9 @@ internal sealed class ModelGroup(RaftGroupId id, Func<IStoredStateMachine> creat
 
     public List<ReadOnlyMemory<byte>> Log { get; } = [];
 
+    /// <summary>How many reads it has answered.</summary>
+    public int Reads { get; private set; }
+
     /// <summary>One in so many commands has an unknown outcome; 0 for none.</summary>
     public int LosesOneIn { get; set; }
 
@@ -67,6 +70,7 @@ internal sealed class ModelGroup(RaftGroupId id, Func<IStoredStateMachine> creat
     )
     {
         await order.YieldAsync();
+        Reads++;
         var answer = options == RaftReadOptions.Local ? QueryFollower(query) : Query(query);
         await order.YieldAsync();
         return answer;
