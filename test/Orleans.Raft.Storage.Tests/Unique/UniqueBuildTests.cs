@@ -205,6 +205,9 @@ public sealed class UniqueBuildTests : IDisposable
             await _silo.SettleAsync();
             Assert.Equal(IndexSilo.GrainOf(1), Assert.Single((await _silo.StatusAsync()).Duplicates).GrainId);
             Assert.Equal(2, await _silo.Catalog.Query(ByName).Equal("ann").CountAsync());
+            Assert.DoesNotContain(await _silo.Get<IndexGroups>().ReadDefinitionsAsync(default), static one =>
+                one.Page.Index!.Unique!.Stage is UniqueProgress.Types.Stage.Complete
+            );
         });
 
     private StateImport ImportOf(bool isRestore, ReadOnlyMemory<byte> indexKeys = default) =>
