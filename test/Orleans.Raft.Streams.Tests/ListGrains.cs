@@ -4,7 +4,9 @@ using Orleans.Streams;
 
 namespace Orleans.Raft.Streams.Tests;
 
-/// <summary>Keeps a list, and announces each item in the stream that has its key. So stream and state must be equal.</summary>
+/// <summary>
+/// Keeps a list, and announces each item in the stream that has its key. So stream and state must be equal.
+/// </summary>
 public interface IListGrain : IGrainWithStringKey
 {
     /// <summary>Returns the number of items in memory after the write.</summary>
@@ -16,6 +18,8 @@ public interface IListGrain : IGrainWithStringKey
 public interface IPlainListGrain : IListGrain
 {
     Task StageAsync(string item, string provider);
+
+    Task StageAsync(StreamId stream, string item);
 
     Task ClearAsync(string item);
 
@@ -77,6 +81,12 @@ public sealed class PlainListGrain(
     {
         outbox.Add(this.OwnStream(provider), item);
         list.State.Add(item);
+        return Task.CompletedTask;
+    }
+
+    public Task StageAsync(StreamId stream, string item)
+    {
+        outbox.Add(this.GetStreamProvider(StreamSilo.Events).GetStream<string>(stream), item);
         return Task.CompletedTask;
     }
 

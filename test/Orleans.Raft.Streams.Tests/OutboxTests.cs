@@ -52,6 +52,9 @@ public sealed class OutboxTests : IAsyncLifetime
         var plain = silo.Grains.GetGrain<IPlainListGrain>("a");
         await ExpectAsync("AddRaftStreams(\"memories\")", () => plain.StageAsync("1", "memories"));
         await ExpectAsync("MaxEventSize", () => plain.StageAsync(new string('x', 5 << 20), Events));
+        await ExpectAsync("does not fit the grain type guidkeyed", () =>
+            plain.StageAsync(silo.Stream("by-guid").StreamId, "1")
+        );
         await ExpectAsync("a state 'lisst'", silo.Grains.GetGrain<IMisnamedGrain>("a").RunAsync);
         await ExpectAsync("is a MemoryGrainStorage", silo.Grains.GetGrain<IElsewhereGrain>("a").RunAsync);
         await plain.StageAsync(new string('x', 3 << 20), Events);

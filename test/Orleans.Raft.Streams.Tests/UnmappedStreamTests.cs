@@ -7,6 +7,7 @@ using Orleans.Raft.Storage.Streams;
 using Orleans.Serialization;
 using Orleans.Streams;
 using Orleans.Streams.Core;
+using Orleans.Streams.Filtering;
 using Xunit;
 using static Orleans.Raft.Streams.Tests.StreamSilo;
 
@@ -18,6 +19,7 @@ public sealed class UnmappedStreamTests : IAsyncLifetime
     private readonly Warnings _warnings = new();
     private readonly MoodyMapper _mapper = new();
     private readonly StreamSilo _silo;
+    private MoodyFilter? _filter;
 
     public UnmappedStreamTests() =>
         _silo = new()
@@ -27,6 +29,7 @@ public sealed class UnmappedStreamTests : IAsyncLifetime
                 silo.Services.AddSingleton<ILoggerProvider>(_warnings);
                 silo.AddRaftGrainStorage("PubSubStore", static storage => storage.Groups = 1);
                 silo.AddRaftStreams(Events, static options => options.Groups = 1);
+                silo.Services.AddKeyedSingleton<IStreamFilter>(Events, (_, _) => _filter!);
                 silo.Services.AddKeyedSingleton<IStreamIdMapper>(DefaultStreamIdMapper.Name, (_, _) =>
                     _mapper.IsUsed ? _mapper : new DefaultStreamIdMapper()
                 );
@@ -90,6 +93,27 @@ public sealed class UnmappedStreamTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task An_event_for_which_a_filter_throws_is_listed_until_the_filter_decides_or_it_is_skipped()
+    {
+        _filter = new();
+        await _silo.InitializeAsync();
+        await _silo.PublishAsync("implicit-filtered", ["0", "wanted", "unwanted", "1"]);
+        await _silo.PublishAsync("implicit-behind", ["0"]);
+        await _silo.Inboxes["implicit-behind"].ExpectAsync("0");
+        await UntilFailingAsync("MoodyFilter has thrown. (FormatException: wanted)");
+        Assert.Single(_silo.Inboxes["implicit-filtered"].Events);
+
+        _filter.Answers["wanted"] = true;
+        await UntilFailingAsync("FormatException: unwanted");
+        _filter.Answers["unwanted"] = false;
+        await _silo.PublishAsync("implicit-filtered", ["skipped", "2"]);
+        await Streams.SkipAsync((await UntilFailingAsync("FormatException: skipped")).Id);
+
+        await _silo.Inboxes["implicit-filtered"].ExpectAsync("0", "wanted", "1", "2");
+        await _silo.UntilQueueAsync(Events, static queue => queue is { Lag: 0, Failing: 0 });
+    }
+
+    [Fact]
     public async Task Many_retries_of_many_streams_log_one_warning_for_each_cause()
     {
         await _silo.InitializeAsync();
@@ -122,6 +146,16 @@ public sealed class UnmappedStreamTests : IAsyncLifetime
             streamId.GetKeyAsString() == "implicit-moody" && !HasRecovered
                 ? throw new FormatException("Not now")
                 : IdSpan.Create(streamId.GetKeyAsString());
+    }
+
+    private sealed class MoodyFilter : IStreamFilter
+    {
+        public ConcurrentDictionary<string, bool> Answers { get; } = new();
+
+        public bool ShouldDeliver(StreamId streamId, object item, string? filterData) =>
+            Answers.TryGetValue((string)item, out var answer) ? answer
+            : item is string { Length: 1 } ? true
+            : throw new FormatException((string)item);
     }
 
     // The types of the exceptions in the warnings of Orleans' agents.

@@ -65,6 +65,10 @@ internal sealed class StreamBatch : IBatchContainer, IOnDeserialized
     /// <summary>Whether Orleans has tried to deliver it, as opposed to skipping it because of its token.</summary>
     public bool IsUsed => _isUsed;
 
+    /// <summary>Is told when its events are read.</summary>
+    [field: NonSerialized]
+    public Action? OnRead { get; set; }
+
     /// <summary>Its entries, in order.</summary>
     public IReadOnlyList<BatchPart> Parts => _parts;
 
@@ -100,6 +104,7 @@ internal sealed class StreamBatch : IBatchContainer, IOnDeserialized
     public IEnumerable<Tuple<T, StreamSequenceToken>> GetEvents<T>()
     {
         _isUsed = true;
+        OnRead?.Invoke();
         var found = new List<Tuple<T, StreamSequenceToken>>();
         foreach (var (number, first, last, bytes) in _parts)
         {

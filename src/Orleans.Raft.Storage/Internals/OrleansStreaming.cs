@@ -8,6 +8,7 @@ using Orleans.Configuration;
 using Orleans.Serialization.Invocation;
 using Orleans.Streaming.Diagnostics;
 using Orleans.Streams;
+using Orleans.Streams.Filtering;
 
 namespace Orleans.Raft;
 
@@ -20,7 +21,9 @@ namespace Orleans.Raft;
 /// </summary>
 internal static class OrleansStreaming
 {
-    /// <summary>Delivers events: (subscription, stream, batch, the subscriber's token as the agent knows it, …).</summary>
+    /// <summary>
+    /// Delivers events: (subscription, stream, batch, the subscriber's token as the agent knows it, …).
+    /// </summary>
     public const string Deliver = "DeliverBatch";
 
     /// <summary>Asks a subscriber for its token: (subscription, …).</summary>
@@ -49,6 +52,7 @@ internal static class OrleansStreaming
     private const string Agent = "Orleans.Streams.PersistentStreamPullingAgent";
     private const string AgentPubSub = "pubSub";
     private const string AgentLogger = "logger";
+    private const string AgentFilter = "streamFilter";
     private const string AgentStreams = "pubSubCache";
     private const string AddSubscriberName = "AddSubscriber";
     private const string ImplicitTable = "Orleans.Streams.ImplicitStreamSubscriberTable";
@@ -138,7 +142,9 @@ internal static class OrleansStreaming
             ? null
             : PubSubOf(services, StreamPubSubType.ExplicitGrainBasedOnly);
 
-    /// <summary>Makes a delivery that has not been sent to another grain instead, and returns that grain's answer.</summary>
+    /// <summary>
+    /// Makes a delivery that has not been sent to another grain instead, and returns that grain's answer.
+    /// </summary>
     public static async Task<object?> ForwardAsync(IOutgoingGrainCallContext delivery, IAddressable subscriber)
     {
         var arguments = Enumerable.Range(0, delivery.Request.GetArgumentCount()).Select(delivery.Request.GetArgument);
@@ -147,14 +153,16 @@ internal static class OrleansStreaming
         return Get<object?>(sending, nameof(Task<>.Result));
     }
 
-    /// <summary>Replaces an agent's logger. Nothing but the size of the log depends on it, so an Orleans may lack the field.</summary>
-    public static void WrapLogger(IGrainContext agent, Func<ILogger, ILogger> wrap)
-    {
-        if (Find(Agent)!.GetField(AgentLogger, Any) is { } field && field.FieldType == typeof(ILogger))
-        {
-            field.SetValue(agent, wrap((ILogger)field.GetValue(agent)!));
-        }
-    }
+    /// <summary>
+    /// Replaces an agent's logger. Nothing but the size of the log depends on it, so an Orleans may lack the field.
+    /// </summary>
+    public static void WrapLogger(IGrainContext agent, Func<ILogger, ILogger> wrap) => Wrap(agent, AgentLogger, wrap);
+
+    /// <summary>
+    /// The same for its stream filter. Without the field, a batch for which the filter throws is delivered.
+    /// </summary>
+    public static void WrapFilter(IGrainContext agent, Func<IStreamFilter, IStreamFilter> wrap) =>
+        Wrap(agent, AgentFilter, wrap);
 
     /// <summary>The id of a grain type's implicit subscription to a stream. No silo needs to have that type.</summary>
     public static GuidId ImplicitSubscriptionOf(IServiceProvider services, GrainType type, QualifiedStreamId stream) =>
@@ -188,6 +196,14 @@ internal static class OrleansStreaming
     /// <summary>The explicit subscriptions in the state of a stream; none for any other state.</summary>
     public static IEnumerable<PubSubSubscriptionState> SubscriptionsOf(RaftStateRecord record) =>
         StateOf(record) is { } state ? Get<IEnumerable<PubSubSubscriptionState>>(state, "Consumers") : [];
+
+    private static void Wrap<T>(IGrainContext agent, string name, Func<T, T> wrap)
+    {
+        if (Find(Agent)!.GetField(name, Any) is { } field && field.FieldType == typeof(T))
+        {
+            field.SetValue(agent, wrap((T)field.GetValue(agent)!));
+        }
+    }
 
     private static StreamPubSubType KindOf(IServiceProvider services, string provider) =>
         services.GetRequiredService<IOptionsMonitor<StreamPubSubOptions>>().Get(provider).PubSubType;

@@ -98,13 +98,15 @@ internal sealed partial class SiloStreamAdapter
         var queue = _queues.Found[queueId.GetNumericId()];
 
         // A filter decides about a batch as a whole, so with one each entry is a batch.
-        var isFiltered = _services.GetKeyedService<IStreamFilter>(Name) is not null;
+        var filter = _services.GetKeyedService<IStreamFilter>(Name) is { } own ? new AgentStreamFilter(own) : null;
         var cache = new QueueCache(queue.Local, _serializer, _queues.Options.SkipFailedEvents, exception =>
             LogUnreadable(queue.Id, exception.Message)
         )
         {
-            IsFiltered = isFiltered,
-            EntriesPerBatch = isFiltered ? 1 : _services.GetRequiredKeyedService<AgentSettings>(Name).EntriesPerBatch,
+            Filter = filter,
+            EntriesPerBatch = filter is not null
+                ? 1
+                : _services.GetRequiredKeyedService<AgentSettings>(Name).EntriesPerBatch,
             Pace = new QueueReadThrottle(_queues.Time),
             IsUpToDate = () => queue.Replica is { IsLeader: true },
         };
@@ -126,6 +128,7 @@ internal sealed partial class SiloStreamAdapter
         );
         OrleansStreaming.SetPubSub(context, agent.Subscriptions);
         OrleansStreaming.WrapLogger(context, Summarize);
+        OrleansStreaming.WrapFilter(context, own => filter ?? own);
         _services.GetRequiredService<AgentCallFilter>().Add(context, agent);
         _agents[queue.Id.Index] = agent;
         queue.Positions = agent.Positions;
@@ -185,7 +188,8 @@ internal sealed partial class SiloStreamAdapter
 
     private int Count => _queues.Found.Length is > 0 and var found ? found : _queues.Options.Groups;
 
-    // An agent logs each failed attempt of each subscription with its stack. All agents of a provider have one category.
+    // An agent logs each failed attempt of each subscription with its stack. All agents of a provider have one
+    // category.
     private ILogger Summarize(ILogger orleans) =>
         LazyInitializer.EnsureInitialized(ref _agentLog.Value, () =>
             new(orleans, _queues.Time, []) { TellsErrorsApart = true }
@@ -266,11 +270,13 @@ internal sealed partial class SiloStreamAdapter
 internal sealed class AgentSettings
 {
     /// <summary>
-    /// The configured <see cref="StreamPullingAgentOptions.BatchContainerBatchSize"/>. The cursors join entries themselves:
-    /// the agent would move a cursor past entries that it has not delivered yet.
+    /// The configured <see cref="StreamPullingAgentOptions.BatchContainerBatchSize"/>. The cursors join entries
+    /// themselves: the agent would move a cursor past entries that it has not delivered yet.
     /// </summary>
     public int EntriesPerBatch { get; set; } = 1;
 
-    /// <summary>How often an agent stores what it has delivered. A test cluster shortens it, because tests wait for that.</summary>
+    /// <summary>
+    /// How often an agent stores what it has delivered. A test cluster shortens it, because tests wait for that.
+    /// </summary>
     public TimeSpan CheckpointInterval { get; set; } = TimeSpan.FromMilliseconds(500);
 }

@@ -1,6 +1,8 @@
 namespace Orleans.Raft.Storage.Streams;
 
-/// <summary>One attempt of an agent to deliver a batch (docs/safety/events.md#skipped-events). Runs on the agent's scheduler.</summary>
+/// <summary>
+/// One attempt of an agent to deliver a batch (docs/safety/events.md#skipped-events). Runs on the agent's scheduler.
+/// </summary>
 /// <remarks>
 /// <para>
 /// The agent repeats an attempt that throws. It moves on after one that returns null, and after one that returns a
@@ -9,8 +11,8 @@ namespace Orleans.Raft.Storage.Streams;
 /// sending half as many after each rejection.
 /// </para>
 /// <para>
-/// A subscriber accepts a batch only together with the token of the last one that it has got. It knows nothing of a skip,
-/// so the next call carries the token from before it.
+/// A subscriber accepts a batch only together with the token of the last one that it has got. It knows nothing of a
+/// skip, so the next call carries the token from before it.
 /// </para>
 /// <para>
 /// The call is awaited for as long as the subscriber works on it, so that a slow handler's success counts
@@ -80,6 +82,11 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
         var sent = _batch.Take(Math.Min(count, History?.Search?.Events ?? count));
         try
         {
+            if (agent.Cache.Filter?.Admits(_batch, sent) is false)
+            {
+                return Pass(sent.Count);
+            }
+
             if (await TrySendAsync(sent, absent is null ? send : FailAsAbsent))
             {
                 return OnAnswered(sent, call.Result);

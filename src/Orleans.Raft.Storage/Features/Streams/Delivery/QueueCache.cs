@@ -7,7 +7,9 @@ using Orleans.Streams;
 
 namespace Orleans.Raft.Storage.Streams;
 
-/// <summary>What Orleans takes for the cache of a queue. It caches no events: its cursors read the local rows.</summary>
+/// <summary>
+/// What Orleans takes for the cache of a queue. It caches no events: its cursors read the local rows.
+/// </summary>
 /// <remarks>
 /// Orleans runs one <b>pulling agent</b> for each queue. The agent asks a receiver for what is new, looks up the
 /// subscribers of those streams, opens a cursor for each, and delivers what the cursor gives it. Here the receiver
@@ -65,8 +67,11 @@ internal sealed class QueueCache(
     /// <summary>Is cancelled when the agent stops.</summary>
     public CancellationTokenSource Stopping { get; } = new();
 
-    /// <summary>Whether the provider has an <c>IStreamFilter</c>. Orleans then delivers no empty batch.</summary>
-    public bool IsFiltered { get; init; }
+    /// <summary>Null unless the provider has an <c>IStreamFilter</c>.</summary>
+    public AgentStreamFilter? Filter { get; init; }
+
+    /// <summary>Orleans then delivers no empty batch.</summary>
+    public bool IsFiltered => Filter is not null;
 
     /// <summary>How many entries a subscriber may get in one call.</summary>
     public int EntriesPerBatch { get; init; } = 1;
@@ -83,7 +88,9 @@ internal sealed class QueueCache(
     /// <summary>The number of the next entry to read; 0 until the reader has begun.</summary>
     public long Position { get; private set; }
 
-    /// <summary>Begins at the checkpoint if it has not begun, and returns notices of what the agent has not been told.</summary>
+    /// <summary>
+    /// Begins at the checkpoint if it has not begun, and returns notices of what the agent has not been told.
+    /// </summary>
     /// <exception cref="StateElsewhereException">The rows can't be read now. Nothing was passed.</exception>
     public List<IBatchContainer> Read(QueueHead head)
     {
@@ -121,8 +128,8 @@ internal sealed class QueueCache(
     }
 
     /// <summary>
-    /// Updates <see cref="Progress"/>. Valid only while the agent waits for the receiver: at other times a stream may be
-    /// between two cursors, or the agent may be looking up its subscribers.
+    /// Updates <see cref="Progress"/>. Valid only while the agent waits for the receiver: at other times a stream may
+    /// be between two cursors, or the agent may be looking up its subscribers.
     /// </summary>
     /// <param name="stalled">Gets notices for the cursors that the agent has to ask again.</param>
     /// <param name="joinedAfter">Subscriptions that began to join before this timestamp have failed.</param>
@@ -158,11 +165,15 @@ internal sealed class QueueCache(
     /// <summary>A cursor of a stream is about to move, or to stall.</summary>
     public void OnChanging(ActiveStream stream) => _touched.Add(stream.Id);
 
-    /// <summary>The agent has found that a stream has subscribers. It holds a cursor at the entry that made it look.</summary>
+    /// <summary>
+    /// The agent has found that a stream has subscribers. It holds a cursor at the entry that made it look.
+    /// </summary>
     public void OnLookedUp(StreamId stream) =>
         _lookedUp[stream] = Touch(stream).Cursors.Min(static cursor => cursor.Oldest) ?? Position;
 
-    /// <summary>The agent has begun to ask a subscriber for its token. Its stream stays open until that is over.</summary>
+    /// <summary>
+    /// The agent has begun to ask a subscriber for its token. Its stream stays open until that is over.
+    /// </summary>
     public void OnJoining(StreamId stream, Guid subscription, long timestamp)
     {
         _lookedUp.Remove(stream);
@@ -188,7 +199,9 @@ internal sealed class QueueCache(
         }
     }
 
-    /// <summary>A subscription has ended. True if it was the stream's last, so that the agent forgets the stream.</summary>
+    /// <summary>
+    /// A subscription has ended. True if it was the stream's last, so that the agent forgets the stream.
+    /// </summary>
     public bool OnLeft(StreamId stream, Guid subscription)
     {
         _joining.Remove((stream, subscription));
@@ -247,12 +260,15 @@ internal sealed class QueueCache(
         _recovering = stream.Id;
         return new DataNotAvailableException(
             $"Events of the stream {stream.Id} from the sequence number {number} on are no longer retained. Delivery "
-                + "continues with the oldest event that is. To keep events longer, raise RaftStreamOptions.Retention and "
+                + "continues with the oldest event that is. To keep events longer, raise "
+                + "RaftStreamOptions.Retention and "
                 + "MaxQueueBytes."
         );
     }
 
-    /// <summary>Whether a batch is delivered again. Orleans also reports a refused token as a failure of the batch.</summary>
+    /// <summary>
+    /// Whether a batch is delivered again. Orleans also reports a refused token as a failure of the batch.
+    /// </summary>
     public bool MustRepeatFailed()
     {
         var isInnocent = _hasRefusedToken;
@@ -330,8 +346,8 @@ internal sealed class QueueCache(
         return new StreamWakeUpEvent(stream, number);
     }
 
-    // An agent adds the subscribers in the turn in which it has looked them up. If it has not, an unsubscribe has made it
-    // forget the stream meanwhile, and the remaining subscribers would miss the entry.
+    // An agent adds the subscribers in the turn in which it has looked them up. If it has not, an unsubscribe has made
+    // it forget the stream meanwhile, and the remaining subscribers would miss the entry.
     private void ReopenDropped()
     {
         foreach (var (stream, oldest) in _lookedUp)
@@ -342,8 +358,9 @@ internal sealed class QueueCache(
         _lookedUp.Clear();
     }
 
-    // The front has passed the reader, because undelivered entries were dropped or another reader was ahead. Each cursor
-    // finds out whether its stream has lost any, and the entries that were held on the way are still to be delivered.
+    // The front has passed the reader, because undelivered entries were dropped or another reader was ahead. Each
+    // cursor finds out whether its stream has lost any, and the entries that were held on the way are still to be
+    // delivered.
     private void FollowFront(QueueHead head)
     {
         foreach (var held in head.HeldEntries > 0 ? rows.ReadHeld() : [])
@@ -430,7 +447,8 @@ internal sealed class QueueCache(
     {
         _hasRefusedToken = true;
         return new DataNotAvailableException(
-            $"The queue of the stream {stream} has never given out the token {token}. Is it from another stream, provider "
+            $"The queue of the stream {stream} has never given out the token {token}. Is it from another "
+                + "stream, provider "
                 + "or cluster? Delivery continues with new events."
         );
     }

@@ -4,9 +4,9 @@ using Orleans.Streams;
 namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>
-/// One subscriber's place in one stream. Orleans moves it on only after it has delivered the current batch, so the cursors
-/// tell what is undelivered. A cursor that keeps up finds its next entry in its <see cref="ActiveStream"/>, and one that
-/// is behind finds it in the queue's index.
+/// One subscriber's place in one stream. Orleans moves it on only after it has delivered the current batch, so the
+/// cursors tell what is undelivered. A cursor that keeps up finds its next entry in its <see cref="ActiveStream"/>, and
+/// one that is behind finds it in the queue's index.
 /// </summary>
 /// <param name="cache">Its owner.</param>
 /// <param name="stream">Its stream.</param>
@@ -35,7 +35,9 @@ internal sealed class StreamCursor(QueueCache cache, ActiveStream stream, long f
     // Stands for a deleted event that a token has named.
     private StreamBatch? _placeholder;
 
-    /// <summary>The oldest entry that its subscriber may still need; null if it has all that the reader has passed.</summary>
+    /// <summary>
+    /// The oldest entry that its subscriber may still need; null if it has all that the reader has passed.
+    /// </summary>
     public long? Oldest => _current?.FirstNumber ?? (stream.HasFrom(_next) ? _next : null);
 
     /// <summary>Whether it has entries to deliver, and Orleans will not ask for them by itself.</summary>
@@ -61,7 +63,9 @@ internal sealed class StreamCursor(QueueCache cache, ActiveStream stream, long f
         return true;
     }
 
-    /// <summary>Makes Orleans call the subscriber even if the stream is silent. No effect once the cursor has moved.</summary>
+    /// <summary>
+    /// Makes Orleans call the subscriber even if the stream is silent. No effect once the cursor has moved.
+    /// </summary>
     public void BeginWithEmptyBatch()
     {
         if (!_hasMoved && _askedPlace is null)
@@ -129,8 +133,8 @@ internal sealed class StreamCursor(QueueCache cache, ActiveStream stream, long f
     /// <inheritdoc/>
     public void Dispose() => cache.Remove(stream, this);
 
-    // Orleans does not say whether the token's own event is wanted. If it is not, Orleans skips a batch with exactly that
-    // token. So that event is a batch of its own, and the rest of its entry follows.
+    // Orleans does not say whether the token's own event is wanted. If it is not, Orleans skips a batch with exactly
+    // that token. So that event is a batch of its own, and the rest of its entry follows.
     private StreamBatch? TakeAsked()
     {
         if (_askedPlace is not { } place)
@@ -268,6 +272,10 @@ internal sealed class StreamCursor(QueueCache cache, ActiveStream stream, long f
         return null;
     }
 
-    private StreamBatch BatchOf(BatchPart[] parts, ReadOnlyMemory<byte> context) =>
-        new(stream.Id, parts, context, cache.Serializer);
+    private StreamBatch BatchOf(BatchPart[] parts, ReadOnlyMemory<byte> context)
+    {
+        StreamBatch batch = new(stream.Id, parts, context, cache.Serializer);
+        cache.Filter?.Follow(batch);
+        return batch;
+    }
 }

@@ -4,8 +4,8 @@ using Orleans.Streams.Core;
 namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>
-/// Where a pulling agent looks up subscriptions. It adds the <see cref="ImplicitSubscribers"/> to those that Orleans finds,
-/// and passes everything else on. It runs on the agent's scheduler.
+/// Where a pulling agent looks up subscriptions. It adds the <see cref="ImplicitSubscribers"/> to those that Orleans
+/// finds, and passes everything else on. It runs on the agent's scheduler.
 /// </summary>
 /// <param name="agent">Orleans' agent.</param>
 /// <param name="orleans">Orleans' own subscriptions.</param>
@@ -53,8 +53,9 @@ internal sealed class AgentSubscriptions(
     }
 
     /// <summary>
-    /// Whether the agent goes on without asking a subscriber for its token: because it can't answer, or so that a new class
-    /// does not activate a grain for each stream at once. A subscriber that has a token answers its first event with it.
+    /// Whether the agent goes on without asking a subscriber for its token: because it can't answer, or so that a new
+    /// class does not activate a grain for each stream at once. A subscriber that has a token answers its first event
+    /// with it.
     /// </summary>
     public bool SkipsHandshake(GrainId subscriber, Guid subscription) =>
         _added.Remove(subscription) || subscribers.FindAbsent(subscriber, subscription) is not null;
@@ -73,7 +74,8 @@ internal sealed class AgentSubscriptions(
         }
         catch (Exception) when (subscribers.HasErrors(streamId.StreamId))
         {
-            // The agent would repeat the lookup for ever, and read nothing else. A stand-in reports the error instead.
+            // The agent would repeat the lookup for ever, and read nothing else. So the class gets a placeholder
+            // subscription below, whose deliveries fail with the error.
             found = explicitOnes is null
                 ? new HashSet<PubSubSubscriptionState>()
                 : await explicitOnes.RegisterProducer(streamId, streamProducer, cancellationToken);
