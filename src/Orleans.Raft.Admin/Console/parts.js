@@ -71,24 +71,24 @@ export function toast(text) {
 
 export const closeDialog = () => document.getElementById('dialog').close();
 
-/** Asks for a job until it has ended, or until isOver(). */
+/** Asks for a job until it has ended, or until isOver(job). */
 export async function followJob(job, isOver) {
-  while (job.state === 'running' && !isOver()) {
+  while (job.state === 'running' && !isOver(job)) {
     await new Promise(resolve => setTimeout(resolve, 250));
     job = await get(`jobs/${job.id}`);
   }
   return job;
 }
 
-// A job that is refused fails within a moment. The operator then reads why in the dialog, and not that it has started.
+// A job checks its request before it reports any progress. The dialog waits for that, so that it shows a refusal itself.
 async function outcomeOf(answer) {
   if (!answer.startedBy) {
     return answer.message ?? 'Done.';
   }
-  const until = Date.now() + 1500;
+  const began = Date.now();
 
   // The job has started whether or not its silo answers now.
-  const job = await followJob(answer, () => Date.now() > until).catch(() => answer);
+  const job = await followJob(answer, now => Date.now() - began > (now.total > 0 ? 1500 : 30000)).catch(() => answer);
   if (job.state === 'failed') {
     throw new Error(job.message);
   }

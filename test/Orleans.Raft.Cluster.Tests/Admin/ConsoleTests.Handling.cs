@@ -23,6 +23,18 @@ public sealed partial class ConsoleTests
         };
         """;
 
+    // Shows each job as it was started for three seconds, as a slow store of backups would.
+    private const string SlowJobs = """
+        const send = window.fetch;
+        let until;
+        window.fetch = async (url, options) => {
+          const answer = await send(url, options);
+          const job = await answer.clone().json();
+          return job.startedBy && Date.now() < (until ??= Date.now() + 3000)
+            ? Response.json({ ...job, state: 'running', total: 0, message: '' }) : answer;
+        };
+        """;
+
     [SkippableFact]
     public async Task Back_and_Cancel_end_a_dialog_and_no_page_shows_the_answer_to_an_earlier_question()
     {
@@ -44,6 +56,15 @@ public sealed partial class ConsoleTests
         await PressAsync(browser, "Split…");
         await browser.EvaluateAsync("history.back()");
         await UntilDialogClosedAsync(browser);
+
+        await OpenAsync(browser, "jobs", "No backlog");
+        await OpenAsync(browser, "backups", "Back up now…");
+        await browser.EvaluateAsync(SlowJobs);
+        await PressAsync(browser, "Back up now…");
+        await browser.TypeAsync("dialog input", "first" + Enter);
+        await WaitAsync(browser, "dialog[open] [role=alert]", "first");
+        Assert.DoesNotContain("Started", await browser.TextAsync("#toast"), StringComparison.Ordinal);
+        await PressAsync(browser, "Cancel");
 
         await OpenAsync(browser, "autopilot", "Pause…");
         await PressAsync(browser, "Pause…");
