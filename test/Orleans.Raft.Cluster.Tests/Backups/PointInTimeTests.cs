@@ -262,11 +262,13 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         await fresh.ExpectAsync($"{restore} --cluster {cluster}", 1, $"and the cluster {cluster}", input: "no\n");
         await Sink.DeleteBackupAsync(other.Name);
 
+        // That is not always its predecessor: the restart may have left a complete increment of the same number.
+        var older = await Sink.FindBackupAtAsync(late.Time.AddTicks(-1));
         var (file, away) = (Path.Combine($"{Sink}", late.Name, late.Parts[^1].File), PathOf("away"));
         File.Move(file, away);
         restore = $"restore {RestorePoints.At(late)} --from {Sink}";
         await RefusesAsync(fresh, restore, "add --accept-older");
-        await fresh.ExpectAsync($"{restore} --accept-older", 1, $"is {late.Increment!.Previous}, as of", input: "no\n");
+        await fresh.ExpectAsync($"{restore} --accept-older", 1, $"is {older!.Name}, as of", input: "no\n");
         File.Move(away, file);
     }
 
