@@ -1,5 +1,8 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft.Cluster.Tests.Admin;
+using Orleans.Raft.Cluster.Tests.Advice;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.States;
 using Orleans.Runtime;
@@ -100,6 +103,8 @@ public sealed class MixedReleaseTests : ReleaseScene
     [Fact]
     public async Task After_a_rollback_a_write_that_would_drop_a_value_fails_until_the_loss_is_accepted()
     {
+        var url = $"http://127.0.0.1:{SiloSet.FreePorts(1)[0]}/ops";
+        Configure = silo => silo.AddRaftAdmin(admin => (admin.Url, admin.Token) = (url, AdminScene.Token));
         await DeployAsync(typeof(PocketGrain));
         await PurseOn(0, 2).PayInAsync(1);
         await DeployAsync(typeof(CountingPocketGrain));
@@ -110,9 +115,7 @@ public sealed class MixedReleaseTests : ReleaseScene
         var error = await Assert.ThrowsAnyAsync<OrleansException>(() => PurseOn(0).PayInAsync(1));
         Assert.Contains($"state accept-loss \"{typeof(CountingPurse)}.Deposits@", $"{error}");
 
-        var history = ((RaftStorageCatalog)States).History;
-        Assert.False(await history.AcceptLossAsync("Shop.Other@000000", default));
-        Assert.True(await history.AcceptLossAsync(AcceptedBy($"{error}")[0], default));
+        await new Operator(url).ExpectAsync($"state accept-loss {AcceptedBy($"{error}")[0]}", 0, "Deposits");
         Assert.Equal(501, await PurseOn(0).PayInAsync(1));
     }
 
@@ -139,26 +142,64 @@ public sealed class MixedReleaseTests : ReleaseScene
         Assert.Equal(2, await PayInAsync<PurseClass>(0));
     }
 
+    [Theory]
+    [InlineData(
+        typeof(TransactionalPurseGrain),
+        typeof(CountingTransactionalPurseGrain),
+        typeof(EuroTransactionalPurseGrain)
+    )]
+    [InlineData(typeof(JournaledPurseGrain), typeof(CountingJournaledPurseGrain), typeof(KeptJournaledPurseGrain))]
+    public async Task Transactions_and_events_keep_a_later_member_and_are_converted(
+        Type first,
+        Type counting,
+        Type euros
+    )
+    {
+        await DeployAsync(first);
+        await PurseOn(0).PayInAsync(1);
+        await DeployAsync(counting);
+        Assert.Equal(1_000_003, await PurseOn(0).PayInAsync(2));
+        await DeployAsync(first);
+        Assert.Equal((7, 15), (await PurseOn(0).PayInAsync(4), await PurseOn(0).PayInAsync(8)));
+        await DeployAsync(counting);
+        Assert.Equal(1_000_015, await PurseOn(0).ReadAsync());
+
+        await DeployAsync(euros, static options =>
+            options.AddConversion<CountingPurse, EuroPurse>(static old => new() { Euros = old.Cents / 100m })
+        );
+        Assert.Equal(31, await PurseOn(0).PayInAsync(16));
+        await DeployAsync(euros);
+        Assert.Equal(31, await PurseOn(0).ReadAsync());
+    }
+
     [Fact]
-    public async Task An_index_is_built_again_if_two_selectors_differ_on_a_state_of_the_deployment()
+    public async Task An_index_answers_no_query_while_two_selectors_differ_on_a_state_and_is_then_built_again()
     {
         var purses = RaftIndex.For<ClassPurseGrain, PurseClass>("purse");
         var (cents, euros) = (purses.On("amount", one => one.Cents), purses.On("amount", one => one.Cents / 100));
         await StartAsync(typeof(UnsampledPurseGrain), [0]);
         await StartAsync(typeof(ClassPurseGrain), [1], options => options.Indexes.Add(cents));
-        await Until.AsyncTrue(async () => await States.Query(cents).CountAsync(), static _ => true);
+        await Until.AsyncTrue(() => CountAsync(1, cents), static _ => true);
         await Until.AsyncTrue(HistoryAsync, static found => found.History.Selectors?.Length == 1);
         await StartAsync(typeof(ClassPurseGrain), [2], options => options.Indexes.Add(euros));
         await Until.AsyncTrue(HistoryAsync, static found => found.History.Selectors?.Length == 2);
+        Assert.Equal(0, await CountAsync(2, euros));
+
         await PayInAsync<PurseClass>(1);
-
-        await Silos.StopAsync(1);
-        await StartAsync(typeof(ClassPurseGrain), [1], options => options.Indexes.Add(euros));
-
-        Assert.Equal(
-            1,
-            await Until.AsyncTrue(async () => await States.Query(euros).Equal(0).CountAsync(), static _ => true)
+        await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => CountAsync(2, euros));
+        await PayInAsync<PurseClass>(2, key: 2);
+        await Until.TrueAsync(
+            async () => await Record.ExceptionAsync(() => CountAsync(1, cents)) is RaftIndexNotReadyException,
+            static () => "the old silo's queries fail"
         );
+
+        // No further silo starts, which could notice that the deployment has ended.
+        await Silos.StopAsync(1);
+        Assert.Equal(2, await Until.AsyncTrue(() => CountAsync(2, euros), static _ => true));
+        Assert.Single((await HistoryAsync()).History.Selectors!);
+
+        async Task<long> CountAsync(int silo, RaftIndex<PurseClass> index) =>
+            await Silos[silo].GetRequiredKeyedService<IRaftStorageCatalog>(Provider).Query(index).Equal(0).CountAsync();
     }
 
     [Fact]

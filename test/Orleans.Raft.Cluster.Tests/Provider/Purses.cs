@@ -1,6 +1,7 @@
 using Orleans.EventSourcing;
 using Orleans.Providers;
 using Orleans.Runtime;
+using Orleans.Transactions.Abstractions;
 
 // One class lacks [Id] on purpose.
 #pragma warning disable ORLEANS0004
@@ -190,3 +191,53 @@ public sealed class RenamedJournaledPurseGrain : JournaledPurse<PurseClass>;
 [StorageProvider(ProviderName = ReleaseScene.Provider)]
 [RaftStoredName("Orleans.Raft.Cluster.Tests.Provider.JournaledPurseGrain")]
 public sealed class KeptJournaledPurseGrain : JournaledPurse<EuroPurse>;
+
+[StorageProvider(ProviderName = ReleaseScene.Provider)]
+[RaftStoredName("Orleans.Raft.Cluster.Tests.Provider.JournaledPurseGrain")]
+public sealed class CountingJournaledPurseGrain : JournaledPurse<CountingPurse>;
+
+[Orleans.Concurrency.Reentrant]
+public abstract class TransactionalPurse<TState>(ITransactionalState<TState> purse, ITransactionClient transactions)
+    : Grain,
+        IPurse
+    where TState : class, IHasCents, new()
+{
+    public Task<int> ReadAsync() => RunAsync(cents: null);
+
+    public Task<int> PayInAsync(int cents) => RunAsync(cents);
+
+    public Task ClearAsync() => throw new NotSupportedException();
+
+    private Task<int> ChangeAsync(int? cents) =>
+        cents is { } more
+            ? purse.PerformUpdate(state => Add(state, more))
+            : purse.PerformRead(static state => state.Cents);
+
+    private static int Add(TState state, int cents)
+    {
+        state.Cents += cents;
+        return state.Cents;
+    }
+
+    private async Task<int> RunAsync(int? cents)
+    {
+        var result = 0;
+        await transactions.RunTransaction(TransactionOption.Create, async () => result = await ChangeAsync(cents));
+        return result;
+    }
+}
+
+public sealed class TransactionalPurseGrain(
+    [TransactionalState("purse", ReleaseScene.Provider)] ITransactionalState<PurseClass> purse,
+    ITransactionClient transactions
+) : TransactionalPurse<PurseClass>(purse, transactions);
+
+public sealed class CountingTransactionalPurseGrain(
+    [TransactionalState("purse", ReleaseScene.Provider)] ITransactionalState<CountingPurse> purse,
+    ITransactionClient transactions
+) : TransactionalPurse<CountingPurse>(purse, transactions);
+
+public sealed class EuroTransactionalPurseGrain(
+    [TransactionalState("purse", ReleaseScene.Provider)] ITransactionalState<EuroPurse> purse,
+    ITransactionClient transactions
+) : TransactionalPurse<EuroPurse>(purse, transactions);

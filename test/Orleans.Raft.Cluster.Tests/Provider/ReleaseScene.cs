@@ -22,6 +22,8 @@ public abstract class ReleaseScene : IAsyncLifetime
 
     protected string[] Founders { get; set; } = ["s1"];
 
+    protected Action<ISiloBuilder>? Configure { get; set; }
+
     private protected LocalSilos Silos { get; set; } = new(5);
 
     /// <summary>
@@ -62,6 +64,20 @@ public abstract class ReleaseScene : IAsyncLifetime
         await Silos.StopAsync(silo);
         var error = await Assert.ThrowsAsync<OrleansConfigurationException>(() => StartAsync(grain, [silo], configure));
         await Silos.StopAsync(silo);
+
+        // Unlike a process that has ended, it still takes connections and answers none. Each later stop of another silo
+        // would wait half a minute for it.
+        if (Silos.Running.Any())
+        {
+            var members = Silos[Silos.Running.Min()].GetRequiredService<IClusterMembershipService>();
+            await members.Refresh();
+            await Task.WhenAll(
+                members
+                    .CurrentSnapshot.Members.Keys.Where(one => one.Endpoint.Equals(Silos.EndpointOf(silo)))
+                    .Select(members.TryKill)
+            );
+        }
+
         Silos.Move(silo);
         return error.Message;
     }
@@ -79,6 +95,8 @@ public abstract class ReleaseScene : IAsyncLifetime
                 options.Groups = 2;
                 configure?.Invoke(options);
             });
+            Configure?.Invoke(silo);
+            silo.UseTransactions();
             silo.AddStateStorageBasedLogConsistencyProviderAsDefault();
             silo.Services.AddSingleton<IGrainTypeProvider, OnePurse>();
             silo.Services.PostConfigure<GrainTypeOptions>(types =>

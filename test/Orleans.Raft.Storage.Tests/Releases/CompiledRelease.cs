@@ -20,9 +20,9 @@ namespace Orleans.Raft.Storage.Tests.Releases;
 /// One release of an application, compiled with Orleans' generator. All releases have the same names.
 /// </summary>
 /// <remarks>
-/// Each case has a namespace of its own, with the state class <c>S</c>. In its source, <c>[G]</c> stands for
-/// <c>[GenerateSerializer]</c>, <c>[3]</c> before a member for <c>[Id(3)] public</c>, and <c>{;}</c> for <c>{ get; set;
-/// }</c>.
+/// Each case has a namespace of its own, with the state class <c>S</c> and its hooks <c>H</c>. In its source,
+/// <c>[G]</c> stands for <c>[GenerateSerializer]</c>, <c>[3]</c> before a member for <c>[Id(3)] public</c>, and
+/// <c>{;}</c> for <c>{ get; set; }</c>.
 /// </remarks>
 internal sealed partial class CompiledRelease
 {
@@ -50,7 +50,9 @@ internal sealed partial class CompiledRelease
 
     public CompiledRelease(IEnumerable<string> cases)
     {
-        var source = string.Concat(cases.Select(static (one, at) => $"\nnamespace C{at} {{ {Expanded(one)} }}"));
+        var source = string.Concat(
+            cases.Select(static (one, at) => $"\nnamespace C{at} {{ {Expanded(one).Replace("NAMESPACE", $"C{at}")} }}")
+        );
         var generators = Assembly
             .LoadFrom(Path.Combine(AppContext.BaseDirectory, "generator", "Orleans.CodeGenerator.dll"))
             .GetTypes()
@@ -87,7 +89,9 @@ internal sealed partial class CompiledRelease
         Assert.True(errors is [], string.Join('\n', errors));
         image.Position = 0;
         _assembly = new AssemblyLoadContext(name: null).LoadFromStream(image);
-        _services = new ServiceCollection()
+        IServiceCollection hooks = new ServiceCollection();
+        _assembly.GetTypes().Where(static one => one.Name is "H").ToList().ForEach(one => hooks.AddSingleton(one));
+        _services = hooks
             .AddLogging()
             .AddSerializer(serializer => serializer.AddAssembly(_assembly))
             .AddSingleton<TypeResolver>(new Resolver(_assembly))
@@ -169,6 +173,7 @@ internal sealed partial class CompiledRelease
 internal sealed class Deployments(int number, char serializer)
 {
     private ReleaseHistory _history = ReleaseHistory.Empty;
+    private readonly Dictionary<Release, ValueCheck> _values = [];
 
     public List<StoredPayload> Stored { get; } = [];
 
@@ -193,7 +198,8 @@ internal sealed class Deployments(int number, char serializer)
         var (release, kind) = (compiled.With(serializer), compiled.KindOf(number));
         var writer = release.Serializers.Writer!;
         var bytes = TypedSerializer.For(kind.Stored, writer).Write(state);
-        var values = new ValueCheck(release.ContractOf(writer), release.Shapes, []);
+        var values = _values[release] = _values.GetValueOrDefault(release)
+            ?? new(release.ContractOf(writer), release.Shapes, []);
         var lost = typeof(ValueCheck)
             .GetMethod(nameof(ValueCheck.FindLost))!
             .MakeGenericMethod(kind.Stored)

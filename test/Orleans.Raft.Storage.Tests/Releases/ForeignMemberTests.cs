@@ -48,6 +48,24 @@ public sealed class ForeignMemberTests
                     All = [new Q { A = 1 }, new Q { A = 2, B = 7 }, new R()], Last = new Q() };
                 public static bool IsKept(S s) => s is { Old: [R, R], All: [Q, Q { A: 2, B: 7 }, R], Last: Q }; }#
             """,
+        """
+            [G] class S { #[0] P First {;}# [1] P Own {;} [2] Type Kind {;} }
+            [G] class P { } [G] class Q : P { } [G] class R : P { }
+            #public static class T {
+                public static S Filled() => new() { First = new R(), Own = new Q(), Kind = typeof(Q) }; }#
+            """,
+        """
+            [G] class S { [0] int Visits {;} [1] List<L> Lines {;} = []; }
+            [G] class L { [0] S Owner {;} [1] int Count {;} #[2] int Note {;}# }
+            public static partial class T { public static void Visit(S s) => s.Visits++; }
+            #public static partial class T {
+                public static S Filled() {
+                    var s = new S();
+                    s.Lines.AddRange(Enumerable.Range(1, 5000).Select(n => new L { Owner = s, Count = n, Note = n }));
+                    return s; }
+                public static bool IsKept(S s) =>
+                    s.Visits == 1 && s.Lines.All(l => l.Note == l.Count && l.Owner == s); }#
+            """,
     ];
 
     private static readonly Lazy<CompiledRelease> First = new(static () =>
@@ -107,10 +125,26 @@ public sealed class ForeignMemberTests
         Assert.Equal(true, Next.Value.Call(number, "IsKept", deployments.Read(Next.Value, 0)));
     }
 
-    private static string[] Write(Deployments deployments, string change)
+    [Fact]
+    public async Task A_write_in_which_they_would_change_a_stored_type_is_refused() =>
+        Assert.Equal(["First"], Write(await RollBackAsync('B', "Filled", 3), "None", 3));
+
+    [Theory]
+    [InlineData('B')]
+    [InlineData('N')]
+    public async Task Those_of_many_elements_that_link_to_their_owner_outlast_a_change_of_the_owner(char serializer)
+    {
+        var deployments = await RollBackAsync(serializer, "Filled", 4);
+
+        Assert.Empty(Write(deployments, "Visit", 4));
+
+        Assert.Equal(true, Next.Value.Call(4, "IsKept", deployments.Read(Next.Value, 0)));
+    }
+
+    private static string[] Write(Deployments deployments, string change, int number = 0)
     {
         var state = deployments.Read(First.Value, 0);
-        First.Value.Call(0, change, state);
+        First.Value.Call(number, change, state);
         return deployments.Replace(First.Value, 0, state);
     }
 

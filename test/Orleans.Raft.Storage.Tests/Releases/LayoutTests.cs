@@ -9,7 +9,9 @@ namespace Orleans.Raft.Storage.Tests.Releases;
 /// </summary>
 /// <remarks>
 /// A verdict is <c>+</c> if all releases start, <c>-</c> if the last is refused, <c>w</c> if the write of the first
-/// fails, and <c>.</c> if the case is not for that serializer. The first release stores the case's state.
+/// fails, and <c>.</c> if the case is not for that serializer. The first release stores the case's state, after
+/// that of <c>T.Before</c> if there is one. A release that starts must also read and write it, and be rolled back,
+/// unless its verdict is <c>&gt;</c>.
 /// </remarks>
 public sealed class LayoutTests
 {
@@ -28,6 +30,9 @@ public sealed class LayoutTests
     private const string View =
         "[G] class View : S { [0] int A {;} public int N { get; private set; } "
         + "public S Set() { N = 5; return this; } }";
+    private const string Generic = "[G] abstract class P { } [G] class Q<X> : P { [0] X V {;} [1] int N {;} }";
+    private const string Hook =
+        "[System.Runtime.Serialization.OnDeserialized] void Up(System.Runtime.Serialization.StreamingContext c)";
     private const string Stage = "[G] class S { [0] E V {;} } public enum E ";
 
     private static readonly Case[] Cases =
@@ -411,7 +416,8 @@ public sealed class LayoutTests
             "exception beside a setter",
             "+..",
             "new() { V = T.Thrown() }",
-            $"[G] class S {{ {Checked} [0] Exception V {{;}} }} public static partial class T {{ public static Exception Thrown() "
+            $"[G] class S {{ {Checked} [0] Exception V {{;}} }} public static partial class T "
+                + $"{{ public static Exception Thrown() "
                 + "{ try { throw new InvalidOperationException(); } catch (Exception e) { return e; } } }"
         ),
         new(
@@ -431,6 +437,228 @@ public sealed class LayoutTests
             "w+w",
             "new() { V = new X { B = 5 } }",
             Holding("object") + "[G] class X { [0] int A {;} public int B {;} }"
+        ),
+        new(
+            "forgotten id that a hook sets",
+            "w++",
+            "new() { Level = 7 }",
+            "[SerializationCallbacks(typeof(H))] [G] class S { [0] int A {;} public int Level {;} }"
+                + "public class H { public void OnDeserialized(S s) => s.Level = Math.Max(1, s.Level); }"
+                + Before("new() { Level = 1 }")
+        ),
+        new(
+            "cache that a hook fills",
+            "+++",
+            "new() { V = [1] }",
+            Hooked("[0] List<int> V {;} HashSet<int> _all;", "_all = [.. V]")
+        ),
+        new(
+            "hook that upgrades nested objects",
+            "+++",
+            $"new() {{ V = [{One}] }}",
+            Hooked($"{Checked} [0] List<L> V {{;}}", "foreach (var l in V) l.A = 9") + Line
+        ),
+        new(
+            "subclass in a list that a hook fills",
+            "++w",
+            """new() { V = [new Gift { Note = "x" }] }""",
+            "[G] class S : Sj.IJsonOnDeserialized { [0] List<L> V {;} public void OnDeserialized() => V ??= []; }"
+                + Line
+                + "[G] class Gift : L { [0] string Note {;} }"
+        ),
+        new(
+            "setter that fills a null",
+            "+++",
+            "new()",
+            """[G] class S { string _n; [0] string N { get => _n; set => _n = value ?? ""; } }"""
+        ),
+        new(
+            "forgotten id of a collection",
+            "---",
+            "new()",
+            Owner,
+            Owner.Replace("Owner {;}", "Owner {;} [1] Lines V {;}")
+                + "[G] class Lines : List<int> { [0] int A {;} public string Name {;} }"
+        ),
+        new(
+            "field of a collection",
+            "+ww",
+            """new() { V = new() { Name = "x" } }""",
+            Holding("Lines") + "[G] class Lines : List<int> { [0] string Name; }" + Before("new() { V = [] }")
+        ),
+        new(
+            "get-only member",
+            "www",
+            "new(5)",
+            "[G] class S { [0] int A {;} public S() { } public S(int to) => Level = to; public int Level { "
+                + "get; } = 3; }"
+                + Before("new()")
+        ),
+        new(
+            "get-only member from the clock",
+            "---",
+            Paid,
+            Cents,
+            Cents.Replace("Cents {;}", "Cents {;} public DateTime Created { get; } = DateTime.Today;")
+        ),
+        new("constant member", "+++", Paid, Cents, Cents.Replace("Cents {;}", "Cents {;} readonly int _most = 3;")),
+        new(
+            "zero in an object that begins filled",
+            "+w+",
+            "new() { V = new() { B = 2 } }",
+            "[G] class S { [0] L V {;} = new() { A = 5 }; }" + Line + Before("new()")
+        ),
+        new(
+            "comparer of an immutable dictionary",
+            "+.w",
+            "new() { V = ImmutableDictionary.Create<string, int>(StringComparer.OrdinalIgnoreCase) }",
+            Holding("ImmutableDictionary<string, int>")
+        ),
+        new(
+            "comparer of a sorted dictionary",
+            "+ww",
+            "new() { V = new(StringComparer.OrdinalIgnoreCase) }",
+            Holding("SortedDictionary<string, int>")
+        ),
+        new(
+            "initial values swapped",
+            "-++",
+            "new()",
+            "[G] class S { [0] int A {;} = 3; [1] int B {;} = 4; }",
+            "[G] class S { [1] int A {;} = 3; [0] int B {;} = 4; }"
+        ),
+        new("alias added", "++.", "new() { V = new Card() }", Holding("P") + Card, Holding("P") + Aliased("Card")),
+        new("alias removed", "-+.", "new() { V = new Card() }", Holding("P") + Aliased("Card"), Holding("P") + Card),
+        new(
+            "subclass renamed with its former name as alias",
+            "-..",
+            "new() { V = new Card() }",
+            Holding("P") + Card,
+            Holding("P") + Aliased("Visa").Replace("card", "Card,Shop")
+        ),
+        new("only subclass declared", ">+.", "new() { V = new Card() }", Holding("P") + Card, Holding("Card") + Card),
+        new("discriminator renamed", "..-", "new() { V = new Q() }", Derived("kind"), Derived("type")),
+        new(
+            "positional record to class",
+            "+++",
+            """new("ann", 500)""",
+            "[G] record S(string Owner, int Cents);",
+            Cents
+        ),
+        new(
+            "nested positional record",
+            ">++",
+            $"new() {{ V = [{One}, {One}] }}",
+            Holding("List<L>") + Line,
+            Holding("List<L>") + "[G] record L(int A, int B);"
+        ),
+        new(
+            "nested positional record to class",
+            "-++",
+            "new() { V = [new(1, 2), new(3, 4)] }",
+            Holding("List<L>") + "[G] record L(int A, int B);",
+            Holding("List<L>") + Line
+        ),
+        new(
+            "old member set aside with a hook",
+            "+..",
+            Paid,
+            Cents,
+            Hooked("[0] string Owner {;} [1] int OldCents {;} [2] decimal Cents {;}", "Cents += OldCents; OldCents = 0")
+        ),
+        new(
+            "name passed to another type",
+            "+..",
+            Paid,
+            Cents,
+            Cents.Replace("Owner {;}", "Login {;} [2] L Owner {;} = new();") + Line
+        ),
+        new(
+            "required member added",
+            "+--",
+            Paid,
+            Cents,
+            Cents.Replace("Cents {;}", "Cents {;} [Nj.JsonRequired, Sj.JsonRequired] [2] int Level {;}")
+        ),
+        new(
+            "member becomes required",
+            "+++",
+            Paid,
+            Cents,
+            Cents.Replace("[0]", "[Nj.JsonRequired, Sj.JsonRequired] [0]")
+        ),
+        new(
+            "removed from a strict class",
+            "+--",
+            Paid,
+            Cents,
+            "[Nj.JsonObject(MissingMemberHandling = Nj.MissingMemberHandling.Error), "
+                + "Sj.JsonUnmappedMemberHandling(Sj.JsonUnmappedMemberHandling.Disallow)] "
+                + Owner
+        ),
+        new(
+            "no constructor",
+            "+--",
+            Paid,
+            Cents,
+            Cents.Replace("Cents {;}", "Cents {;} public S(int a) { } public S(string b) { }")
+        ),
+        new(
+            "parameter without a member",
+            "++-",
+            Paid,
+            Cents,
+            Cents.Replace("Cents {;}", "Cents {;} public S(int start) => Cents = start;")
+        ),
+        new("converter of a member renamed", ".++", Paid, Scaled("Tens", 10), Scaled("Dimes", 10)),
+        new("converter of a member changed", ".--", Paid, Scaled("Tens", 10), Scaled("Tens", 100)),
+        new("surrogate of a type of .NET", "-..", "new() { V = new(1, 2) }", Surrogate(0, 1), Surrogate(1, 0)),
+        new("setter removed", "+--", Paid, Cents, Cents.Replace("Cents {;}", "Cents { get; }")),
+        new(
+            "list made private",
+            "+--",
+            "new() { V = [1] }",
+            Holding("List<int>"),
+            "[G] class S { [Id(0)] readonly List<int> _v = []; public IEnumerable<int> V => _v.ToArray(); }"
+        ),
+        new(
+            "made abstract",
+            "---",
+            $"new() {{ V = {One} }}",
+            Holding("L") + Line,
+            Holding("L") + Line.Replace("class", "abstract class") + "[G] class M : L { }"
+        ),
+        new("double to decimal", "+++", "new() { V = 2.5 }", Holding("double"), Holding("decimal")),
+        new("decimal rounded", "---", "new() { V = 0.1234567890123456789m }", Holding("decimal"), Holding("double")),
+        new(
+            "typed id that rejects other values",
+            "..+",
+            "new() { V = new(7) }",
+            Holding("Id") + TypedId("v.V"),
+            Holding("Id") + TypedId("v.V").Replace("r.GetInt32()", "r.GetInt32() is 7 ? 7 : throw new Exception()")
+        ),
+        Inside("object", $"new List<L> {{ {One} }}"),
+        Inside("P", $"new Q<L> {{ V = {One} }}", Generic),
+        new(
+            "generic subclass",
+            "--.",
+            "new() { V = new Q<int> { N = 5 } }",
+            Holding("P") + Generic,
+            Holding("P") + Generic.Replace("int N", "Guid N")
+        ),
+        new(
+            "generic subclass of another class",
+            "++.",
+            "new() { V = new Q<int> { V = 5 } }",
+            Holding("P") + Generic + Line,
+            Holding("P") + Generic.Replace("N {;}", "N {;} [2] int M {;}") + Swapped
+        ),
+        new(
+            "shared text removed",
+            "+++",
+            """new() { First = "a", Second = "a", Third = "b", Last = "b" }""",
+            "[G] class S { [0] string First {;} [1] string Second {;} [2] string Third {;} [3] string Last {;} }",
+            "[G] class S { [1] string Second {;} [2] string Third {;} [3] string Last {;} }"
         ),
     ];
 
@@ -465,6 +693,11 @@ public sealed class LayoutTests
             var deployments = new Deployments(number, serializer);
             var fault = await deployments.StartAsync(Releases.Value[0]);
             Assert.True(fault is null, $"{serializer}: {fault}");
+            Assert.True(
+                Releases.Value[0].Call(number, "Before") is not { } before
+                    || deployments.TryAdd(Releases.Value[0], before),
+                $"{serializer}"
+            );
             var isWritten = deployments.TryAdd(Releases.Value[0], Releases.Value[0].Call(number, "Make")!);
             string? refusal = null;
             foreach (var release in Releases.Value[1..Cases[number].Sources.Length])
@@ -474,14 +707,20 @@ public sealed class LayoutTests
             }
 
             Assert.True(
-                expected
+                (expected is '>' ? '+' : expected)
                     == (
                         !isWritten ? 'w'
                         : refusal is null ? '+'
                         : '-'
                     ),
-                $"{serializer} should have {expected}: {refusal}"
+                $"{serializer} should have {expected}. Written: {isWritten}. {refusal}"
             );
+            if (expected is '+' && Releases.Value[..Cases[number].Sources.Length] is [.., var previous, var last])
+            {
+                Assert.True(deployments.TryAdd(last, deployments.Read(last, 0)), $"{serializer} is not written again");
+                refusal = await deployments.StartAsync(previous);
+                Assert.True(refusal is null, $"{serializer} is not rolled back: {refusal}");
+            }
         }
     }
 
@@ -527,6 +766,44 @@ public sealed class LayoutTests
 
     private static string Holding(string type) => $"[G] class S {{ [0] {type} V {{;}} }}";
 
+    private static string Hooked(string members, string code) => $"[G] class S {{ {members} {Hook} {{ {code}; }} }}";
+
+    private static string Before(string state) =>
+        $"public static partial class T {{ public static S Before() => {state}; }}";
+
+    private static string Derived(string discriminator) =>
+        $$"""
+            {{Holding("P")}} [G] class Q : P { }
+            [Sj.JsonPolymorphic(TypeDiscriminatorPropertyName = "{{discriminator}}")]
+            [Sj.JsonDerivedType(typeof(Q), "q")] [G] class P { }
+            """;
+
+    private static string Scaled(string name, int factor) =>
+        $$"""
+            {{Cents.Replace("[1]", $"[Nj.JsonConverter(typeof(N{name})), Sj.JsonConverter(typeof({name}))] [1]")}}
+            public class {{name}} : Sj.JsonConverter<int> {
+                public override int Read(ref System.Text.Json.Utf8JsonReader r, Type t,
+                    System.Text.Json.JsonSerializerOptions o) => r.GetInt32() / {{factor}};
+                public override void Write(System.Text.Json.Utf8JsonWriter w, int v,
+                    System.Text.Json.JsonSerializerOptions o) => w.WriteNumberValue(v * {{factor}});
+            }
+            public class N{{name}} : Nj.JsonConverter<int> {
+                public override int ReadJson(Nj.JsonReader r, Type t, int v, bool b, Nj.JsonSerializer s) =>
+                    (int)(long)r.Value / {{factor}};
+                public override void WriteJson(Nj.JsonWriter w, int v, Nj.JsonSerializer s) =>
+                    w.WriteValue(v * {{factor}});
+            }
+            """;
+
+    private static string Surrogate(int x, int y) =>
+        $$"""
+            {{Holding("System.Drawing.Point")}} [G] struct D { [{{x}}] int X; [{{y}}] int Y; }
+            [RegisterConverter] public sealed class Ds : IConverter<System.Drawing.Point, D> {
+                public System.Drawing.Point ConvertFromSurrogate(in D d) => new(d.X, d.Y);
+                public D ConvertToSurrogate(in System.Drawing.Point p) => new() { X = p.X, Y = p.Y };
+            }
+            """;
+
     private static string Flags(string values) => $"{Holding("E")} [Flags] public enum E {{ {values} }}";
 
     private static string Keyed(string values) => $"{Holding("Dictionary<E, int>")} public enum E {{ {values} }}";
@@ -536,7 +813,7 @@ public sealed class LayoutTests
         + $"Sj.JsonConverter(typeof(Sj.JsonStringEnumConverter))] public enum E {{ {values} }}";
 
     private static string Aliased(string name) =>
-        Card.Replace("[G] class Card", $"""[Alias("card")] [G] class {name}""");
+        Card.Replace("[G] class Card", $"""[Alias("NAMESPACE.card")] [G] class {name}""");
 
     private static string Sharing(string first) =>
         $"[G] class S {{ {first} [1] L Second {{;}} [2] L Third {{;}} }} {Line}";
@@ -558,7 +835,7 @@ public sealed class LayoutTests
 
     private static Case Inside(string type, string value, string more = "") =>
         new(
-            $"inside {type}",
+            type is "object" ? $"inside {value}" : $"inside {type}",
             "-..",
             $"new() {{ V = {value} }}",
             Holding(type) + more + Line,

@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 
@@ -36,14 +35,7 @@ internal sealed partial class ClusterCheck(
 
     public KindMetadataStore Metadata => field ??= new(_host);
 
-    private SelectorCheck Selectors =>
-        field ??= new(
-            services.GetRequiredKeyedService<LocalIndexes>(release.Provider),
-            services.GetRequiredKeyedService<IndexGroups>(release.Provider),
-            release.Serializers,
-            services.GetRequiredKeyedService<IRaftIndexManagement>(release.Provider),
-            index => LogVerifying(release.Provider, index.Stored.Name)
-        );
+    public SelectorCheck Selectors => field ??= services.GetRequiredKeyedService<SelectorCheck>(release.Provider);
 
     /// <summary>What the classes alone show.</summary>
     public ReleaseCheck CheckClasses(StateSerializer writer, ReleaseCheck? check = null)
@@ -91,7 +83,7 @@ internal sealed partial class ClusterCheck(
 
         if (!seesStates)
         {
-            check.IsKnown &= isRunning || !Selectors.HasChanged(history);
+            check.IsKnown &= !Selectors.HasChanged(history);
             return check;
         }
 
@@ -110,12 +102,7 @@ internal sealed partial class ClusterCheck(
         if (check.Refusal is null)
         {
             _unneeded.UnionWith(searched);
-            var inUse =
-                from other in history.Releases ?? []
-                where other.Silos.Any(silo => silo != _host.Silo && !_host.Peers.IsGone(silo))
-                from code in other.Selectors ?? []
-                select code;
-            await Selectors.CheckAsync(check, isRunning, [.. inUse], cancellationToken);
+            await Selectors.CheckAsync(check, isRunning, cancellationToken);
         }
 
         if (release.Kinds.Count + Selectors.Codes.Count == 0 && history.ReleaseOf(_host.Silo) is null)
@@ -130,7 +117,7 @@ internal sealed partial class ClusterCheck(
 
         // A deployment or a rollback is recorded before its first write, because the next check must know that it has
         // run.
-        check.IsKnown &= isRunning;
+        check.IsKnown &= isRunning && !Selectors.HasChanged(history);
         return check;
     }
 
@@ -277,11 +264,4 @@ internal sealed partial class ClusterCheck(
         "Raft grain storage '{Name}': this release lacks {Serializer}. Looking for stored states that it has written."
     )]
     private partial void LogSearchingAll(string name, SerializerId serializer);
-
-    [LoggerMessage(
-        9,
-        LogLevel.Information,
-        "Raft grain storage '{Name}': the code of index '{Index}' is new. Comparing its values with the stored entries."
-    )]
-    private partial void LogVerifying(string name, string index);
 }

@@ -101,9 +101,9 @@ internal sealed class KindView(Release release, DeclaredKind kind, ReleaseHistor
         }
 
         var next = format.Parse(payload);
-        return members.CopyTo(next) is { Count: > 0 } lost
-            ? (payload, null, [.. lost])
-            : (format.Write(next), comparison.Written.Tag, []);
+        return members.CopyTo(next) is { Count: > 0 } lost ? (payload, null, [.. lost])
+            : format.Write(next) is { } whole ? (whole, comparison.Written.Tag, [])
+            : (payload, null, [.. members.All]);
     }
 
     // Any layout may have written a state without a known tag.

@@ -130,13 +130,10 @@ internal sealed class Release(
                     new SampleReader(
                         written.Sample!,
                         reading.Sample ?? written.Sample!,
-                        TypedSerializer.For(reading.Runtime!, serializers.Of(id).Serializer),
+                        TypedSerializer.For(reading.Runtime!, reading.Serializer ?? serializers.Of(id).Serializer),
                         Shapes,
                         isLenient: false
                     ).Read()
-                        is { Problems: [var first, ..] }
-                        ? first
-                        : null
             )
             : null;
 

@@ -315,8 +315,10 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
             check.Remarks.ForEach(remark => LogRemark(provider, remark));
         }
 
+        await Check.Selectors.AnnounceAsync(stopping);
         Serializers.WriteGate.Open();
         await Check.AnnounceStoredKindsAsync(stopping);
+        await Check.Selectors.SettleAsync(stopping);
         return true;
     }
 

@@ -52,6 +52,14 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
     public FieldInfo[]? FieldsOf(Type type) => IsObject(type) ? _fields.GetOrAdd(type, FindFields) : null;
 
     /// <summary>
+    /// The same, and for a collection of the application the members that it has besides its elements.
+    /// </summary>
+    public FieldInfo[]? DeclaredFieldsOf(Type type) =>
+        !type.IsArray && MayBeStored(type) && ElementOf(type) is not null
+            ? _fields.GetOrAdd(type, FindFields)
+            : FieldsOf(type);
+
+    /// <summary>
     /// The classes whose objects a member of a type can hold, as far as they can be found and created.
     /// </summary>
     public Type[] ClassesOf(Type type) => IsObject(type) ? _classes.GetOrAdd(type, FindClasses) : [];
@@ -69,6 +77,22 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
                     && MayBeStored(one)
                 )
             : ClassesOf(type).Where(one => one != type);
+
+    /// <summary>
+    /// The generic subclasses that Orleans can serialize, each with the type's own arguments, or with the widest ones.
+    /// </summary>
+    public IEnumerable<Type> GenericSubclassesOf(Type type) =>
+        from definition in type.IsSealed ? [] : assemblies.SelectMany(one => _types.GetOrAdd(one, FindTypes))
+        where
+            definition is { IsGenericTypeDefinition: true, IsAbstract: false }
+            && definition.IsDefined(typeof(GenerateSerializerAttribute))
+            && MayBeStored(definition)
+        let widest = Array.ConvertAll(definition.GetGenericArguments(), WidestFor)
+        let closed = new[] { type.GenericTypeArguments, widest }
+            .Select(arguments => TryClose(definition, arguments))
+            .FirstOrDefault(type.IsAssignableFrom)
+        where closed is not null && closed != type
+        select closed;
 
     /// <summary>False for what the generator adds to an application, and for exceptions.</summary>
     public static bool MayBeStored(Type type) =>
@@ -243,6 +267,30 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
         }
     }
 
+    private static Type WidestFor(Type parameter) =>
+        parameter.GetGenericParameterConstraints() switch
+        {
+            [] => typeof(object),
+            [var first, ..] => first == typeof(ValueType) ? typeof(int) : first,
+        };
+
+    private static Type? TryClose(Type definition, Type[] arguments)
+    {
+        try
+        {
+            return
+                arguments.Length == definition.GetGenericArguments().Length
+                && definition.MakeGenericType(arguments) is { ContainsGenericParameters: false } closed
+                ? closed
+                : null;
+        }
+        catch (ArgumentException)
+        {
+            // They do not meet its constraints.
+            return null;
+        }
+    }
+
     private static Type[] FindTypes(Assembly assembly)
     {
         try
@@ -257,7 +305,7 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
 
     private FieldInfo[] FindFields(Type type) =>
         [
-            .. type.BaseType is { } parent ? FieldsOf(parent) ?? [] : [],
+            .. type.BaseType is { } parent ? DeclaredFieldsOf(parent) ?? [] : [],
             .. type.GetFields(StateComparison.Own)
                 .Where(IsMeantToBeStored)
                 .OrderBy(static field => field.Name, StringComparer.Ordinal),

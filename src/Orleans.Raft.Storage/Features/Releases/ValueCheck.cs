@@ -14,6 +14,7 @@ namespace Orleans.Raft.Storage.Releases;
 /// <em>traits</em>: its member, its class, whether it is the default, and for a collection its comparer and whether it
 /// has none, one or more elements. So a write only collects the traits, and is read back if one is new. Members whose
 /// types show that they are exact are not even visited, and with the binary serializer that is usually the whole state.
+/// Only a class that is <see cref="ClassFields.IsUnpredictable"/> is read back at each write.
 /// </remarks>
 /// <param name="contract">Knows which members are exact; null for a serializer of the application.</param>
 /// <param name="shapes">Takes classes apart.</param>
@@ -23,8 +24,8 @@ internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollec
     private readonly ConcurrentDictionary<Type, Plan> _plans = new();
     private readonly ConcurrentDictionary<Type, Slot?> _roots = new();
 
-    // By class, the members that an attribute excludes or a hook sets after a read. They count as transient.
-    private readonly ConcurrentDictionary<Type, string[]> _skipped = new();
+    // The members that the comparison does not treat like others, by their full names.
+    private readonly ConcurrentDictionary<string, Leeway> _leeway = new();
     private readonly ConcurrentDictionary<Type, bool> _explored = new();
 
     /// <summary>The members that a write would lose or change, each with its path; null if there are none.</summary>
@@ -58,8 +59,11 @@ internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollec
         var lost = StateComparison.FindChanged(
             state,
             copy,
-            new HashSet<string>([.. transient, .. _skipped.SelectMany(static one => one.Value)]),
-            isLenient: true
+            new HashSet<string>([
+                .. transient,
+                .. _leeway.Where(static one => one.Value is Leeway.Transient).Select(static one => one.Key),
+            ]),
+            IsOnPurpose
         );
         if (lost.Count > 0)
         {
@@ -70,6 +74,15 @@ internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollec
         return null;
     }
 
+    // No hook turns an object into its base class.
+    private bool IsOnPurpose(string member, object? original, object? copy) =>
+        _leeway.GetValueOrDefault(member) switch
+        {
+            Leeway.Upgraded => original is null || copy is null || original.GetType() == copy.GetType(),
+            Leeway.Filled => original is null || InitialValues.IsDefault(original, original.GetType()),
+            _ => false,
+        };
+
     // The comparison also enters the exact members, which a write does not visit.
     private void Explore(Type type)
     {
@@ -78,22 +91,28 @@ internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollec
             return;
         }
 
-        foreach (var one in (contract?.TypesIn(type) ?? []).Append(type).Where(one => !_skipped.ContainsKey(one)))
+        foreach (var one in (contract?.TypesIn(type) ?? []).Append(type))
         {
-            _skipped[one] =
-            [
-                .. DeclaredStates
-                    .BasesOf(one)
-                    .Prepend(one)
-                    .Where(StateComparison.IsOfApplication)
-                    .SelectMany(static level => level.GetFields(StateComparison.Own))
-                    .Where(StateShapes.IsIgnored)
-                    .Concat(contract?.FieldsOf(one)?.Upgraded ?? [])
-                    .Select(StateComparison.FullNameOf),
-            ];
+            var ignored = DeclaredStates
+                .BasesOf(one)
+                .Prepend(one)
+                .Where(StateComparison.IsOfApplication)
+                .SelectMany(static level => level.GetFields(StateComparison.Own))
+                .Where(StateShapes.IsIgnored);
+            Allow(contract?.FieldsOf(one)?.Filled ?? [], Leeway.Filled);
+            Allow(contract?.FieldsOf(one)?.Upgraded ?? [], Leeway.Upgraded);
+            Allow(ignored, Leeway.Transient);
         }
 
         _explored[type] = true;
+
+        void Allow(IEnumerable<FieldInfo> fields, Leeway leeway)
+        {
+            foreach (var name in fields.Select(StateComparison.FullNameOf))
+            {
+                _leeway.AddOrUpdate(name, leeway, (_, known) => known > leeway ? known : leeway);
+            }
+        }
     }
 
     private List<(Slot, Trait)> FindNew(Slot root, object? state)
@@ -149,7 +168,7 @@ internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollec
                 };
             }
 
-            if (!slot.Has(trait))
+            if (plan is { IsUnpredictable: true } || !slot.Has(trait))
             {
                 fresh.Add((slot, trait));
             }
@@ -179,7 +198,7 @@ internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollec
 
         // The links of a stream's handle to the runtime lead to the grain itself.
         var isWrapper = type.IsGenericType && StateComparison.IsOfOrleans(type);
-        var fields = shapes.FieldsOf(type)
+        var fields = shapes.DeclaredFieldsOf(type)
             ?? (isWrapper ? type.GetFields(StateComparison.Own).Where(shapes.IsMeantToBeStored) : []);
         var element = StateShapes.ElementOf(type);
         return new(
@@ -199,13 +218,32 @@ internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollec
             element is not null && type != typeof(byte[]),
             element is null ? null : SlotOf(field: null, element, isExact: true),
             type.IsValueType ? System.Runtime.CompilerServices.RuntimeHelpers.GetUninitializedObject(type) : null
-        );
+        )
+        {
+            IsUnpredictable = known?.IsUnpredictable is true,
+        };
+    }
+
+    private enum Leeway
+    {
+        None,
+
+        /// <inheritdoc cref="ClassFields.Filled"/>
+        Filled,
+
+        /// <inheritdoc cref="ClassFields.Upgraded"/>
+        Upgraded,
+
+        /// <summary>An attribute excludes it.</summary>
+        Transient,
     }
 
     private readonly record struct Trait(Type? Class, int Size, Type? Comparer);
 
     private sealed record Plan(Slot[] Fields, bool IsCollection, Slot? Elements, object? Default)
     {
+        public bool IsUnpredictable { get; init; }
+
         public bool IsLeaf => Fields is [] && Elements is null;
     }
 

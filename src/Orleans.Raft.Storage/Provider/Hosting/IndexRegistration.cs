@@ -52,6 +52,7 @@ internal static class IndexRegistration
             {
                 Watch = IsOfCluster(provider) ? Get<IndexMonitor>(provider) : null,
                 Shortcut = Get<IIndexShortcut>(provider),
+                CheckSelectors = IsOfCluster(provider) ? Get<Releases.SelectorCheck>(provider).AdmitAsync : null,
                 Builder = HasBuilder(provider, name) ? Get<IndexBuilder>(provider) : null,
 
                 // The payloads in a backing storage are read by the replica of each group.

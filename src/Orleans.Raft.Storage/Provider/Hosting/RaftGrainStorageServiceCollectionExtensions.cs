@@ -107,6 +107,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
                 provider
             )
         );
+        services.AddKeyedSingleton(name, (provider, _) => new SelectorCheck(name, provider));
         services.AddKeyedSingleton(name, (provider, _) => new ReleaseGuard(name, provider));
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
             provider.GetRequiredKeyedService<ReleaseGuard>(name)

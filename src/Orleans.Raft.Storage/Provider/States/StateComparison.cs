@@ -39,12 +39,13 @@ internal sealed class StateComparison
     /// <param name="original">The state.</param>
     /// <param name="copy">What was read back.</param>
     /// <param name="transient">Members that are not compared, named in the same way.</param>
-    /// <param name="isLenient">Whether two members may get a copy each of an object that they have shared.</param>
+    /// <param name="isOnPurpose">Whether a value in a member may have become another. With it, two members may also get
+    /// a copy each of an object that they have shared.</param>
     public static SortedDictionary<string, string> FindChanged<T>(
         T original,
         T copy,
         ICollection<string> transient,
-        bool isLenient = false
+        Func<string, object?, object?, bool>? isOnPurpose = null
     )
     {
         var comparison = new StateComparison(transient);
@@ -54,10 +55,14 @@ internal sealed class StateComparison
         {
             var remark =
                 !comparison.MayMatch(Present(next.Original), Present(next.Copy), next.Place) ? ""
-                : !isLenient && comparison.IsNoLongerShared(next.Original, next.Copy)
+                : isOnPurpose is null && comparison.IsNoLongerShared(next.Original, next.Copy)
                     ? ", an object that it shares with another member"
                 : null;
-            if (remark is not null && !changed.ContainsKey(next.Place.Member))
+            if (
+                remark is not null
+                && !changed.ContainsKey(next.Place.Member)
+                && isOnPurpose?.Invoke(next.Place.Member, next.Original, next.Copy) is not true
+            )
             {
                 changed[next.Place.Member] = next.Place.Path + remark;
             }

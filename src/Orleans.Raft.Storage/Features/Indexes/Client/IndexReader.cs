@@ -28,6 +28,9 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     /// <summary>Is told how queries end; null where there is no cluster.</summary>
     public IndexMonitor? Watch { get; init; }
 
+    /// <summary>Fails a query if other selectors may have filled its index; null where there is no cluster.</summary>
+    public Func<LocalIndex, CancellationToken, ValueTask>? CheckSelectors { get; init; }
+
     /// <inheritdoc cref="IndexScan.Silos"/>
     public BatchedPageReader? Silos { get; init; }
 
@@ -196,18 +199,22 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     private async ValueTask<(StoredIndex, LocalIndex?)> FindAsync(IndexQuery query, CancellationToken cancellationToken)
     {
         await groups.Gate.PassAsync(cancellationToken);
-        return indexes.Find(query.Index, query.Version) is { } local
-            ? (local.Stored, (LocalIndex?)local)
-            : await groups.FindAsync(query.Index, query.Version, cancellationToken) switch
-            {
-                [] => throw groups.NoSuchIndex(query.Index, query.Version),
-                [var only] => (only, default(LocalIndex)),
-                _ => throw new ArgumentException(
-                    $"Index '{query.Index}' (version {query.Version}) has different columns in different "
-                        + "groups. Send the "
-                        + "query to a silo whose configuration declares the index."
-                ),
-            };
+        if (indexes.Find(query.Index, query.Version) is { } local)
+        {
+            await (CheckSelectors?.Invoke(local, cancellationToken) ?? default);
+            return (local.Stored, local);
+        }
+
+        return await groups.FindAsync(query.Index, query.Version, cancellationToken) switch
+        {
+            [] => throw groups.NoSuchIndex(query.Index, query.Version),
+            [var only] => (only, default(LocalIndex)),
+            _ => throw new ArgumentException(
+                $"Index '{query.Index}' (version {query.Version}) has different columns in different "
+                    + "groups. Send the "
+                    + "query to a silo whose configuration declares the index."
+            ),
+        };
     }
 
     private async Task<T> WhenReadyAsync<T>(

@@ -91,6 +91,19 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
             select DefinitionOf(implemented.GenericTypeArguments[0]),
         ];
 
+    // The types for which the application has a surrogate, which may be types of .NET.
+    private HashSet<Type> Converted =>
+        field ??= [
+            .. from converter in _manifest.Converters
+            where StateShapes.MayBeStored(converter)
+            from implemented in converter.GetInterfaces()
+            where implemented.Name == "IConverter`2"
+            select DefinitionOf(implemented.GenericTypeArguments[0]),
+        ];
+
+    /// <inheritdoc/>
+    protected override Type? Resolve(string name) => _names.TryParse(name, out var type) ? type : null;
+
     /// <inheritdoc/>
     protected override object?[]? ArgumentsOf(ConstructorInfo constructor) =>
         constructor is { IsPublic: true, DeclaringType.IsValueType: false } && constructor.GetParameters() is []
@@ -105,7 +118,7 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
         var name = type.IsInterface ? _names.Format(type) : null;
         return type switch
         {
-            _ when IsPlain(type)
+            _ when (IsPlain(type) && !Converted.Contains(type))
                     || (
                         arguments is [var only]
                         && only == typeof(byte)
@@ -145,7 +158,7 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
                 IsExact = type != typeof(object) && !HasGenericSubclass(type),
             },
             _ when SurrogateOf(type) is { } surrogate && Generated.Contains(DefinitionOf(surrogate)) =>
-                StateComparison.IsOfApplication(type)
+                StateComparison.IsOfApplication(type) || Converted.Contains(definition)
                     ? ClassOf(surrogate) with
                     {
                         IsExact = false,
@@ -154,7 +167,9 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
                     : ClassOf(surrogate) with
                     {
                         Form = definition.Name,
-                        IsExact = true,
+
+                        // Only a value shows whether the surrogate keeps its comparer.
+                        IsExact = type.GetProperty("Comparer") is null && type.GetProperty("KeyComparer") is null,
                     },
             { IsInterface: true } => new(definition.Name)
             {
@@ -221,18 +236,33 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
 
     private SortedDictionary<string, string>? SubclassesOf(Type type) =>
         SubclassesOf(
-            from one in type.IsSealed ? [] : Generated
+            from one in (type.IsSealed ? [] : Generated).Concat(Shapes.GenericSubclassesOf(type))
             where
                 one != type
                 && one is { IsAbstract: false, IsGenericTypeDefinition: false }
                 && one.IsAssignableTo(type)
                 && StateShapes.MayBeStored(one)
-            let known = _manifest
-                .WellKnownTypeIds.Where(id => id.Value == one)
+            let name = StoredNameOf(one)
+            where name is not null
+            select (TypeLayout.WithoutArguments(name), one)
+        );
+
+    private string? StoredNameOf(Type type)
+    {
+        try
+        {
+            return _manifest
+                .WellKnownTypeIds.Where(id => id.Value == type)
                 .Select(static id => $"#{id.Key}")
                 .FirstOrDefault()
-            select (known ?? _names.Format(one), one)
-        );
+                ?? _names.Format(type);
+        }
+        catch (InvalidOperationException)
+        {
+            // Orleans does not allow the name, so no state has it.
+            return null;
+        }
+    }
 
     // The sections of the base classes come first.
     private TypeLayout ClassOf(Type type)

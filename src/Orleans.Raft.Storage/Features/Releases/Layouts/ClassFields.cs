@@ -8,13 +8,23 @@ namespace Orleans.Raft.Storage.Releases;
 /// <remarks>
 /// A field is <em>exact</em> if the serializer sets it to what it was. It is <em>lost</em> if it can change, and
 /// neither the serializer nor any code that runs during a read touches it. About the others only a value can tell, as
-/// about the field behind a property with a setter of its own.
+/// about the field behind a property with a setter of its own, or one that only a constructor or a hook sets.
 /// </remarks>
 internal sealed class ClassFields
 {
-    public ClassFields(Type type, IEnumerable<(StoredMember Member, MemberLayout Layout)> members, StateShapes shapes)
+    /// <summary>Sorts the fields of a class.</summary>
+    /// <param name="type">The class.</param>
+    /// <param name="members">Its stored members.</param>
+    /// <param name="varying">The names of the members that its constructor takes from the clock or from chance.</param>
+    /// <param name="shapes">Takes it apart.</param>
+    public ClassFields(
+        Type type,
+        IEnumerable<(StoredMember Member, MemberLayout Layout)> members,
+        IReadOnlySet<string> varying,
+        StateShapes shapes
+    )
     {
-        var fields = shapes.FieldsOf(type) ?? [];
+        var fields = shapes.DeclaredFieldsOf(type) ?? [];
         var byName = fields.ToLookup(static one => (one.DeclaringType, one.Name));
         var namesakes = fields.ToLookup(static one => one.Name);
         var touched = fields.Where(IsExtensionData).ToHashSet();
@@ -33,7 +43,12 @@ internal sealed class ClassFields
                 && accessors.All(static one =>
                     one.IsDefined(typeof(System.Runtime.CompilerServices.CompilerGeneratedAttribute))
                 );
-            touched.UnionWith(isAutomatic ? [own!] : accessors.SelectMany(MethodCode.FieldsOf).SelectMany(Own));
+            List<FieldInfo> used = isAutomatic
+                ? [own!]
+                : [.. accessors.SelectMany(MethodCode.FieldsOf).SelectMany(Own)];
+            touched.UnionWith(used);
+            Filled.UnionWith(isAutomatic || layout.OmitsDefault ? [] : used);
+            IsUnpredictable |= layout.Merges;
 
             // A property and the one that overrides it have a field each, of which only one is used.
             touched.UnionWith(
@@ -50,32 +65,49 @@ internal sealed class ClassFields
             }
         }
 
-        Upgraded.UnionWith(
-            HooksOf(type)
-                .SelectMany(static hook => MethodCode.Reached(hook))
-                .Where(MayChangeField)
-                .SelectMany(one => Own((FieldInfo)one.Operand))
-        );
+        var hooked = HooksOf(type)
+            .SelectMany(static hook => MethodCode.Reached(hook))
+            .Where(MayChangeField)
+            .Select(static one => (FieldInfo)one.Operand)
+            .Where(static one => !one.IsStatic && StateComparison.IsOfApplication(one.DeclaringType!))
+            .SelectMany(one => Own(one).DefaultIfEmpty(one))
+            .ToHashSet();
+        var unstored = fields
+            .Where(one => !touched.Contains(one) && StateComparison.IsOfApplication(type) && !IsConstant(one, varying))
+            .ToList();
+        Upgraded = [.. hooked.Except(unstored)];
+        Filled.UnionWith(unstored.Where(hooked.Contains));
         Lost =
         [
-            .. fields.Where(one =>
-                !touched.Contains(one)
-                && !Upgraded.Contains(one)
-                && StateComparison.IsOfApplication(type)
-                && HoldsData(one)
+            .. unstored.Where(one =>
+                !hooked.Contains(one) && (HoldsData(one) || varying.Contains(StateComparison.NameOf(one)))
             ),
         ];
-        AreAllExact = fields.All(one => Exact.Contains(one) || Upgraded.Contains(one));
+        Unstored = [.. fields.Where(one => !touched.Contains(one)).Select(StateComparison.NameOf)];
+        IsUnpredictable |= unstored is not [];
+        AreAllExact = fields.All(Exact.Contains);
 
         IEnumerable<FieldInfo> Own(FieldInfo field) => byName[(field.DeclaringType, field.Name)];
     }
 
     public HashSet<FieldInfo> Exact { get; } = [];
 
-    /// <summary>The fields that a hook of the application may set after a read, on purpose.</summary>
-    public HashSet<FieldInfo> Upgraded { get; } = [];
+    /// <summary>The stored fields, also of nested objects, that a hook may change after a read, on purpose.</summary>
+    public FieldInfo[] Upgraded { get; }
+
+    /// <summary>The fields in which a setter or a hook may replace a zero or a null during a read.</summary>
+    public HashSet<FieldInfo> Filled { get; } = [];
+
+    /// <summary>
+    /// Whether an object that was read back says nothing about the next, because a field is not stored, or because what
+    /// is stored is added to an initial value.
+    /// </summary>
+    public bool IsUnpredictable { get; }
 
     public FieldInfo[] Lost { get; }
+
+    /// <inheritdoc cref="TypeLayout.Unstored"/>
+    public string[] Unstored { get; }
 
     public bool AreAllExact { get; }
 
@@ -88,6 +120,25 @@ internal sealed class ClassFields
     private static bool IsExtensionData(FieldInfo field) =>
         StateShapes.AttributesOf(field).Any(static one => one.GetType().Name is "JsonExtensionDataAttribute");
 
+    // A lock, a delegate, or a plain value that each object begins with and keeps.
+    private static bool IsConstant(FieldInfo field, IReadOnlySet<string> varying) =>
+        field.FieldType.IsAssignableTo(typeof(Delegate))
+        || (
+            field.IsInitOnly
+            && !HoldsData(field)
+            && (
+                field.FieldType == typeof(object)
+                || field.FieldType.Namespace == typeof(Lock).Namespace
+                || (
+                    SimpleValues.IsSimple(field.FieldType)
+                    && !varying.Contains(StateComparison.NameOf(field))
+                    && field
+                        .DeclaringType!.GetConstructors(StateComparison.Own)
+                        .All(static one => one.GetParameters() is [])
+                )
+            )
+        );
+
     // A field that only a constructor sets to a plain value may be a constant, or follow from the stored members.
     private static bool HoldsData(FieldInfo field)
     {
@@ -95,12 +146,9 @@ internal sealed class ClassFields
         var hasSetter = field
             .DeclaringType!.GetProperties(StateComparison.Own)
             .Any(one => one.CanWrite && field.Name == $"<{one.Name}>k__BackingField");
-        return !type.IsAssignableTo(typeof(Delegate))
-            && (
-                !field.IsInitOnly
-                || hasSetter
-                || (field.Name.StartsWith('<') && StateShapes.ElementOf(type) is not null && !IsComputed(field))
-            );
+        return !field.IsInitOnly
+            || hasSetter
+            || (field.Name.StartsWith('<') && StateShapes.ElementOf(type) is not null && !IsComputed(field));
     }
 
     // Whether a constructor with parameters sets it, which may be how a serializer does.

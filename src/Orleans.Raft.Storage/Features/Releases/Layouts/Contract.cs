@@ -24,6 +24,9 @@ internal sealed record StoredMember(MemberInfo Info, string Key)
     /// <inheritdoc cref="MemberLayout.Merges"/>
     public bool Merges { get; init; }
 
+    /// <inheritdoc cref="MemberLayout.IsRequired"/>
+    public bool IsRequired { get; init; }
+
     /// <summary>The value for which payloads lack it, if that is not its type's default.</summary>
     public object? Omitted { get; init; }
 }
@@ -67,7 +70,10 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
     public StateLayout LayoutOf(DeclaredKind kind, uint serializerId)
     {
         var (root, types) = Reach(kind.Stored, static type => type.Named);
-        return new StateLayout(StateShapes.NameOf(kind.Class), serializerId, kind.Wrapper, root, types).Tagged();
+        return new StateLayout(StateShapes.NameOf(kind.Class), serializerId, kind.Wrapper, root, types)
+        {
+            Resolve = ResolveOrGiveUp,
+        }.Tagged();
     }
 
     /// <summary>
@@ -101,6 +107,11 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
     /// <summary>Describes a type that is no enum and can't be null.</summary>
     protected abstract TypeLayout Describe(Type type);
 
+    /// <summary>
+    /// The class that the serializer reads for a stored name, which need not be the name that it writes.
+    /// </summary>
+    protected virtual Type? Resolve(string name) => null;
+
     /// <summary>What a constructor gets if a payload has no members; null if the serializer does not call it.</summary>
     protected virtual object?[]? ArgumentsOf(ConstructorInfo constructor) =>
         new object?[constructor.GetParameters().Length];
@@ -125,7 +136,10 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
 
     /// <summary>The same for a member with a converter of its own.</summary>
     protected virtual string Use(Type type, object converter) =>
-        Use(type, $"by {converter.GetType().Name}", static _ => new(TypeLayout.Converted));
+        Use(type, $"by {converter.GetType().Name}", one => ConvertedOf(one, SerializerWith(converter)));
+
+    /// <summary>A serializer that uses a member's converter for the whole payload.</summary>
+    protected virtual IGrainStorageSerializer SerializerWith(object converter) => serializer;
 
     /// <summary>Whether a type is stored as a whole, by code of .NET or Orleans that does not change.</summary>
     protected static bool IsPlain(Type type) =>
@@ -159,12 +173,14 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
         };
     }
 
-    protected TypeLayout ConvertedOf(Type type) =>
+    protected TypeLayout ConvertedOf(Type type, IGrainStorageSerializer? own = null) =>
         new(TypeLayout.Converted)
         {
-            Sample = SampleWriter.Write(new(default, "", type), new(serializer), shapes) is { Members: not [] } sample
+            Sample = SampleWriter.Write(new(default, "", type), new(own ?? serializer), shapes)
+                is { Members: not [] } sample
                 ? sample
                 : null,
+            Serializer = own,
         };
 
     /// <summary>Describes a class by its stored members.</summary>
@@ -182,6 +198,7 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
             {
                 Initial = initials.Of(one),
                 OmitsDefault = one.OmitsDefault,
+                IsRequired = one.IsRequired,
             })
             .Zip(members, static (layout, one) =>
                 layout with
@@ -190,10 +207,12 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
                 }
             )
             .ToArray();
-        var fields = _fields[type] = new ClassFields(type, members.Zip(layouts), shapes);
+        var fields = _fields[type] = new ClassFields(type, members.Zip(layouts), initials.Varying, shapes);
         return new(TypeLayout.Object)
         {
             Members = layouts,
+            IsAbstract = type.IsAbstract,
+            Unstored = fields.Unstored,
             IsExact = fields.AreAllExact,
             Faults =
             [
@@ -223,6 +242,19 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
             : null;
 
     protected MemberLayout Part(string key, Type type) => new("", key, Use(type));
+
+    private Type? ResolveOrGiveUp(string name)
+    {
+        try
+        {
+            return Resolve(name);
+        }
+        catch (Exception)
+        {
+            // The serializer rejects the name, as it does when it reads a state.
+            return null;
+        }
+    }
 
     private string? Store(Type type, object value) => StoredOf(type, value)?.Text;
 

@@ -15,6 +15,7 @@ internal sealed class ForeignMembers
     private readonly Dictionary<StoredValue, Change> _values = [];
     private readonly HashSet<StoredValue> _holders = [];
     private readonly HashSet<StoredValue> _placed = [];
+    private readonly HashSet<(StoredValue Owner, string Key)> _added = [];
     private readonly HashSet<Change> _lost = [];
     private readonly StoredValue _stored;
 
@@ -27,18 +28,21 @@ internal sealed class ForeignMembers
     )
     {
         _stored = stored;
+        var dropped = new List<(StoredValue Value, Change Drop, LayoutComparison Comparison)>();
         foreach (var (comparison, counts) in later)
         {
-            var before = _values.Count;
             PayloadCheck.Walk(comparison, stored, (member, value) =>
             {
                 value.IsForeign = true;
-                if (counts(member.Drop!) && member.Drop!.Concerns(value))
-                {
-                    _values[value] = member.Drop;
-                }
+                dropped.AddRange(counts(member.Drop!) ? [(value, member.Drop!, comparison)] : []);
             });
-            Comparison = _values.Count > before ? comparison : Comparison;
+        }
+
+        // A content is computed once, so only when all foreign values are known.
+        foreach (var (value, drop, comparison) in dropped.Where(static one => one.Drop.Concerns(one.Value)))
+        {
+            Comparison = _values.ContainsKey(value) ? Comparison : comparison;
+            _values[value] = drop;
         }
 
         foreach (
@@ -110,10 +114,10 @@ internal sealed class ForeignMembers
             var isWhole = own.All(one =>
                 one.Target is not { Parts: [_, ..] } target || own.Contains(target) || target.IsForeign
             );
-            var rival = parts.Find(one => one.Key == value.Key);
+            var rival = to.Get(value.Key).FirstOrDefault();
             if ((isSame || from.Content == to.Content) && isWhole && (rival is null || rival.Content == value.Content))
             {
-                parts.AddRange(rival is null ? [value] : []);
+                parts.AddRange(rival is null && _added.Add((to.Resolved, value.Key)) ? [value] : []);
                 _placed.Add(value);
             }
             else

@@ -30,8 +30,9 @@ internal sealed class InitialValues(
     private readonly object? _first = Create(type, argumentsOf);
     private readonly object? _second = Create(type, argumentsOf);
 
-    // Two objects that are created in a row have the same day, and often the same time. So the code is asked too.
-    private HashSet<string> Varying => field ??= [.. FindVarying()];
+    /// <summary>The names of the members whose initial values come from the clock or from chance.</summary>
+    /// <remarks>Two objects that are created in a row have the same day, so the code is asked.</remarks>
+    public HashSet<string> Varying => field ??= [.. FindVarying()];
 
     /// <inheritdoc cref="MemberLayout.Initial"/>
     public string? Of(StoredMember member)

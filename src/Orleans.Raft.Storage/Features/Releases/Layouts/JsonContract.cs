@@ -1,4 +1,3 @@
-using System.Collections;
 using System.Reflection;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
@@ -32,6 +31,12 @@ internal abstract class JsonContract(IGrainStorageSerializer serializer, StateSh
             IsExact =
                 SimpleValues.IsSimple(type) || type == typeof(byte[]) || type.IsAssignableTo(typeof(IAddressable)),
         };
+
+    protected static string[] WithoutConstructor(Type type) =>
+        [
+            $"{StateShapes.NameOf(type)} can't be read, because the serializer has no constructor for it. Give it a "
+                + "public one without parameters, or a [JsonConstructor] whose parameters are named like its members.",
+        ];
 
     // A set or a dictionary loses its comparer, and a stack is read upside down.
     protected TypeLayout ListOf(Type type, Type element) =>
@@ -85,7 +90,7 @@ internal abstract class JsonContract(IGrainStorageSerializer serializer, StateSh
                 field is not null
                 && property.CanWrite
                 && Shapes.IsMeantToBeStored(field)
-                && !field.FieldType.IsAssignableTo(typeof(IEnumerable))
+                && StateShapes.ElementOf(field.FieldType) is null
             select $"{StateComparison.FullNameOf(field)} is not stored, because JSON stores only the elements of a "
                 + "collection. Make the collection a member.",
         ];

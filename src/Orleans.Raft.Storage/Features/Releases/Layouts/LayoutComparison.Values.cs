@@ -39,7 +39,8 @@ internal sealed partial class LayoutComparison
             pair.Changes,
             !_isBinary ? retyped with { Evidence = Evidence.Rewriting, IsOfNewValues = true }
                 : widening < 0 && isInteger ? retyped with { Evidence = Evidence.Reading, IsOfNewValues = true }
-                : Floating.Contains(from) && (widening < 0 || to == Decimal)
+                : (Floating.Contains(from) && (widening < 0 || to == Decimal))
+                || (from == Decimal && Floating.Contains(to))
                     ? retyped with
                     {
                         Concerns = IsRounded,
@@ -49,13 +50,17 @@ internal sealed partial class LayoutComparison
         );
 
         bool IsRounded(StoredValue? value) =>
-            value is not null
-            && BinaryPayloads.FloatOf(value) is { } number
-            && (
-                to == Decimal
-                    ? !(Math.Abs(number) < (double)decimal.MaxValue && (double)(decimal)number == number)
-                    : !number.Equals((float)number)
-            );
+            value is not null && from == Decimal
+                ? BinaryPayloads.DecimalOf(value) is not { } exact
+                    || Math.Abs(exact) >= (decimal)long.MaxValue
+                    || exact != (to == Floating[0] ? (decimal)(float)exact : (decimal)(double)exact)
+                : value is not null
+                    && BinaryPayloads.FloatOf(value) is { } number
+                    && (
+                        to == Decimal
+                            ? !(Math.Abs(number) < (double)decimal.MaxValue && (double)(decimal)number == number)
+                            : !number.Equals((float)number)
+                    );
     }
 
     private void CompareEnums(TypePair pair, string owner, TypeLayout reading)

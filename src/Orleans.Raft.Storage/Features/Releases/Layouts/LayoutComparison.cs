@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+
 namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>Finds out what becomes of the values that one layout has written when another reads them.</summary>
@@ -13,22 +15,22 @@ internal sealed partial class LayoutComparison
 
     private readonly StateLayout _reading;
     private readonly MemberHistory _before;
-    private readonly Func<TypeLayout, TypeLayout, string?>? _compareSamples;
+    private readonly Func<TypeLayout, TypeLayout, SampleReading>? _compareSamples;
     private readonly Dictionary<(string, string, string), TypePair> _pairs = [];
     private readonly Queue<Action> _open = new();
+    private readonly ConcurrentDictionary<string, Change[]> _inArguments = new();
     private readonly bool _isBinary;
 
     /// <summary>Compares two layouts of one serializer.</summary>
     /// <param name="written">The layout that has written states.</param>
     /// <param name="reading">The one that reads them.</param>
     /// <param name="before">What the releases between them have done.</param>
-    /// <param name="compareSamples">Says what a type makes of the sample of a converted one; null if it reads it
-    /// rightly.</param>
+    /// <param name="compareSamples">Says what a type makes of the sample of a converted one.</param>
     public LayoutComparison(
         StateLayout written,
         StateLayout reading,
         MemberHistory? before = null,
-        Func<TypeLayout, TypeLayout, string?>? compareSamples = null
+        Func<TypeLayout, TypeLayout, SampleReading>? compareSamples = null
     )
     {
         Written = written;
@@ -80,6 +82,30 @@ internal sealed partial class LayoutComparison
     private string NameAttribute =>
         new Records.SerializerId(Written.Serializer).IsSystemTextJson ? "JsonPropertyName" : "JsonProperty";
 
+    /// <summary>The changes in the classes that are the type arguments or the elements of a stored subclass.</summary>
+    /// <remarks>
+    /// A binary payload does not show where their values are, so each change counts for the whole value.
+    /// </remarks>
+    public Change[] InArgumentsOf(string stored) =>
+        !_isBinary || !stored.Contains('[', StringComparison.Ordinal) ? [] : _inArguments.GetOrAdd(stored, _ =>
+            {
+                var names = stored
+                    .Split('[', ']', ',')
+                    .Skip(stored.Contains("[[", StringComparison.Ordinal) ? 1 : 0)
+                    .ToHashSet();
+                return
+                [
+                    .. from subclass in _pairs.Values.SelectMany(static one => one.Subclasses).Distinct()
+                    where names.Contains(subclass.Key.Split(',')[0])
+                    from change in subclass.Value.Reached()
+                    where !change.IsOfNewValues || change.Evidence is Evidence.Reading
+                    select change with
+                    {
+                        Concerns = static _ => true,
+                    },
+                ];
+            });
+
     // A property stays the same member when it gets a field of its own.
     private static bool AreSame(string? one, string? other) =>
         one is not null && other is not null && MemberPaths.Comparer.Equals(one, other);
@@ -119,15 +145,17 @@ internal sealed partial class LayoutComparison
 
         foreach (var (name, type) in written.Subclasses ?? [])
         {
-            if ((reading.StoredName == name ? to : reading.Subclasses?.GetValueOrDefault(name)) is { } successor)
+            if (written.Discriminator == reading.Discriminator && SuccessorOf(name, type, to) is { } successor)
             {
                 pair.Subclasses[name] = Pair(type, successor, Shown(type));
                 continue;
             }
 
-            var remedy = _isBinary
-                ? $"Keep the class. If it was renamed or moved, give it [Alias(\"{name}\")]."
-                : "Keep the class, and its stored name.";
+            // Orleans looks for no alias under a name with an assembly.
+            var remedy =
+                _isBinary && !name.Contains(',', StringComparison.Ordinal)
+                    ? $"Keep the class, and its [Alias(\"{name}\")]."
+                    : "Keep the class, with its name, its namespace and its assembly.";
             Add(
                 (pair.Subclasses[name] = new(TypeLayout.Plain)).Changes,
                 new(Shown(type), $"was stored as '{name}', which is no subclass of {to}", remedy)
@@ -149,6 +177,14 @@ internal sealed partial class LayoutComparison
                 {
                     Evidence = Evidence.Reading,
                 }
+            );
+        }
+
+        if (reading.IsAbstract && written is { IsAbstract: false, Form: TypeLayout.Object })
+        {
+            Add(
+                pair.Changes,
+                new(place, $"was a {from}, and is the abstract {to}", KeepType) { Evidence = Evidence.Reading }
             );
         }
 
@@ -188,6 +224,25 @@ internal sealed partial class LayoutComparison
         }
     }
 
+    // A class that has got an alias is still found by its former name. Only the running release can be asked.
+    private string? SuccessorOf(string stored, string written, string declared)
+    {
+        var reading = _reading.TypeOf(declared);
+        if ((reading.StoredName == stored ? declared : reading.Subclasses?.GetValueOrDefault(stored)) is { } same)
+        {
+            return same;
+        }
+
+        var found = _reading.Resolve?.Invoke(stored);
+        return (reading.Subclasses?.Values.AsEnumerable() ?? [])
+            .Append(declared)
+            .FirstOrDefault(one =>
+                _reading.Resolve is null
+                    ? _isBinary && one == written
+                    : found is not null && _reading.TypeOf(one).Runtime == found
+            );
+    }
+
     private void CompareConverted(TypePair pair, TypeLayout reading, bool isSameType, Change retyped)
     {
         var written = pair.Written;
@@ -209,21 +264,28 @@ internal sealed partial class LayoutComparison
         {
             Add(pair.Changes, retyped with { Evidence = Evidence.Rewriting });
         }
-        else if (_compareSamples(written, reading) is { } problem)
+        else if (_compareSamples(written, reading) is { Problems: [var problem, ..] } sample)
         {
             Add(
                 pair.Changes,
                 new(retyped.Place, $"has another converter: {problem}", "Keep what the converter stores.")
+                {
+                    // It may reject only the made-up values.
+                    Evidence = sample.FailsLoudly ? Evidence.Reading : Evidence.Value,
+                }
             );
         }
     }
 
-    // A reader of a record's parameters also accepts the end of the object, which is what a class has there.
+    // A reader of a record's parameters also accepts the end of the object, which is what a class has there. Sections
+    // that are left unread disturb only what follows them.
     private void CompareSections(TypePair pair, TypeLayout reading, string place)
     {
         var had = pair.Written.MoreSections;
         var has = reading.MoreSections;
-        if (had != has && !(had == 0 && has == 1 && reading.BeginsWithParameters))
+        var isLast =
+            pair == Root && !Written.Types.Values.Any(one => one.Named.Any(type => Shown(type) == Shown(Written.Root)));
+        if (had != has && !(had > has && isLast) && !(had == 0 && has == 1 && reading.BeginsWithParameters))
         {
             Add(
                 pair.Changes,
@@ -241,13 +303,14 @@ internal sealed partial class LayoutComparison
         var keys = reading.IgnoresCase ? StringComparer.OrdinalIgnoreCase : StringComparer.Ordinal;
         var byKey = reading.AllMembers.ToLookup(static one => one.Key, keys);
         var byName = reading.AllMembers.ToLookup(static one => one.Name, MemberPaths.Comparer);
-        var hadKeys = pair.Written.AllMembers.Select(static one => one.Key).ToHashSet(keys);
+        var had = pair.Written.AllMembers.ToLookup(static one => one.Key, keys);
         var hadNames = pair.Written.AllMembers.ToLookup(
             one => _before.NameOf(owner, one.Key, one.Name) ?? "",
             MemberPaths.Comparer
         );
-        var added = reading.AllMembers.Where(one => !hadKeys.Contains(one.Key)).ToList();
+        var added = reading.AllMembers.Where(one => !had.Contains(one.Key)).ToList();
         After.Added.UnionWith(added.Select(one => (owner, one.Key)));
+        CompareRequired(pair, reading, added, owner);
         added.RemoveAll(one => _before.Added.Contains((owner, one.Key)) || hadNames.Contains(one.Name));
         foreach (var written in pair.Written.AllMembers)
         {
@@ -260,7 +323,7 @@ internal sealed partial class LayoutComparison
                 ? null
                 : byName[name]
                     .FirstOrDefault(one =>
-                        one != heir && !(hadKeys.Contains(one.Key) && hadNames[name].Any(same => same.Key == one.Key))
+                        one != heir && !(had.Contains(one.Key) && hadNames[name].Any(same => same.Key == one.Key))
                     );
             if (heir?.Name != written.Name)
             {
@@ -273,12 +336,23 @@ internal sealed partial class LayoutComparison
                 Drops.Add(member.Drop);
                 if (namesake is not null)
                 {
+                    var text = $"was stored as {KeyOf(written)}, and is now looked for as {KeyOf(namesake)}";
+                    var former = had[namesake.Key].FirstOrDefault();
                     Add(
                         member.Changes,
-                        Lost(
-                            $"was stored as {KeyOf(written)}, and is now looked for as {KeyOf(namesake)}",
-                            KeepKey(written, name!)
-                        )
+                        Moved(text, KeepKey(written, name!), namesake, IsSetAside(former, namesake, written))
+                    );
+                }
+                else if (name is not (null or "") && reading.Unstored.Contains(name, MemberPaths.Comparer))
+                {
+                    var remedy = "Store it as before, or mark it with [NonSerialized] or [JsonIgnore].";
+                    Add(
+                        member.Changes,
+                        Lost("is still a member, and is no longer read", remedy) with
+                        {
+                            Evidence = Evidence.Rewriting,
+                            IsOfNewValues = true,
+                        }
                     );
                 }
                 else if (
@@ -305,26 +379,23 @@ internal sealed partial class LayoutComparison
 
             if (name is null && !AreSame(written.Name, heir.Name))
             {
-                Add(
-                    member.Changes,
-                    Lost(
-                        $"was removed earlier, and its values would go into {heir.Name}",
-                        $"Give {heir.Name} a number that its class has never used."
-                    )
-                );
+                var text = $"was removed earlier, and its values would go into {heir.Name}";
+                Add(member.Changes, Moved(text, $"Give {heir.Name} a number that its class has never used.", heir));
             }
             else if (
                 name is not (null or "")
                 && !AreSame(name, heir.Name)
                 && (
                     hadNames.Contains(heir.Name)
-                    || (namesake is not null && !heir.Name.Contains(name.Trim('_'), StringComparison.OrdinalIgnoreCase))
+                    || (namesake is not null && !IsSetAside(heir, written with { Name = name }, namesake))
                 )
             )
             {
+                var text = $"was stored as {KeyOf(written)}, which would now go into {heir.Name}";
+                var later = hadNames[heir.Name].FirstOrDefault(one => !byKey.Contains(one.Key));
                 Add(
                     member.Changes,
-                    Lost($"was stored as {KeyOf(written)}, which would now go into {heir.Name}", KeepKey(written, name))
+                    Moved(text, KeepKey(written, name), heir, later is not null && IsSetAside(written, heir, later))
                 );
             }
 
@@ -333,6 +404,60 @@ internal sealed partial class LayoutComparison
 
             Change Lost(string text, string remedy) =>
                 new(at, text, remedy) { Concerns = value => Written.HasValue(written, value) };
+
+            // Even an initial value is misread by a member that begins with another.
+            Change Moved(string text, string remedy, MemberLayout other, bool mayBeRollback = false) =>
+                new(at, text, remedy)
+                {
+                    Concerns = value => Written.HasValue(written, value) || other.Initial != written.Initial,
+                    IsOfNewValues = mayBeRollback,
+                    IsGuess = mayBeRollback,
+                };
+        }
+    }
+
+    // A member keeps its number under a name like OldCents, and leaves its name to a new one. If the name or the type
+    // does not show that, a member was more likely inserted before it.
+    private static bool IsSetAside(MemberLayout? aside, MemberLayout before, MemberLayout successor) =>
+        aside is not null
+        && (
+            aside.Name.Contains(before.Name.Trim('_'), StringComparison.OrdinalIgnoreCase)
+            || (
+                aside.Type == before.Type
+                && Shown(successor.Type) != Shown(before.Type)
+                && !(IsNumber(Shown(successor.Type)) && IsNumber(Shown(before.Type)))
+            )
+        );
+
+    private void CompareRequired(TypePair pair, TypeLayout reading, List<MemberLayout> added, string owner)
+    {
+        var optional = pair
+            .Written.AllMembers.Where(static one => !one.IsRequired && (one.OmitsDefault || one.CanBeNull))
+            .Select(static one => one.Key)
+            .Concat(added.Select(static one => one.Key))
+            .ToHashSet();
+        foreach (var member in reading.AllMembers.Where(one => one.IsRequired && optional.Contains(one.Key)))
+        {
+            var change = new Change(
+                $"{owner}.{member.Name}",
+                "is required, and states were stored without it",
+                "Make it optional."
+            );
+            Add(pair.Changes, change with { Evidence = Evidence.Reading, IsOfNewValues = true });
+        }
+
+        if (
+            reading.RejectsOtherKeys
+            && pair.Written.AllMembers.ExceptBy(reading.AllMembers.Select(static one => one.Key), static one => one.Key)
+                .Any()
+        )
+        {
+            var change = new Change(
+                owner,
+                "was stored with a member that it now rejects",
+                "Keep the member, or let the serializer skip unknown ones."
+            );
+            Add(pair.Changes, change with { Evidence = Evidence.Reading, IsOfNewValues = true });
         }
     }
 

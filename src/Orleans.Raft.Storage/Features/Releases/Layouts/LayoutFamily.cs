@@ -16,14 +16,18 @@ internal sealed class LayoutFamily
     private const int RecentLayouts = 8;
 
     private readonly StateLayout[] _recorded;
-    private readonly Func<TypeLayout, TypeLayout, string?> _compareSamples;
+    private readonly Func<TypeLayout, TypeLayout, SampleReading> _compareSamples;
     private readonly ConcurrentDictionary<uint, LayoutComparison> _comparisons = new();
 
     /// <summary>Places a layout.</summary>
     /// <param name="own">This release's layout.</param>
     /// <param name="recorded">The recorded ones of its serializer. The last has started last.</param>
     /// <param name="compareSamples">See <see cref="LayoutComparison"/>.</param>
-    public LayoutFamily(StateLayout own, StateLayout[] recorded, Func<TypeLayout, TypeLayout, string?> compareSamples)
+    public LayoutFamily(
+        StateLayout own,
+        StateLayout[] recorded,
+        Func<TypeLayout, TypeLayout, SampleReading> compareSamples
+    )
     {
         _recorded = recorded;
         _compareSamples = compareSamples;

@@ -29,9 +29,21 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
             : base.Use(type, converter);
 
     /// <inheritdoc/>
+    protected override IGrainStorageSerializer SerializerWith(object converter) =>
+        new Converting((JsonConverter)converter, json);
+
+    /// <inheritdoc/>
+    protected override Type Resolve(string name) =>
+        name.LastIndexOf(", ", StringComparison.Ordinal) is var end and >= 0
+            ? json.SerializationBinder.BindToType(name[(end + 2)..], name[..end])
+            : json.SerializationBinder.BindToType(null, name);
+
+    /// <inheritdoc/>
     protected override TypeLayout Describe(Type type)
     {
-        if (IsPlain(type))
+        if (
+            IsPlain(type) && !json.Converters.Any(one => StateShapes.MayBeStored(one.GetType()) && one.CanConvert(type))
+        )
         {
             return PlainOf(type);
         }
@@ -65,7 +77,12 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
         {
             StoredName = isNamed ? NameOf(type) : null,
             Subclasses = hasSubclasses
-                ? SubclassesOf(Shapes.SubclassesOf(type).Select(one => (NameOf(one), one)))
+                ? SubclassesOf(
+                    Shapes
+                        .SubclassesOf(type)
+                        .Concat(Shapes.GenericSubclassesOf(type))
+                        .Select(one => (TypeLayout.WithoutArguments(NameOf(one)), one))
+                )
                 : null,
             Faults =
                 isNamed
@@ -98,11 +115,9 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
 
     private bool IsAllowed(Type type)
     {
-        var name = NameOf(type);
-        var end = name.LastIndexOf(", ", StringComparison.Ordinal);
         try
         {
-            return json.SerializationBinder.BindToType(name[(end + 2)..], name[..end]) is not null;
+            return Resolve(NameOf(type)) is not null;
         }
         catch (JsonSerializationException)
         {
@@ -152,16 +167,45 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
                                 is NullValueHandling.Ignore
                         ),
                     Merges = isFilled,
+                    IsRequired =
+                        (property.IsRequiredSpecified ? property.Required : contract.ItemRequired)
+                            is not (null or Required.Default),
                     Omitted = defaults is DefaultValueHandling.Ignore ? property.DefaultValue : null,
                 }
             );
         }
 
-        return ObjectOf(type, members) with
+        var layout = ObjectOf(type, members);
+        return layout with
         {
             HasNamedKeys = true,
             IgnoresCase = true,
+            RejectsOtherKeys =
+                (contract.MissingMemberHandling ?? json.MissingMemberHandling) is MissingMemberHandling.Error,
             IsExact = false,
+            Faults =
+                contract is { DefaultCreator: null, OverrideCreator: null, CreatorParameters.Count: 0 }
+                && StateShapes.MayBeStored(type)
+                    ? WithoutConstructor(type)
+                    : layout.Faults,
         };
+    }
+
+    private sealed class Converting(JsonConverter converter, JsonSerializer json) : IGrainStorageSerializer
+    {
+        public BinaryData Serialize<T>(T? input)
+        {
+            using var text = new StringWriter();
+            using var writer = new JsonTextWriter(text);
+            converter.WriteJson(writer, input, json);
+            return new($"{text}");
+        }
+
+        public T? Deserialize<T>(BinaryData input)
+        {
+            using var reader = new JsonTextReader(new StringReader($"{input}"));
+            reader.Read();
+            return (T?)converter.ReadJson(reader, typeof(T), existingValue: null, json);
+        }
     }
 }

@@ -27,6 +27,17 @@ internal sealed class PayloadCheck(IPayloadFormat format, TypedSerializer typed)
             }
 
             found.AddRange(pair.Changes.Select(one => (one, (StoredValue?)value.Resolved)));
+            if (value.Resolved.TypeName is { } name && next.Item2.Written.Form is TypeLayout.Any or TypeLayout.Object)
+            {
+                found.AddRange(comparison.InArgumentsOf(name).Select(one => (one, (StoredValue?)value.Resolved)));
+            }
+
+            // A collection in a member of the type object has no layout, but its elements may name their classes.
+            foreach (var part in pair.Written.Form is TypeLayout.Any ? value.Resolved.Parts ?? [] : [])
+            {
+                open.Enqueue((part, pair));
+            }
+
             foreach (var member in pair.Members)
             {
                 var isStored = false;

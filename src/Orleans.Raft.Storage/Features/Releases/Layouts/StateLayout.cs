@@ -38,6 +38,10 @@ internal sealed record StateLayout(
     /// <summary>The changes from this layout whose loss has been accepted.</summary>
     public string[]? Accepted { get; init; }
 
+    /// <summary>Finds the class that is read for a stored name, in the release that has this layout.</summary>
+    [JsonIgnore]
+    public Func<string, Type?>? Resolve { get; init; }
+
     public StateLayout Tagged() =>
         this with
         {
@@ -121,13 +125,23 @@ internal sealed record TypeLayout(string Form)
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool HasNamedKeys { get; init; }
 
+    /// <summary>Whether a payload with another key can't be read.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool RejectsOtherKeys { get; init; }
+
     /// <summary>Whether a key is found whatever its case.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IgnoresCase { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsAbstract { get; init; }
+
     public MemberLayout[]? Members { get; init; }
 
-    /// <summary>The types of its subclasses, by the names that payloads have for them.</summary>
+    /// <summary>
+    /// The types of its subclasses, by the names that payloads have for them. A generic one is described once, under
+    /// its name <see cref="WithoutArguments"/>.
+    /// </summary>
     public SortedDictionary<string, string>? Subclasses { get; init; }
 
     /// <summary>The member that has the name of the subclass, if that is not the format's usual one.</summary>
@@ -147,9 +161,17 @@ internal sealed record TypeLayout(string Form)
     [JsonIgnore]
     public Type? Runtime { get; init; }
 
+    /// <summary>What reads a sample there, if the converter is that of one member.</summary>
+    [JsonIgnore]
+    public Orleans.Storage.IGrainStorageSerializer? Serializer { get; init; }
+
     /// <summary>Whether each of its values is read as it was written, if those of its members are.</summary>
     [JsonIgnore]
     public bool IsExact { get; init; }
+
+    /// <summary>The names of the fields that it has, does not store, and does not call transient.</summary>
+    [JsonIgnore]
+    public string[] Unstored { get; init; } = [];
 
     /// <summary>The members that it would lose, each with the remedy.</summary>
     [JsonIgnore]
@@ -162,6 +184,8 @@ internal sealed record TypeLayout(string Form)
     [JsonIgnore]
     public IEnumerable<string> Named =>
         AllMembers.Select(static one => one.Type).Concat(Subclasses?.Values.AsEnumerable() ?? []);
+
+    public static string WithoutArguments(string stored) => stored.Split("[[")[0];
 }
 
 /// <summary>One stored member.</summary>
@@ -188,6 +212,10 @@ internal sealed record MemberLayout(string Name, string Key, string Type)
     /// <summary>Whether what is stored is added to the initial value, instead of replacing it.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Merges { get; init; }
+
+    /// <summary>Whether a payload that lacks it can't be read.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsRequired { get; init; }
 
     [JsonIgnore]
     public bool CanBeNull => Type.EndsWith('?');

@@ -41,13 +41,23 @@ internal sealed class SystemTextJsonContract(
             : base.Use(type, converter);
 
     /// <inheritdoc/>
+    protected override IGrainStorageSerializer SerializerWith(object converter)
+    {
+        var options = new JsonSerializerOptions(json);
+        options.Converters.Insert(0, (JsonConverter)converter);
+        return new Converting(options);
+    }
+
+    /// <inheritdoc/>
     protected override object?[] ArgumentsOf(ConstructorInfo constructor) =>
         [.. constructor.GetParameters().Select(static one => one.HasDefaultValue ? Type.Missing : null)];
 
     /// <inheritdoc/>
     protected override TypeLayout Describe(Type type)
     {
-        if (IsPlain(type))
+        if (
+            IsPlain(type) && !json.Converters.Any(one => StateShapes.MayBeStored(one.GetType()) && one.CanConvert(type))
+        )
         {
             return PlainOf(type);
         }
@@ -93,12 +103,15 @@ internal sealed class SystemTextJsonContract(
                         )
                     ),
                 Merges = isFilled,
+                IsRequired = property.IsRequired,
             },
         ];
         var layout = ObjectOf(type, members);
         return layout with
         {
             HasNamedKeys = true,
+            RejectsOtherKeys =
+                (info.UnmappedMemberHandling ?? json.UnmappedMemberHandling) is JsonUnmappedMemberHandling.Disallow,
             IgnoresCase = json.PropertyNameCaseInsensitive,
             Subclasses = SubclassesOf(
                 from one in info.PolymorphismOptions?.DerivedTypes ?? []
@@ -116,7 +129,23 @@ internal sealed class SystemTextJsonContract(
                         $"{StateShapes.NameOf(type)} can't be read, because it is abstract. Name its "
                             + "subclasses with [JsonDerivedType].",
                     ]
-                    : layout.Faults,
+                : !type.IsAbstract && StateShapes.MayBeStored(type) && !CanCreate(info) ? WithoutConstructor(type)
+                : layout.Faults,
         };
+    }
+
+    private static bool CanCreate(JsonTypeInfo info) =>
+        info.CreateObject is not null
+        || (
+            info.ConstructorAttributeProvider is ConstructorInfo constructor
+            && constructor.GetParameters().Length
+                <= info.Properties.Count(static one => one.AssociatedParameter is { IsMemberInitializer: false })
+        );
+
+    private sealed class Converting(JsonSerializerOptions options) : IGrainStorageSerializer
+    {
+        public BinaryData Serialize<T>(T? input) => BinaryData.FromObjectAsJson(input, options);
+
+        public T? Deserialize<T>(BinaryData input) => input.ToObjectFromJson<T>(options);
     }
 }

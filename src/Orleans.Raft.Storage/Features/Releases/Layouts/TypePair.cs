@@ -22,8 +22,24 @@ internal sealed class TypePair(TypeLayout written)
                 : value.TypeName ?? value.Resolved.TypeName
         )
             is { } name
-            ? Subclasses.GetValueOrDefault(name, this)
+            ? Subclasses.GetValueOrDefault(name)
+                ?? Subclasses.GetValueOrDefault(TypeLayout.WithoutArguments(name), this)
             : this;
+
+    /// <summary>The changes in its values, and in all that they can contain.</summary>
+    public IEnumerable<Change> Reached()
+    {
+        var seen = new HashSet<TypePair>([this]);
+        for (var open = new Queue<TypePair>(seen); open.TryDequeue(out var next); )
+        {
+            var inner = next.Members.Select(static one => one.Type).OfType<TypePair>().Concat(next.Subclasses.Values);
+            inner.Where(seen.Add).ToList().ForEach(open.Enqueue);
+        }
+
+        return seen.SelectMany(static one =>
+            one.Changes.Concat(one.Members.SelectMany(static member => member.Changes))
+        );
+    }
 }
 
 /// <summary>A member that has written values.</summary>

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Globalization;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using System.Text;
 using Orleans.Serialization.Buffers;
 using Orleans.Serialization.Session;
@@ -35,6 +36,13 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
             _ => null,
         };
 
+    /// <summary>The same for a decimal, which has its length before it. Null is zero.</summary>
+    public static decimal? DecimalOf(StoredValue value) =>
+        value.Resolved.Source is Header { Wire: WireType.LengthPrefixed, Body.Length: 1 + sizeof(decimal) } one
+            ? MemoryMarshal.Read<decimal>(one.Body.Span[1..])
+        : value.IsNull ? 0
+        : null;
+
     /// <inheritdoc/>
     public StoredValue Parse(ReadOnlyMemory<byte> payload)
     {
@@ -45,15 +53,21 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
     }
 
     /// <inheritdoc/>
-    public byte[] Write(StoredValue root)
+    public byte[]? Write(StoredValue root)
     {
         using var session = sessions.GetSession();
         var bytes = new ArrayBufferWriter<byte>();
         var writer = Writer.Create(bytes, session);
         var count = 0U;
-        WriteField(ref writer, root, distance: 0, [], [], ref count);
+        var written = new Dictionary<StoredValue, uint>();
+        var classes = new Dictionary<string, uint>();
+        WriteField(ref writer, root, distance: 0, written, classes, ref count);
         writer.Commit();
-        return bytes.WrittenSpan.ToArray();
+        return written.Keys.Any(one =>
+            one.Source is Header { Named: var (name, was) } && classes.GetValueOrDefault(name) != was
+        )
+            ? null
+            : bytes.WrittenSpan.ToArray();
     }
 
     private static StoredValue ReadField(
@@ -81,7 +95,7 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
                 value.Target = reader.ReadVarUInt32() is > 0 and var target ? all[(int)target - 1].Resolved : null;
                 return value;
             case WireType.TagDelimited:
-                value.Parts = [];
+                List<StoredValue> parts = [];
                 var last = 0U;
                 for (byte next; (next = reader.ReadByte()) != EndOfObject; )
                 {
@@ -92,12 +106,12 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
                     }
                     else
                     {
-                        value.Parts.Add(
-                            ReadField(ref reader, payload, next, header.LastSection, ref last, all, classes)
-                        );
+                        parts.Add(ReadField(ref reader, payload, next, header.LastSection, ref last, all, classes));
                     }
                 }
 
+                value.Parts = parts;
+                header.Named = ClassNamedBy(parts, classes);
                 return value;
             case WireType.LengthPrefixed:
                 var content = reader.ReadBytes(reader.ReadVarUInt32());
@@ -121,6 +135,17 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
         header.Body = payload[start..(int)reader.Position];
         return value;
     }
+
+    // A System.Type is stored as the count of its class, if that was spelled out before. An object of the application
+    // may look the same, so the count can't be corrected.
+    private static (string Name, uint Count)? ClassNamedBy(List<StoredValue> parts, List<StoredClass> classes) =>
+        parts is [{ Key: "0:0" } schema, { Key: "0:2" } named]
+        && schema.Text == $"{(int)SchemaType.Referenced}"
+        && uint.TryParse(named.Text, CultureInfo.InvariantCulture, out var count)
+        && count >= 1
+        && count <= classes.Count
+            ? (classes[(int)count - 1].Name, count)
+            : null;
 
     private static StoredClass? ReadClass(
         ref Reader<SpanReaderInput> reader,
@@ -194,7 +219,8 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
         var sections = parts
             .OrderBy(static one => ((Header)one.Source!).Number)
             .ToLookup(static one => ((Header)one.Source!).Section);
-        for (var section = 0; section <= stored.LastSection; section++)
+        var lastSection = sections.Select(static one => one.Key).Append(stored.LastSection).Max();
+        for (var section = 0; section <= lastSection; section++)
         {
             var last = 0U;
             foreach (var part in sections[section])
@@ -204,7 +230,7 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
                 last = number;
             }
 
-            writer.WriteByte(section < stored.LastSection ? EndOfSection : EndOfObject);
+            writer.WriteByte(section < lastSection ? EndOfSection : EndOfObject);
         }
     }
 
@@ -215,5 +241,8 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
         public ReadOnlyMemory<byte> Body { get; set; }
 
         public int LastSection { get; set; }
+
+        /// <summary>The class that it refers to by its count, if it may be a <see cref="Type"/>.</summary>
+        public (string Name, uint Count)? Named { get; set; }
     }
 }

@@ -20,7 +20,7 @@ internal sealed class JsonPayloads : IPayloadFormat
         Read("", JsonElement.Parse(payload.Span, new() { MaxDepth = MaxDepth }), []);
 
     /// <inheritdoc/>
-    public byte[] Write(StoredValue root)
+    public byte[]? Write(StoredValue root)
     {
         var bytes = new ArrayBufferWriter<byte>();
         using (var json = new Utf8JsonWriter(bytes, new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))
@@ -40,7 +40,7 @@ internal sealed class JsonPayloads : IPayloadFormat
                 value.Parts = ElementsOf(json);
                 break;
             case JsonValueKind.Object:
-                value.Parts = [];
+                List<StoredValue> parts = [];
                 foreach (var member in json.EnumerateObject())
                 {
                     switch (member.Name)
@@ -50,20 +50,20 @@ internal sealed class JsonPayloads : IPayloadFormat
                             break;
                         case "$ref":
                             value.Target = named[$"{member.Value}"];
-                            value.Parts = null;
                             return value;
                         case "$type":
                             value.TypeName = $"{member.Value}";
                             break;
                         case "$values":
-                            value.Parts = ElementsOf(member.Value);
+                            parts = ElementsOf(member.Value);
                             break;
                         default:
-                            value.Parts.Add(Read(member.Name, member.Value, named));
+                            parts.Add(Read(member.Name, member.Value, named));
                             break;
                     }
                 }
 
+                value.Parts = parts;
                 break;
             case not JsonValueKind.Null:
                 value.Text = TextOf(json);

@@ -9,7 +9,8 @@ internal interface IPayloadFormat
 {
     StoredValue Parse(ReadOnlyMemory<byte> payload);
 
-    byte[] Write(StoredValue root);
+    /// <summary>Null if fields of several payloads can't be put together so that each keeps its meaning.</summary>
+    byte[]? Write(StoredValue root);
 }
 
 /// <summary>
@@ -29,6 +30,9 @@ internal sealed class StoredValue(string key)
     public const string Values = "{value}";
 
     private bool _isTarget;
+    private bool _refersToOwner;
+    private string? _content;
+    private ILookup<string, StoredValue>? _byKey;
 
     public string Key => key;
 
@@ -41,13 +45,18 @@ internal sealed class StoredValue(string key)
     /// <summary>Whether a scalar is zero, false or empty.</summary>
     public bool IsZero { get; set; }
 
+    /// <summary>Null until all of them have been read.</summary>
     public List<StoredValue>? Parts { get; set; }
 
     /// <summary>The earlier field that has its content.</summary>
     public StoredValue? Target
     {
         get;
-        set => (field = value)?._isTarget = true;
+        set
+        {
+            (field = value)?._isTarget = true;
+            _refersToOwner = value is { IsNull: true };
+        }
     }
 
     /// <summary>Whether another field refers to an object in it.</summary>
@@ -69,7 +78,11 @@ internal sealed class StoredValue(string key)
     public bool IsBlank => Content is "";
 
     /// <summary>A text that is the same for equal values, whether or not their serializer stores defaults.</summary>
-    public string Content => Resolved.ContentOf([]);
+    /// <remarks>
+    /// A link to an object that contains it adds nothing of that object. Any other reference leads to a field that has
+    /// ended before, so each content is computed once.
+    /// </remarks>
+    public string Content => _refersToOwner ? "^" : Target?.Content ?? (_content ??= FindContent());
 
     /// <summary>Itself and all fields below it. References are not followed.</summary>
     public IEnumerable<StoredValue> All()
@@ -82,29 +95,24 @@ internal sealed class StoredValue(string key)
         }
     }
 
-    /// <summary>The values of a <see cref="MemberLayout"/>.</summary>
+    /// <summary>The values of a <see cref="MemberLayout"/>, as they were read.</summary>
     public IEnumerable<StoredValue> Get(string member)
     {
         var parts = Resolved.Parts ?? [];
-        var field =
-            member.EndsWith(Keys, StringComparison.Ordinal) ? member[..^Keys.Length]
-            : member.EndsWith(Values, StringComparison.Ordinal) ? member[..^Values.Length]
-            : null;
+        var byKey = Resolved._byKey ??= parts.ToLookup(static one => one.Key);
         return member switch
         {
             Keys => parts.Select(static one => new StoredValue("") { Text = one.Key }),
             Values or Elements => parts,
-            _ when field is not null => parts
-                .Where(one => one.Key == field)
-                .Where((_, at) => at % 2 == (member.EndsWith(Keys, StringComparison.Ordinal) ? 0 : 1)),
-            _ when member.EndsWith(Elements, StringComparison.Ordinal) => parts.Where(one =>
-                one.Key.AsSpan().SequenceEqual(member.AsSpan()[..^Elements.Length])
-            ),
-            _ => parts.Where(one => one.Key == member),
+            _ when Before(Keys) is { } field => byKey[field].Where(static (_, at) => at % 2 == 0),
+            _ when Before(Values) is { } field => byKey[field].Where(static (_, at) => at % 2 == 1),
+            _ => byKey[Before(Elements) ?? member],
         };
+
+        string? Before(string end) => member.EndsWith(end, StringComparison.Ordinal) ? member[..^end.Length] : null;
     }
 
-    private string ContentOf(HashSet<StoredValue> above)
+    private string FindContent()
     {
         if (Parts is null)
         {
@@ -112,21 +120,16 @@ internal sealed class StoredValue(string key)
         }
 
         RuntimeHelpers.EnsureSufficientExecutionStack();
-        if (!above.Add(this))
-        {
-            return "^";
-        }
 
         // The place of an element counts, also that of a blank one.
         var text = new StringBuilder();
         foreach (var (at, part) in Parts.Index().Where(static one => !one.Item.IsForeign))
         {
-            var content = part.Resolved.ContentOf(above);
+            var content = part.Content;
             var isElement = part.Key is Elements || (at > 0 && Parts[at - 1].Key == part.Key);
             text.Append(content is "" && !isElement ? "" : $"{part.Key}={content};");
         }
 
-        above.Remove(this);
         return text.Length == 0 ? "" : $"#{XxHash128.HashToUInt128(Encoding.UTF8.GetBytes(text.ToString())):x}";
     }
 }
