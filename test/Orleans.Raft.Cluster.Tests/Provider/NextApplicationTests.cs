@@ -124,7 +124,7 @@ public sealed class NextApplicationTests : ReleaseScene
 
         await DeployAsync(Build.Record);
         await Silos.StopAsync(0);
-        Assert.Contains($"{typeof(PurseRecord).FullName} was stored in 2 sections", await RefusalAsync(Build.First, 0));
+        Assert.Contains($"{typeof(PurseRecord).FullName}.Cents was stored as", await RefusalAsync(Build.First, 0));
     }
 
     [Fact]
