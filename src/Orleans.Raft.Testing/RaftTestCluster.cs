@@ -168,8 +168,8 @@ public sealed class RaftTestCluster : IAsyncDisposable
     /// <param name="stateName">Needed only if the grain has several states of this class.</param>
     /// <param name="provider">Needed only if the grain's class does not declare the state.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="ArgumentException">The grain has no such state, or it is transactional, event-sourced or in a
-    /// journal.</exception>
+    /// <exception cref="ArgumentException">The grain has no such state, or only its changes are stored, as with
+    /// <c>LogStorage</c> or in a journal.</exception>
     public async Task SeedStateAsync<T>(
         IAddressable grain,
         T state,
@@ -179,14 +179,7 @@ public sealed class RaftTestCluster : IAsyncDisposable
     )
     {
         ArgumentNullException.ThrowIfNull(grain);
-        var id = grain.GetGrainId();
-        var stored = new GrainState<T>();
-        var (storage, name) = _data.Locate<T>(id, stateName, provider);
-        await _silos.DeactivateAsync(id, cancellationToken);
-        WriteFaults.ExemptCaller();
-        await storage.ReadStateAsync(name, id, stored, cancellationToken);
-        stored.State = state;
-        await storage.WriteStateAsync(name, id, stored, cancellationToken);
+        await _data.SeedAsync(grain.GetGrainId(), state, stateName, provider, cancellationToken);
     }
 
     /// <summary>
@@ -201,12 +194,7 @@ public sealed class RaftTestCluster : IAsyncDisposable
     )
     {
         ArgumentNullException.ThrowIfNull(grain);
-
-        var id = grain.GetGrainId();
-        var stored = new GrainState<T>();
-        var (storage, name) = _data.Locate<T>(id, stateName, provider);
-        await storage.ReadStateAsync(name, id, stored, cancellationToken);
-        return stored.RecordExists ? stored.State : default;
+        return await _data.ReadAsync<T>(grain.GetGrainId(), stateName, provider, cancellationToken);
     }
 
     /// <summary>

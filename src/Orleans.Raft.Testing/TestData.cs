@@ -16,18 +16,85 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
 
     private IServiceProvider Services => silos.Services;
 
-    /// <summary>The storage and the name of a state. What the caller leaves out comes from the grain's class.</summary>
-    public (IGrainStorage Storage, string Name) Locate<T>(GrainId grain, string? stateName, string? provider)
+    /// <summary>Replaces a state's value.</summary>
+    public async Task SeedAsync<T>(GrainId grain, T value, string? stateName, string? provider, CancellationToken token)
+    {
+        var (storage, id, wrapper) = Locate<T>(grain, stateName, provider);
+        WriteFaults.ExemptCaller();
+        await (wrapper is null ? Task.CompletedTask : ReadWrappedAsync(storage, id, wrapper, token));
+        await silos.DeactivateAsync(grain, token);
+        if (wrapper is not null)
+        {
+            await wrapper.ReplaceAsync(storage, id, value ?? throw new ArgumentNullException(nameof(value)), token);
+            return;
+        }
+
+        var stored = new GrainState<T>();
+        await storage.ReadStateAsync(id.StateName, grain, stored, token);
+        stored.State = value;
+        await storage.WriteStateAsync(id.StateName, grain, stored, token);
+    }
+
+    /// <summary>A state's committed value; the default if it has none.</summary>
+    public async Task<T?> ReadAsync<T>(GrainId grain, string? stateName, string? provider, CancellationToken token)
+    {
+        var (storage, id, wrapper) = Locate<T>(grain, stateName, provider);
+        if (wrapper is not null)
+        {
+            return (T?)await ReadWrappedAsync(storage, id, wrapper, token);
+        }
+
+        var stored = new GrainState<T>();
+        await storage.ReadStateAsync(id.StateName, grain, stored, token);
+        return stored.RecordExists ? stored.State : default;
+    }
+
+    private async Task<object?> ReadWrappedAsync(
+        IGrainStorage storage,
+        RaftStateId id,
+        StoredClass wrapper,
+        CancellationToken token
+    )
+    {
+        var stored = await wrapper.ReadAsync(storage, id, token);
+        if (stored is not null && wrapper.PreparedOf(stored).Any())
+        {
+            await Services.GetRequiredService<ITransactionSettler>().SettleAsync(id, token);
+            stored = await wrapper.ReadAsync(storage, id, token);
+        }
+
+        return stored is null ? null : wrapper.ValueOf(stored);
+    }
+
+    // What the caller leaves out comes from the grain's class.
+    private (IGrainStorage Storage, RaftStateId Id, StoredClass? Wrapper) Locate<T>(
+        GrainId grain,
+        string? stateName,
+        string? provider
+    )
     {
         var grainClass = silos.ClassOf(grain);
         DeclaredStates.Shown[] all = grainClass is null ? [] : [.. DeclaredStates.StatesOf(grainClass).Distinct()];
+        if (
+            grainClass is not null
+            && !all.Any(static one => one.Type == typeof(T))
+            && DeclaredStates.JournaledBaseOf(grainClass)?.GenericTypeArguments[0] == typeof(T)
+            && StoredClass.Of(DeclaredStates.EventSourcedClassOf(grainClass, Services)) is not null
+        )
+        {
+            all =
+            [
+                .. all,
+                new(DeclaredStates.ViewNameOf(grainClass), typeof(T), DeclaredStates.ProviderOfView(grainClass), false),
+            ];
+        }
+
         var named = Array.FindAll(all, one =>
             (stateName ?? one.Name) == one.Name && (provider ?? one.Provider) == one.Provider
         );
         (stateName, provider) = Array.FindAll(named, static one => one.Type == typeof(T)) switch
         {
-            [{ IsTransactional: false } only] => (only.Name, only.Provider!),
-            [_] => throw Refuse(StateKind.Transactional),
+            [var only] => (only.Name, only.Provider!),
             []
                 when named is []
                     && grainClass is not null
@@ -38,19 +105,21 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
             [] when named is [] && stateName is not null && provider is not null => (stateName, provider),
             _ => throw new ArgumentException(
                 $"The grain {grain} does not declare exactly one such state of the type {typeof(T).Name}. It declares "
-                    + $"[{string.Join(", ", all.Select(static one => $"{one.Type.Name} '{one.Name}' in '{one.Provider}'"))}]. "
-                    + ""
+                    + $"[{string.Join(", ", all.Select(Describe))}]. "
                     + ""
                     + "Pass the state's name, and also the provider for a state that is not listed."
             ),
         };
+        var stored = DeclaredStates.StoredClassOf(grainClass, stateName, provider, Services);
         return Services.GetKeyedService<IGrainStorage>(provider) is { } storage
-            ? (storage, stateName)
+            ? (storage, new(grain, stateName), stored == typeof(T) ? null : StoredClass.Of(stored))
             : throw new ArgumentException($"The silos have no grain storage '{provider}'.", nameof(provider));
+
+        static string Describe(DeclaredStates.Shown one) => $"{one.Type.Name} '{one.Name}' in '{one.Provider}'";
 
         ArgumentException Refuse(StateKind kind) =>
             new(
-                $"The state of {grain} is {kind.Describe()}, so Orleans stores it inside a record of its own. "
+                $"The state of {grain} is {kind.Describe()}, and only its changes are stored. "
                     + "Call the grain instead."
             );
     }

@@ -8,6 +8,7 @@ using Orleans.Providers;
 using Orleans.Streams;
 using Orleans.Streams.Core;
 using Orleans.Transactions.Abstractions;
+using Xunit;
 
 namespace Orleans.Raft.Journaling.Tests;
 
@@ -24,6 +25,20 @@ public interface IJointTallyGrain : ITallyGrain
     /// <summary>Adds a number here and in another grain. A negative one then aborts the transaction.</summary>
     [Transaction(TransactionOption.CreateOrJoin)]
     Task AddJointlyAsync(int number, IJointTallyGrain? other);
+
+    /// <summary>Clears both states in the same way. The number goes to the outbox.</summary>
+    [Transaction(TransactionOption.CreateOrJoin)]
+    Task ClearJointlyAsync(int number, IJointTallyGrain? other);
+}
+
+public interface ISourcedTallyGrain : ITallyGrain
+{
+    /// <summary>Returns the error that both of its confirmations have thrown.</summary>
+    Task<string> AddManyAsync(int count);
+
+    Task<bool> TryAddAsync(int number);
+
+    Task ClearAsync(int number);
 }
 
 [GenerateSerializer]
@@ -105,11 +120,25 @@ public class TransactionalTally([TransactionalState("state", "Default")] ITransa
     : Grain,
         IJointTallyGrain
 {
+    protected virtual IRaftOutbox? Outbox => null;
+
+    public async Task ClearJointlyAsync(int number, IJointTallyGrain? other)
+    {
+        await (other is null ? Outbox!.ClearAsync(HearingGrain.StreamOf(this), number) : tally.PerformClear());
+        if (other is not null)
+        {
+            Outbox!.Add(HearingGrain.StreamOf(this), number);
+            await other.ClearJointlyAsync(number, null);
+            ArgumentOutOfRangeException.ThrowIfNegative(number);
+        }
+    }
+
     public Task AddAsync(int number) => TransactAsync(() => AddJointlyAsync(number, null));
 
     public async Task AddJointlyAsync(int number, IJointTallyGrain? other)
     {
         await tally.PerformUpdate(state => state.Numbers.Add(number));
+        Outbox?.Add(HearingGrain.StreamOf(this), number);
         await (other?.AddJointlyAsync(number, null) ?? Task.CompletedTask);
         ArgumentOutOfRangeException.ThrowIfNegative(number);
     }
@@ -131,8 +160,20 @@ public sealed class TransactionalSender(
     [RaftOutbox("state")] IRaftOutbox outbox
 ) : TransactionalTally(tally)
 {
-    public IRaftOutbox Outbox => outbox;
+    protected override IRaftOutbox Outbox => outbox;
 }
+
+[GrainType("plain-transactional")]
+public sealed class PlainTransactional([TransactionalState("state")] ITransactionalState<Tally> tally)
+    : TransactionalTally(tally);
+
+[GrainType("unique")]
+public sealed class UniqueTransactional([TransactionalState("state")] ITransactionalState<Tally> tally)
+    : TransactionalTally(tally);
+
+[GrainType("foreign")]
+public sealed class ForeignTransactional([TransactionalState("state", "other")] ITransactionalState<Tally> tally)
+    : TransactionalTally(tally);
 
 /// <summary>Its class does not show that its state is transactional.</summary>
 [GrainType("hidden-outbox")]
@@ -143,7 +184,7 @@ public sealed class HiddenSender(IServiceProvider services, [RaftOutbox("state")
             .Create<Tally>(new(new TransactionalStateAttribute("state", "Default")))
     )
 {
-    public IRaftOutbox Outbox => outbox;
+    protected override IRaftOutbox Outbox => outbox;
 }
 
 public abstract class SourcedTally : JournaledGrain<Tally, Counted>, ITallyGrain
@@ -161,24 +202,46 @@ public abstract class SourcedTally : JournaledGrain<Tally, Counted>, ITallyGrain
     }
 }
 
+public abstract class SourcedSender(IRaftOutbox outbox) : SourcedTally, ISourcedTallyGrain
+{
+    Task ITallyGrain.AddAsync(int number)
+    {
+        RaiseEvent(new Counted(number));
+        return outbox.WriteAsync(HearingGrain.StreamOf(this), number);
+    }
+
+    public async Task<string> AddManyAsync(int count)
+    {
+        RaiseEvents(Enumerable.Range(1_000_000, count).Select(static number => new Counted(number)));
+        outbox.Add(HearingGrain.StreamOf(this), count);
+        var refusal = await Assert.ThrowsAsync<RaftException>(ConfirmEvents);
+        Assert.Same(refusal, await Record.ExceptionAsync(ConfirmEvents));
+        return refusal.Message;
+    }
+
+    public Task<bool> TryAddAsync(int number)
+    {
+        var isAdded = RaiseConditionalEvent(new Counted(number));
+        outbox.Add(HearingGrain.StreamOf(this), number);
+        return isAdded;
+    }
+
+    public Task ClearAsync(int number) => outbox.ClearAsync(HearingGrain.StreamOf(this), number);
+}
+
 [GrainType("view"), LogConsistencyProvider(ProviderName = "StateStorage")]
 public sealed class ViewTally : SourcedTally;
 
 [GrainType("view-outbox"), LogConsistencyProvider(ProviderName = "StateStorage")]
 public sealed class ViewSender([RaftOutbox("Orleans.Raft.Journaling.Tests.ViewSender")] IRaftOutbox outbox)
-    : SourcedTally
-{
-    public IRaftOutbox Outbox => outbox;
-}
+    : SourcedSender(outbox);
 
 [GrainType("log"), LogConsistencyProvider(ProviderName = "LogStorage")]
 public sealed class LogTally : SourcedTally;
 
 [GrainType("log-outbox"), LogConsistencyProvider(ProviderName = "LogStorage")]
-public sealed class LogSender([RaftOutbox("Orleans.Raft.Journaling.Tests.LogSender")] IRaftOutbox outbox) : SourcedTally
-{
-    public IRaftOutbox Outbox => outbox;
-}
+public sealed class LogSender([RaftOutbox("Orleans.Raft.Journaling.Tests.LogSender")] IRaftOutbox outbox)
+    : SourcedSender(outbox);
 
 /// <summary>An event-sourced grain whose outbox is for another state.</summary>
 [GrainType("mixed-outbox"), LogConsistencyProvider(ProviderName = "StateStorage")]

@@ -19,10 +19,13 @@ namespace Orleans.Raft.Journaling.Tests;
 /// all kinds.
 /// </summary>
 [Trait("Verdict", "Safety")]
-public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture<StateKindTests.Shared>, IAsyncLifetime
+public sealed partial class StateKindTests(StateKindTests.Shared shared)
+    : IClassFixture<StateKindTests.Shared>,
+        IAsyncLifetime
 {
     private const string Provider = "Default";
     private const int Overdue = 99;
+    private const int Unindexable = 7;
 
     private static readonly CancellationToken None = CancellationToken.None;
     private static readonly string[] Plain = ["persistent", "own", "made"];
@@ -51,18 +54,21 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
     [MemberData(nameof(PlainKinds))]
     [InlineData("beside-durable")]
     [InlineData("beside-transactional")]
-    public async Task A_persistent_state_is_seeded_read_indexed_published_and_expires(string kind)
+    [InlineData("transactional")]
+    [InlineData("view")]
+    public async Task A_state_is_seeded_read_indexed_published_and_expires(string kind)
     {
         var grain = GrainOf(Test, kind);
-        await Test.SeedStateAsync(grain, new Tally { Numbers = [1] }, "state", Provider);
+        await Test.SeedStateAsync(grain, new Tally { Numbers = [1] }, NameOf(kind), Provider);
         await grain.AddAsync(2);
-        Assert.Equal([1, 2], (await Test.ReadStateAsync<Tally>(grain, "state", Provider))!.Numbers);
-        Assert.Equal([1, 2], (await RecordAsync(kind)).GetState<Tally>()!.Numbers);
+        Assert.Equal([1, 2], (await Test.ReadStateAsync<Tally>(grain, NameOf(kind), Provider))!.Numbers);
+        Assert.Equal([1, 2], (await Catalog.Query(IndexOf(kind)).FirstOrDefaultAsync())!.State.Numbers);
         Assert.Equal(1, await Catalog.Query(IndexOf(kind)).Equal(2).CountAsync());
         await Test.DrainAsync();
         Assert.Equal([1, 2], Announced(grain));
 
         await grain.AddAsync(Overdue);
+        Assert.Contains(Overdue, await grain.ListAsync());
         await Test.DeactivateAsync(grain);
         Assert.Empty(await grain.ListAsync());
     }
@@ -106,18 +112,15 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
     }
 
     [Fact]
-    public async Task Indexes_and_expiry_are_refused_for_the_other_kinds()
+    public async Task An_index_is_refused_where_no_state_is_stored_or_its_class_is_not_named()
     {
-        Refuse<TransactionalTally>("state", "is transactional");
-        Refuse<ViewTally>(NameOf("view"), "is event-sourced");
-        Refuse<LogTally>("state", "is event-sourced");
+        Refuse<LogTally>("state", "is event-sourced, so its state is named");
         Refuse<DurableTally>("state", "is in a journal");
-        foreach (var kind in All.Except(Plain))
-        {
-            await RefuseAsync("cannot be indexed or expire", () =>
-                StartAsync(options => options.Indexes.Add(ExpiryOf(kind)))
-            );
-        }
+        var untyped = RaftIndex.For<Tally>(GrainType.Create("view"), NameOf("view")).On("view", static _ => 1);
+        await RefuseAsync("RaftIndex.For<ViewTally, Tally>", () => StartAsync(options => options.Indexes.Add(untyped)));
+        await RefuseAsync("only the events are stored", () =>
+            StartAsync(static options => options.Indexes.Add(ExpiryOf("log")))
+        );
 
         static void Refuse<TGrain>(string state, string words)
             where TGrain : IAddressable =>
@@ -130,19 +133,17 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
 
     [Theory]
     [MemberData(nameof(PlainKinds))]
+    [MemberData(nameof(WrappedKinds))]
     [InlineData("mixed")]
-    public async Task The_outbox_of_a_persistent_state_is_atomic_under_each_fault(string kind)
+    public async Task An_outbox_is_atomic_under_each_fault(string kind)
     {
         var grain = GrainOf(Test, $"{kind}-outbox");
         await UnderEachFaultAsync(grain, async () => Assert.Equal(await grain.ListAsync(), Heard.OfType<int>()));
     }
 
     [Theory]
-    [InlineData("transactional-outbox", "is transactional.*ChangeFeedProvider")]
-    [InlineData("hidden-outbox", "is transactional.*ChangeFeedProvider")]
-    [InlineData("view-outbox", "is event-sourced.*ChangeFeedProvider")]
-    [InlineData("log-outbox", "is event-sourced.*ChangeFeedProvider")]
-    [InlineData("custom-outbox", "is event-sourced.*ChangeFeedProvider")]
+    [InlineData("hidden-outbox", "is transactional.*parameter")]
+    [InlineData("custom-outbox", "is event-sourced.*StateStorage")]
     [InlineData("misnamed-outbox", "has not loaded a state 'state'")]
     [InlineData("durable-outbox", "is in a journal.*PersistentState")]
     [InlineData("made-commit", "can't write the state.*PersistentState")]
@@ -220,10 +221,10 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
     }
 
     [Fact]
-    public async Task The_test_cluster_resets_every_kind_and_seeds_and_reads_only_persistent_states()
+    public async Task The_test_cluster_resets_every_kind_and_seeds_and_reads_only_stored_states()
     {
         await AddToAllAsync(Test, 1);
-        foreach (var kind in All.Except(Plain))
+        foreach (var kind in new[] { "log", "durable" })
         {
             var grain = GrainOf(Test, kind);
             await RefuseAsync("Call the grain", () => Test.SeedStateAsync(grain, new Tally(), NameOf(kind), Provider));
@@ -301,12 +302,23 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
             _ => "state",
         };
 
+    private static RaftIndexBuilder<Tally> StateOf(string kind) =>
+        kind switch
+        {
+            "transactional" => RaftIndex.For<TransactionalTally, Tally>(NameOf(kind)),
+            "view" => RaftIndex.For<ViewTally, Tally>(NameOf(kind)),
+            "log" => RaftIndex.For<LogTally, Tally>(NameOf(kind)),
+            _ => RaftIndex.For<Tally>(GrainType.Create(kind), NameOf(kind)),
+        };
+
     private static RaftIndex<Tally> IndexOf(string kind) =>
-        RaftIndex.For<Tally>(GrainType.Create(kind), NameOf(kind)).On(kind, static tally => tally.Numbers.Count);
+        StateOf(kind)
+            .On(kind, static tally =>
+                tally.Numbers.Count is Unindexable ? throw new FormatException() : tally.Numbers.Count
+            );
 
     private static RaftExpiry ExpiryOf(string kind) =>
-        RaftIndex
-            .For<Tally>(GrainType.Create(kind), NameOf(kind))
+        StateOf(kind)
             .ExpireAfter(TimeSpan.FromDays(1), static tally =>
                 tally.Numbers.Contains(Overdue) ? DateTimeOffset.UnixEpoch : default(DateTimeOffset?)
             );
@@ -375,7 +387,7 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
         {
             var events = $"{change.GrainId.Type}" switch
             {
-                "transactional" => change.GetState<TransactionalStateRecord<Tally>>()!.CommittedState.Numbers,
+                "transactional" => change.GetState<TransactionalStateRecord<Tally>>()?.CommittedState.Numbers ?? [],
                 "view" => change.GetState<GrainStateWithMetaData<Tally>>()!.State.Numbers,
                 "log" => change.GetState<LogStateWithMetaData<Counted>>()!.Log.ConvertAll(static one => one.Number),
                 _ => change.GetState<Tally>()!.Numbers,
@@ -393,13 +405,22 @@ public sealed class StateKindTests(StateKindTests.Shared shared) : IClassFixture
         public async Task InitializeAsync() =>
             Test = await StartAsync(static options =>
             {
+                options.MaxStateSize = 64 << 10;
                 options.ChangeFeedProvider = "events";
                 options.ChangeFeedStream = static (_, _) => HearingGrain.Stream;
-                foreach (var kind in Plain.Concat(["beside-durable", "beside-transactional"]))
+                foreach (var kind in Plain.Concat(["beside-durable", "beside-transactional", "transactional", "view"]))
                 {
                     options.Indexes.Add(IndexOf(kind));
                     options.Indexes.Add(ExpiryOf(kind));
                 }
+
+                options.Indexes.Add(
+                    RaftIndex
+                        .For<UniqueTransactional, Tally>("state")
+                        .OnEach("unique", static tally => tally.Numbers)
+                        .Unique()
+                );
+                options.Indexes.Add(StateOf("log").ExpireAfter(TimeSpan.FromDays(1)));
             });
 
         public async Task DisposeAsync() => await Test.DisposeAsync();

@@ -59,7 +59,9 @@ public sealed partial class PackageTests
         Assert.Equal(["Microsoft.Orleans.Streaming", "Orleans.Raft"], clientNeeds.Keys);
         Assert.Equal(
             [
+                "Microsoft.Orleans.EventSourcing",
                 "Microsoft.Orleans.Reminders",
+                "Microsoft.Orleans.Transactions",
                 "Orleans.Raft",
                 "Orleans.Raft.Client",
                 "RocksDB",

@@ -71,16 +71,12 @@ public sealed class StoryTests(SharedCluster shared)
         );
 
     [Fact]
-    public async Task A_transfer_that_is_repeated_without_an_id_is_found_and_the_timeouts_are_restored()
+    public async Task A_transfer_that_is_repeated_without_an_id_is_found()
     {
         await Assert.ThrowsAsync<RaftExplorationException>(() =>
             _test.ReplayAsync("account/payer write 1: UnknownApplied", () => TransferAsync(null), CheckBalancesAsync)
         );
         await _test.ReplayAsync("account/payer write 1: UnknownApplied", () => TransferAsync("t"), CheckBalancesAsync);
-        Assert.Equivalent(
-            new TransactionalStateOptions(),
-            _test.Services.GetRequiredService<IOptions<TransactionalStateOptions>>().Value
-        );
     }
 
     [Fact]

@@ -85,6 +85,12 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         new("Unique", $"{Storage}/Features/Unique", $"{Storage}.Unique", $"{OnRows} States Indexes"),
         new("Outbox", $"{Storage}/Features/Outbox", $"{Storage}.Outbox", $"{OnRows} States Streams"),
         new("Expiry", $"{Storage}/Features/Expiry", $"{Storage}.Expiry", $"{OnRows} States Indexes Outbox"),
+        new(
+            "Transactions",
+            $"{Storage}/Features/Transactions",
+            $"{Storage}.Transactions",
+            $"{OnRows} States Indexes Outbox"
+        ),
         // Other storages have stored the full name of MoveMarker.
         new("Moves", $"{Storage}/Features/Moves", $"{Storage}.Moves {Storage}.Provider", $"{OnRows} States Indexes"),
         new("Releases", $"{Storage}/Features/Releases", $"{Storage}.Releases", $"{OnRows} States Indexes Moves"),
@@ -92,7 +98,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Provider",
             $"{Storage}/Provider",
             $"{Storage}.Provider",
-            $"{OnRows} EngineHosting States Indexes Unique Outbox Expiry Moves Releases"
+            $"{OnRows} EngineHosting States Indexes Unique Outbox Expiry Transactions Moves Releases"
         ),
         new(
             "StreamHosting",

@@ -41,10 +41,14 @@ internal static class StateJson
         };
 
     /// <summary>The state as JSON, its type if that is known, and otherwise why there is no JSON.</summary>
-    public static (JsonElement? Value, Type? Type, string? Note) Read(RaftStateRecord record, Type? grain)
+    public static (JsonElement? Value, Type? Type, string? Note) Read(
+        RaftStateRecord record,
+        Type? grain,
+        IServiceProvider services
+    )
     {
         var type = FindDeclared(grain).FirstOrDefault(state => state.Name == record.StateName)?.Type
-            ?? FindTransactional(grain, record.StateName);
+            ?? DeclaredStates.StoredClassOf(grain, record.StateName, provider: null, services);
         if (!record.SerializerId.IsBinary && TryParse(record.Payload) is { } stored)
         {
             return (stored, type, null);
@@ -112,16 +116,6 @@ internal static class StateJson
             : type.IsGenericType && type.GetGenericTypeDefinition() == typeof(Grain<>) ? type.GenericTypeArguments[0]
             : FindInherited(type.BaseType);
     }
-
-    // Orleans stores such a state in a record with its pending changes. That is of a package which this one does not need.
-    private static Type? FindTransactional(Type? grain, string name) =>
-        (grain is null ? [] : DeclaredStates.StatesOf(grain))
-            .Where(state => state.IsTransactional && state.Name == name)
-            .Select(static state =>
-                Type.GetType("Orleans.Transactions.TransactionalStateRecord`1, Orleans.Transactions")
-                    ?.MakeGenericType(state.Type)
-            )
-            .FirstOrDefault();
 
     public static JsonElement? TryParse(ReadOnlyMemory<byte> payload)
     {

@@ -37,7 +37,7 @@ internal sealed record StateValueView(
     /// <param name="isBrief">Leaves the bytes out if the JSON has all that they hold.</param>
     public static StateValueView Of(StateView view, RaftStateRecord record, GrainKeys keys, bool isBrief = false)
     {
-        var (value, type, note) = StateJson.Read(record, keys.ClassOf(view.Type));
+        var (value, type, note) = StateJson.Read(record, keys.ClassOf(view.Type), keys.Services);
 
         // An import turns a value into the binary format only for a plain state that the grain's class declares.
         var isDeclared = StateJson.FindDeclared(keys.ClassOf(view.Type)).Any(one => one.Name == record.StateName);

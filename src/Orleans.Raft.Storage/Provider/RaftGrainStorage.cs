@@ -1,5 +1,6 @@
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Metadata;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
@@ -124,8 +125,11 @@ internal sealed class RaftGrainStorage(
 
         // After an unknown outcome, only a tombstone can tell whether the attachment was stored. It stays if a first
         // write in doubt could otherwise still apply, and store its attachment again.
+        // The same holds for a transactional state, whose version shuts out its other activations.
         var mayDelete =
-            options.DeleteStateOnClear && !(attachment is { FollowsInDoubt: true } && expectation.AcceptsAbsence);
+            options.DeleteStateOnClear
+            && StoredClass.Of(typeof(T)) is not { IsTransactional: true }
+            && !(attachment is { FollowsInDoubt: true } && expectation.AcceptsAbsence);
         var deletes = mayDelete && attachment is not { HasStagedData: true };
         var kind = deletes ? GrainCommandKind.Delete : GrainCommandKind.Clear;
         var command = new GrainCommand(kind, location, OperationIds.Next(), expectation);
@@ -167,7 +171,7 @@ internal sealed class RaftGrainStorage(
     )
     {
         var id = Names.IdOf(grainId, stateName);
-        if (Guard?.EventWritesOf<T>(grainId) is { HasFailed: true } events)
+        if (Guard?.EventWritesOf<T>(grainId) is { } events)
         {
             return ReadEventsAsync(events, id, grainState, cancellationToken);
         }
@@ -205,9 +209,15 @@ internal sealed class RaftGrainStorage(
         CancellationToken cancellationToken
     )
     {
-        return !isClear && Guard?.EventWritesOf<T>(id.GrainId) is { } events
-            ? events.WriteAsync(state, StoreAsync)
-            : Guard?.StoreAsync(id, state, StoreAsync) ?? StoreAsync();
+        return Guard?.EventWritesOf<T>(id.GrainId) is not { } events
+                ? Guard?.StoreAsync(id, state, StoreAsync) ?? StoreAsync()
+            : isClear ? events.ClearAsync(StoreWithAsync)
+            : events.WriteAsync(state, StoreWithAsync, isInRaft: true);
+
+        Task StoreWithAsync(StagedEvent[] held) =>
+            held is [] ? StoreAsync()
+            : isClear ? ClearAsync(id, state, Guard!.Attach(id, held), cancellationToken)
+            : WriteAsync(id, state, Guard!.Attach(id, held), cancellationToken);
 
         Task StoreAsync() =>
             seams.Attachments.TryStoreAsync(this, id, state, isClear, cancellationToken)
@@ -227,13 +237,16 @@ internal sealed class RaftGrainStorage(
         CancellationToken cancellationToken
     ) => events.ReadAsync(state, isInDoubt =>
         {
+            // Only the first read of an activation may find the state expired.
+            state.ETag = events.HasRead ? WritePrecondition.NoRecord : state.ETag;
             if (isInDoubt)
             {
-                state.ETag = null;
                 inDoubt.Add(state);
             }
 
-            return ReadAsync(id, state, staged: null, cancellationToken);
+            return router.RejectEarly(id.GrainId, id.StateName, isRead: true)
+                ?? seams.Attachments.TryReadAsync(this, id, state, cancellationToken)
+                ?? ReadAsync(id, state, staged: null, cancellationToken);
         });
 
     private async ValueTask<StateLocation> LocateAsync(RaftStateId id, CancellationToken cancellationToken)

@@ -10,8 +10,7 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// Turns a grain's state into a payload, and a record into a state. Failures that no retry fixes are logged as well as
-/// thrown: Orleans' event sourcing catches every failure of the storage and keeps retrying, so the grain would hang
-/// without a message.
+/// thrown, because no caller may be waiting for the write of an event-sourced or transactional state.
 /// </summary>
 internal sealed partial class StateCodec(
     string name,
@@ -231,8 +230,7 @@ internal sealed partial class StateCodec(
         EventId = 7,
         Level = LogLevel.Error,
         Message = "Raft grain storage '{Name}', grain type {GrainType}: a write of state '{State}' of grain {Grain} "
-            + "was rejected, because its {Bytes} bytes exceed MaxStateSize = {Limit}. An event-sourced grain retries "
-            + "such a write for ever, and its calls hang. Make the state smaller, or raise "
+            + "was rejected, because its {Bytes} bytes exceed MaxStateSize = {Limit}. Make the state smaller, or raise "
             + "RaftGrainStorageOptions.MaxStateSize."
     )]
     private partial void LogTooLarge(

@@ -8,8 +8,8 @@ internal sealed record Story(Func<Task> Arrange, Func<Task> Tell, Func<Task> Che
 /// <summary>Runs a story under every plan of a few faults.</summary>
 /// <remarks>
 /// A run without faults shows the story's operations. Each of them, with each fault, makes a plan. A fault changes what
-/// happens after it, so the run of a plan shows in turn which operations can get a further one. Shorter plans run first.
-/// The run without faults is made twice, to find the grain types whose keys the story draws at random.
+/// happens after it, so the run of a plan shows in turn which operations can get a further one. Shorter plans run
+/// first. The run without faults is made twice, to find the grain types whose keys the story draws at random.
 /// </remarks>
 internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits waits, Story story)
 {
@@ -89,8 +89,10 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
     }
 
     private static string Differs(FaultPlan plan) =>
-        $"In {Attempts} runs, the story did not reach the operations of the plan '{plan}'. They differ from run to run, or "
-        + "the story has changed. Await each call before the next, and reset all that the story depends on in 'arrange'.";
+        $"In {Attempts} runs, the story did not reach the operations of the plan '{plan}'. They differ from "
+        + "run to run, or "
+        + "the story has changed. Await each call before the next, and reset all that the story depends on in "
+        + "'arrange'.";
 
     private static bool IsOfFault(Exception exception) =>
         exception is OrleansException
@@ -121,7 +123,8 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
         return missed is []
             ? [.. passed.Prepend(FaultPlan.None).Select(static plan => $"{plan}")]
             : throw new InvalidOperationException(
-                $"{passed.Count + 1} runs have passed, but {missed.Count} plans could not be tried. {Differs(missed[0].Plan)}"
+                $"{passed.Count + 1} runs have passed, but {missed.Count} plans could not be tried. "
+                    + $"{Differs(missed[0].Plan)}"
             );
     }
 
@@ -142,7 +145,6 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
     private async Task<StoryRun> RunAsync(FaultPlan plan, CancellationToken cancellationToken)
     {
         await test.ResetAsync(cancellationToken);
-        using var recovery = plan.Faults.Count > 0 ? new ShortTransactionTimeouts(silos) : null;
         var work = new RunOperations();
         test.Faults.Work = work;
         try
@@ -177,7 +179,8 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
             catch (Exception exception) when (IsOfFault(exception) && run.Seen.Any(static one => one.IsFaulted))
             {
                 givenUp =
-                    $"The story had ended with {exception.GetType().Name}. If its caller would go on, use RetryAsync.\n";
+                    $"The story had ended with {exception.GetType().Name}. If its caller would go on, use "
+                    + "RetryAsync.\n";
             }
 
             await SettleAsync(work, cancellationToken);
@@ -219,7 +222,8 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
             var operations = run.Seen.Select(static one => $"\n  {one.ByKey}{(one.IsFaulted ? "  <- fault" : "")}");
             throw new RaftExplorationException(
                 $"{plan}",
-                $"{stage}: {exception.Message}\n{givenUp}Plan: {plan}\nOperations of the story:{string.Concat(operations)}\n"
+                $"{stage}: {exception.Message}\n{givenUp}Plan: {plan}\nOperations of the "
+                    + $"story:{string.Concat(operations)}\n"
                     + $"To repeat this run, pass the plan to {nameof(RaftTestCluster.ReplayAsync)}.",
                 exception
             );

@@ -65,12 +65,12 @@ public sealed class SamplesTests : IDisposable
     }
 
     [Fact]
-    public async Task No_money_appears_or_disappears_when_silos_stop_and_when_the_process_is_killed_in_mid_transfer()
+    public async Task Each_seat_is_sold_and_paid_once_when_a_silo_stops_and_the_process_is_killed_in_mid_purchase()
     {
-        await SampleRun.KilledAtAsync("BankAccounts", $"{Arguments()} 60 1", "s3 runs again");
-        var output = await SampleRun.ToEndAsync("BankAccounts", $"{Arguments()} 0 2");
-        Assert.Contains("accounts hold 10000 in all", output, StringComparison.Ordinal);
-        Assert.Contains("the accounts hold 10000.", output, StringComparison.Ordinal);
+        await SampleRun.KilledAtAsync("Tickets", Arguments(), "s3 has stopped");
+        var output = await SampleRun.ToEndAsync("Tickets", Arguments());
+        Assert.Contains("in the unique index 'email'", output, StringComparison.Ordinal);
+        Assert.Contains("100 orders have 100 seats, for 2500 cents.", output, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -168,8 +168,6 @@ public sealed class OrleansAssumptionTests
         Assert.Equal(StateKind.Transactional, DeclaredStates.KindOfStored(typeof(TransactionalStateRecord<>)));
         Assert.Equal(StateKind.EventSourced, DeclaredStates.KindOfStored(typeof(GrainStateWithMetaData<>)));
         Assert.Equal(StateKind.EventSourced, DeclaredStates.KindOfStored(typeof(LogStateWithMetaData<>)));
-        Assert.Equal("Orleans.Transactions.TransactionalStateRecord`1", typeof(TransactionalStateRecord<>).FullName);
-        Assert.Equal("ICustomStorageInterface`2", typeof(ICustomStorageInterface<,>).Name);
         Assert.Equal("ITransactionalStateFactory", typeof(ITransactionalStateFactory).Name);
         Assert.NotNull(typeof(SumGrain).GetInterface("Orleans.EventSourcing.ILogConsistencyProtocolParticipant"));
 
@@ -179,12 +177,12 @@ public sealed class OrleansAssumptionTests
         Assert.True(BackingRegistration.IsInMemory(host.Services, "memory"));
         Assert.Equal(
             typeof(LogStateWithMetaData<List<string>>),
-            StateTypeResolver.EventSourcedStateOf(typeof(Sourced), host.Services)
+            DeclaredStates.EventSourcedClassOf(typeof(Sourced), host.Services)
         );
         using var empty = new ServiceCollection().BuildServiceProvider();
         Assert.Equal(
             typeof(GrainStateWithMetaData<List<int>>),
-            StateTypeResolver.EventSourcedStateOf(typeof(Sourced), empty)
+            DeclaredStates.EventSourcedClassOf(typeof(Sourced), empty)
         );
     }
 

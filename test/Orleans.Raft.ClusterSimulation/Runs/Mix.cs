@@ -65,6 +65,7 @@ internal sealed record Mix
     public bool HasTinyWindows { get; init; }
     public bool HasTinyReserves { get; init; }
     public bool HasLongHolds { get; init; }
+    public bool HasTransactions { get; init; }
 
     /// <summary>Whether a silo that is cut off from most others cannot read the membership table.</summary>
     public bool CutsMembership { get; init; }

@@ -2,7 +2,9 @@ using System.Reflection;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>Marks a static method that takes a <see cref="World"/> as a scenario. The seed still chooses its timing.</summary>
+/// <summary>
+/// Marks a static method that takes a <see cref="World"/> as a scenario. The seed still chooses its timing.
+/// </summary>
 [AttributeUsage(AttributeTargets.Method)]
 internal sealed class ScenarioAttribute : Attribute
 {
@@ -46,6 +48,7 @@ internal static class Scenarios
             14 => PurgeScenarios.BusyPurges(world),
             15 => VoterStory.BusyVoters(world),
             16 => UniqueScenarios.BusyUniqueNames(world),
+            17 => TransactionScenarios.BusyTransactions(world),
             _ => new Story(world, Mix.Choose(world.Random)).RunAsync(),
         };
 

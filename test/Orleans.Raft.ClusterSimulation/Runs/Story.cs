@@ -187,6 +187,7 @@ internal sealed class Story
             mix.Has(Work.Journals) ? new JournalWorkload(_cluster, load, round) : null,
             mix.Has(Work.Indexes) ? new IndexWorkload(_cluster, load, round, isStrict) : null,
             mix.HasUniqueNames ? new UniqueWorkload(_cluster, load, round, isStrict) : null,
+            mix.HasTransactions ? new TransactionWorkload(_cluster, load) : null,
             mix.Has(Work.Expiry) && isStrict ? new ExpiryWorkload(_cluster, load) : null,
             mix.Has(Work.Bank) ? new Bank(_cluster, load, round, new Ledger(_world, mix, isStrict)) : null,
         ];

@@ -42,7 +42,9 @@ internal sealed class StateExpiry(
         return null;
     }
 
-    /// <summary>Deletes the record of a grain that activates if it is overdue. An active grain keeps its state.</summary>
+    /// <summary>
+    /// Deletes the record of a grain that activates if it is overdue. An active grain keeps its state.
+    /// </summary>
     /// <exception cref="RaftException">It may be overdue, and could not be deleted.</exception>
     /// <exception cref="OutcomeUnknownException">It is overdue, and may have been deleted.</exception>
     public async ValueTask<GrainRecord?> FilterAsync(
@@ -66,12 +68,18 @@ internal sealed class StateExpiry(
             }
 
             found = await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken);
+            if (found?.Version == record.Version)
+            {
+                break;
+            }
         }
 
         return found;
     }
 
-    /// <summary>The deadline that this silo's selector gives a record; null if it has none, or the selector fails.</summary>
+    /// <summary>
+    /// The deadline that this silo's selector gives a record; null if it has none, or the selector fails.
+    /// </summary>
     public async ValueTask<DateTimeOffset?> SelectDeadlineAsync(
         LocalIndex expiry,
         RaftGroupId group,
@@ -91,7 +99,10 @@ internal sealed class StateExpiry(
         }
     }
 
-    /// <summary>Deletes one version of a state, with an event for the change feed. False if it is gone or changed.</summary>
+    /// <summary>
+    /// Deletes one version of a state, with an event for the change feed. False if it is gone or changed, or if a
+    /// transaction needs its record.
+    /// </summary>
     public async Task<bool> TryDeleteAsync(
         LocalIndex expiry,
         GrainId grain,
@@ -99,6 +110,15 @@ internal sealed class StateExpiry(
         CancellationToken cancellationToken
     )
     {
+        if (
+            expiry.Declared.Wrapper is { IsTransactional: true } wrapper
+            && await records.ReadAsync(new(grain, expiry.Declared.StateName), cancellationToken) is { } stored
+            && !wrapper.IsSettled(expiry.Declared.StateOf(stored)!)
+        )
+        {
+            return false;
+        }
+
         var location = await router.LocateAsync(grain, expiry.Declared.StateName, cancellationToken);
         var expectation = WritePrecondition.Exactly(version);
         var command = new GrainCommand(GrainCommandKind.Delete, location, OperationIds.Next(), expectation);
@@ -142,7 +162,8 @@ internal sealed class StateExpiry(
         CancellationToken cancellationToken
     )
     {
-        // The stored index key spares most reads a second deserialization. Only the selector can say that a state is overdue.
+        // The stored index key spares most reads a second deserialization. Only the selector can say that a state is
+        // overdue.
         if (StateIndexKeys.Find(record.IndexKeys, expiry.Id) is { IsPending: false } indexKeys)
         {
             var only = indexKeys.GetEnumerator();
@@ -180,7 +201,8 @@ internal sealed class StateExpiry(
         // This silo's clock may neither delete the state alone, nor may the grain get a state that has expired.
         return hasPassed
             ?? throw new RaftUnavailableException(
-                $"A state in '{Provider}' has expired by this silo's clock, and too few other silos answer to confirm the "
+                $"A state in '{Provider}' has expired by this silo's clock, and too few other silos answer to "
+                    + "confirm the "
                     + "time. Try again when most silos are running."
             );
     }

@@ -123,18 +123,6 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
         );
     }
 
-    private static string OrDefault(object? name) => name is string { Length: > 0 } given ? given : Default;
-
-    private static Type? BaseOf(Type? type, string name)
-    {
-        while (type is not null && !(type.Name == name && type.Namespace == "Orleans.EventSourcing"))
-        {
-            type = type.BaseType;
-        }
-
-        return type;
-    }
-
     private IEnumerable<RaftMovedState> Shown(bool areGeneric) =>
         from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
         where !grain.IsAbstract && grain.ContainsGenericParameters == areGeneric
@@ -165,66 +153,23 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
     /// <summary>The states that a grain class shows, each with the class that its provider gets.</summary>
     public static IEnumerable<(string Name, Type Type, string Provider)> StatesOf(Type grain, IServiceProvider services)
     {
-        foreach (var state in DeclaredStates.StatesOf(grain).Where(static one => !one.IsTransactional))
-        {
-            yield return (state.Name, state.Type, state.Provider!);
-        }
-
-        foreach (var parameter in grain.GetConstructors().SelectMany(static one => one.GetParameters()))
-        {
-            if (
-                parameter
-                    .GetCustomAttributes()
-                    .FirstOrDefault(static one => one.GetType().Name == "TransactionalStateAttribute")
-                    is { } attribute
-                && attribute.GetType() is var type
-                && type.Assembly.GetType("Orleans.Transactions.TransactionalStateRecord`1") is { } record
-                && parameter.ParameterType.GenericTypeArguments is [var content]
-            )
-            {
-                yield return (
-                    type.GetProperty("StateName")?.GetValue(attribute) as string ?? parameter.Name!,
-                    record.MakeGenericType(content),
-                    OrDefault(type.GetProperty("StorageName")?.GetValue(attribute))
-                );
-            }
-        }
-
-        if (EventSourcedStateOf(grain, services) is { } log)
+        foreach (var (name, type, provider, isTransactional) in DeclaredStates.StatesOf(grain))
         {
             yield return (
-                DeclaredStates.ViewNameOf(grain),
-                log,
-                OrDefault(grain.GetCustomAttribute<StorageProviderAttribute>()?.ProviderName)
+                name,
+                isTransactional ? typeof(Orleans.Transactions.TransactionalStateRecord<>).MakeGenericType(type) : type,
+                provider!
             );
+        }
+
+        if (DeclaredStates.EventSourcedClassOf(grain, services) is { } log)
+        {
+            yield return (DeclaredStates.ViewNameOf(grain), log, DeclaredStates.ProviderOfView(grain));
         }
 
         if (grain.Name == Subscriptions && grain.Assembly.GetType(OrleansStreaming.State) is { } stored)
         {
             yield return (Subscriptions, stored, ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME);
         }
-    }
-
-    /// <summary>The log-consistency provider decides whether the events are stored, or the state, or neither.</summary>
-    public static Type? EventSourcedStateOf(Type grain, IServiceProvider services)
-    {
-        if (BaseOf(grain, "JournaledGrain`2") is not { GenericTypeArguments: [var view, var entry] } journaled)
-        {
-            return null;
-        }
-
-        var factory = journaled.Assembly.GetType("Orleans.EventSourcing.ILogViewAdaptorFactory", throwOnError: true)!;
-        var chosen = grain.GetCustomAttribute<LogConsistencyProviderAttribute>() is { } named
-            ? services.GetKeyedServices(factory, named.ProviderName).LastOrDefault()
-            : services.GetService(factory);
-        return chosen?.GetType().Namespace switch
-        {
-            "Orleans.EventSourcing.LogStorage" => Wrapped("LogStorage.LogStateWithMetaData`1", entry),
-            "Orleans.EventSourcing.StateStorage" or null => Wrapped("StateStorage.GrainStateWithMetaData`1", view),
-            _ => null,
-        };
-
-        Type? Wrapped(string name, Type content) =>
-            journaled.Assembly.GetType($"Orleans.EventSourcing.{name}")?.MakeGenericType(content);
     }
 }

@@ -8,6 +8,7 @@ using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Storage.Transactions;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -84,7 +85,7 @@ internal static class IndexRegistration
         services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name);
 
     private static bool HasBuilder(IServiceProvider services, string name) =>
-        OptionsOf(services, name).Indexes.Count > 0 && IsOfCluster(services);
+        !services.GetRequiredKeyedService<LocalIndexes>(name).All.IsEmpty && IsOfCluster(services);
 
     private static bool IsOfCluster(IServiceProvider services) =>
         IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
@@ -92,10 +93,15 @@ internal static class IndexRegistration
     private static IndexPeers? CreatePeers(IServiceProvider services, string name) =>
         IsOfCluster(services) ? ActivatorUtilities.CreateInstance<IndexPeers>(services, name) : null;
 
-    private static LocalIndexes CreateLocal(IServiceProvider services, string name) =>
-        new(DeclaredIndexes.Create(name, OptionsOf(services, name).Indexes, services), token =>
+    private static LocalIndexes CreateLocal(IServiceProvider services, string name)
+    {
+        var options = OptionsOf(services, name);
+        var declared = DeclaredIndexes.Create(name, options.Indexes, services);
+        RaftIndex[] own = options.Move is null ? [.. UnsettledIndex.For(name, declared, services)] : [];
+        return new(own is [] ? declared : DeclaredIndexes.Create(name, [.. options.Indexes, .. own], services), token =>
             ClusterClock.Of(services).StampAsync(token)
         );
+    }
 
     /// <summary>Starts the watch and the answers to queries, and the builder if the silo has indexes.</summary>
     private sealed class Start(IServiceProvider services, string name)

@@ -107,7 +107,7 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
         var provider = grain.GetCustomAttribute<StorageProviderAttribute>()?.ProviderName;
         return
             (provider ?? ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME) == name
-            && StateTypeResolver.EventSourcedStateOf(grain, services) is { GenericTypeArguments: [var stored] }
+            && DeclaredStates.EventSourcedClassOf(grain, services) is { GenericTypeArguments: [var stored] }
             ? shown.Concat(
                 stored.IsAbstract
                     ? stored.Assembly.GetTypes().Where(one => !one.IsAbstract && one.IsAssignableTo(stored))

@@ -141,6 +141,7 @@ internal static class RaftGrainStorageFactory
         var catalog = IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>());
         return new IndexGroups(name, router, new StateRecords(router, serializers), catalog)
         {
+            Settler = services.GetRequiredService<ITransactionSettler>,
             Host = catalog.IsOfCluster ? services.GetRequiredService<IFeatureHost>() : null,
         };
     }

@@ -16,6 +16,7 @@ using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Storage.Transactions;
 using Orleans.Runtime.Hosting;
 using Orleans.Runtime.Placement;
 
@@ -118,6 +119,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
             .TryAddEnumerable(ServiceDescriptor.Singleton<IGrainPropertiesProvider, StateNamesProperty>());
         services.AddOutboxes();
         services.AddExpiry(name);
+        TransactionalStates.AddTo(services);
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
             ActivatorUtilities.CreateInstance<TombstonePurger>(provider, name)
         );
@@ -147,6 +149,8 @@ public static class RaftGrainStorageServiceCollectionExtensions
             services.AddSummarizedLog<RaftGrainStorage>(["Name", "GrainType"]);
             services.AddSummarizedLog<BackedStateMachine>(["Backing", "Group"]);
             services.AddSingleton<IConfigureGrainContextProvider>(new MigrationVeto());
+            services.AddSingleton<IConfigureGrainContextProvider, EventLogs>();
+            services.RelyOnOrleans("Event sourcing", EventLogInternals.FindDifferences, EventLogInternals.Loss);
             services.Insert(0, ServiceDescriptor.Singleton<IIncomingGrainCallFilter>(new FailedWriteFilter()));
             services.AddSingleton<BackingStorageStartGate>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>

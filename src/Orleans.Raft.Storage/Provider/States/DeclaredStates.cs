@@ -1,11 +1,17 @@
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.EventSourcing;
+using Orleans.EventSourcing.CustomStorage;
+using Orleans.EventSourcing.LogStorage;
+using Orleans.EventSourcing.StateStorage;
+using Orleans.Transactions;
+using Orleans.Transactions.Abstractions;
 
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>
-/// What a grain's class shows of its states. Orleans' transactions, event sourcing and journaling are recognized by
-/// names, because this package does not depend on them.
+/// What a grain's class shows of its states. Orleans' journaling is recognized by names, because this package does not
+/// depend on it.
 /// </summary>
 internal static class DeclaredStates
 {
@@ -40,11 +46,12 @@ internal static class DeclaredStates
                     var provider = string.IsNullOrWhiteSpace(state.StorageName) ? Default : state.StorageName;
                     yield return new Shown(name, type, provider, false);
                 }
-                else if (attribute.GetType().Name == "TransactionalStateAttribute")
+                else if (attribute is TransactionalStateAttribute transactional)
                 {
-                    var name = attribute.GetType().GetProperty("StateName")?.GetValue(attribute) as string;
-                    var provider = attribute.GetType().GetProperty("StorageName")?.GetValue(attribute) as string;
-                    yield return new Shown(name ?? parameter.Name!, type, provider ?? Default, true);
+                    var provider = string.IsNullOrEmpty(transactional.StorageName)
+                        ? Default
+                        : transactional.StorageName;
+                    yield return new Shown(transactional.StateName ?? parameter.Name!, type, provider, true);
                 }
             }
         }
@@ -90,16 +97,59 @@ internal static class DeclaredStates
         grainClass is null ? null
         : Find(grainClass, stateName, provider) is { IsTransactional: true } shown ? new(shown.Type.Name, null)
         : KindOf(grainClass, stateName, provider) is StateKind.EventSourced
-        && BasesOf(grainClass).FirstOrDefault(static type => type.Name == "JournaledGrain`2")
-            is { GenericTypeArguments: [var view, var entry] }
+        && JournaledBaseOf(grainClass) is { GenericTypeArguments: [var view, var entry] }
             ? new(view.Name, entry.Name)
         : null;
+
+    /// <summary>
+    /// The class that the provider gets for a transactional or event-sourced state; null for any other.
+    /// </summary>
+    public static Type? StoredClassOf(
+        Type? grainClass,
+        string stateName,
+        string? provider,
+        IServiceProvider services
+    ) =>
+        grainClass is null ? null
+        : Find(grainClass, stateName, provider) is { } shown
+            ? shown.IsTransactional ? typeof(TransactionalStateRecord<>).MakeGenericType(shown.Type)
+                : null
+        : KindOf(grainClass, stateName, provider) is StateKind.EventSourced ? EventSourcedClassOf(grainClass, services)
+        : null;
+
+    /// <summary>The log-consistency provider decides whether the events are stored, or the state, or neither.</summary>
+    public static Type? EventSourcedClassOf(Type grainClass, IServiceProvider services)
+    {
+        if (JournaledBaseOf(grainClass) is not { GenericTypeArguments: [var view, var entry] })
+        {
+            return null;
+        }
+
+        var chosen = grainClass.GetCustomAttribute<Providers.LogConsistencyProviderAttribute>() is { } named
+            ? services.GetKeyedService<ILogViewAdaptorFactory>(named.ProviderName)
+            : services.GetService<ILogViewAdaptorFactory>();
+        return chosen?.GetType().Namespace switch
+        {
+            "Orleans.EventSourcing.LogStorage" => typeof(LogStateWithMetaData<>).MakeGenericType(entry),
+            "Orleans.EventSourcing.StateStorage" or null => typeof(GrainStateWithMetaData<>).MakeGenericType(view),
+            _ => null,
+        };
+    }
+
+    /// <summary>The class's <see cref="JournaledGrain{TGrainState, TEventBase}"/>; null if it is none.</summary>
+    public static Type? JournaledBaseOf(Type grainClass) =>
+        BasesOf(grainClass).FirstOrDefault(static type => Is(type, typeof(JournaledGrain<,>)));
 
     /// <summary>The name under which the state of an event-sourced class is stored.</summary>
     public static string ViewNameOf(Type grainClass) =>
         grainClass.GetCustomAttribute<RaftStoredNameAttribute>() is { } stored
             ? stored.Name + grainClass.FullName![grainClass.FullName!.Split('[')[0].Length..]
             : grainClass.FullName!;
+
+    /// <summary>The provider of an event-sourced class.</summary>
+    public static string ProviderOfView(Type grainClass) =>
+        grainClass.GetCustomAttribute<Providers.StorageProviderAttribute>()?.ProviderName
+        ?? Providers.ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
 
     public static bool HasStateFactory(Type grainClass) =>
         ParametersOf(grainClass).Any(static one => one.ParameterType == typeof(IPersistentStateFactory));
@@ -121,14 +171,17 @@ internal static class DeclaredStates
         stateName == ViewNameOf(grainClass) && IsEventSourced(grainClass);
 
     private static bool HasCustomStorage(Type grainClass) =>
-        grainClass.GetInterfaces().Any(static type => type.Name == "ICustomStorageInterface`2");
+        grainClass.GetInterfaces().Any(static type => Is(type, typeof(ICustomStorageInterface<,>)));
+
+    private static bool Is(Type type, Type definition) =>
+        type.IsGenericType && type.GetGenericTypeDefinition() == definition;
 
     private static bool IsDurableKey(Type grainClass, string stateName) =>
         ParametersOf(grainClass)
             .Where(static one => one.ParameterType.Namespace == "Orleans.Journaling")
             .Any(one => Equals(one.GetCustomAttribute<FromKeyedServicesAttribute>()?.Key, stateName));
 
-    private static IEnumerable<ParameterInfo> ParametersOf(Type grainClass) =>
+    public static IEnumerable<ParameterInfo> ParametersOf(Type grainClass) =>
         grainClass.GetConstructors().SelectMany(static constructor => constructor.GetParameters());
 
     public static IEnumerable<Type> BasesOf(Type type)

@@ -10,6 +10,16 @@ internal sealed class StateRecords(GroupRouter router, StateSerializers serializ
     /// <inheritdoc cref="StateSerializers.Gate"/>
     public ReleaseGate Gate => serializers.Gate;
 
+    /// <summary>Reads one state linearizably; null if there is none.</summary>
+    public async Task<RaftStateRecord?> ReadAsync(RaftStateId id, CancellationToken cancellationToken)
+    {
+        const RaftReadOptions Mode = RaftReadOptions.Linearizable;
+        var location = await router.LocateAsync(id.GrainId, id.StateName, cancellationToken);
+        return await router.ReadAsync(location, Mode, cancellationToken) is { Exists: true } found
+            ? await ToRecordAsync(location.Group.Id, new(location.Key, found), Mode, cancellationToken)
+            : null;
+    }
+
     /// <summary>Null for a family metadata row, which is not a grain's state.</summary>
     /// <exception cref="RaftException">The record is damaged, or its serializer could not be found out.</exception>
     public async ValueTask<RaftStateRecord?> ToRecordAsync(

@@ -1,5 +1,7 @@
 using System.Globalization;
 using System.Reflection;
+using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -32,15 +34,28 @@ internal sealed class EventWrites(IGrainContext activation, string clusterId)
     );
     private Failure? _failure;
 
-    /// <summary>Whether the next read must be <see cref="ReadAsync"/>.</summary>
-    public bool HasFailed => _failure is not null;
+    /// <summary>Whether this activation has read the state.</summary>
+    public bool HasRead { get; private set; }
+
+    private IEventLog? Log => field ??= activation.GetComponent<IEventLog>();
 
     /// <summary>Whether a class is one in which Orleans' event sourcing stores a state or a log.</summary>
     public static bool AreOf<T>() => Members<T>.Vector is not null && Members<T>.Version is not null;
 
-    /// <summary>Marks a state, and writes it.</summary>
-    public async Task WriteAsync<T>(IGrainState<T> state, Func<Task> write)
+    /// <summary>Clears a state, with the outbox's events.</summary>
+    public async Task ClearAsync(Func<StagedEvent[], Task> clear)
     {
+        await clear(Log?.Take(isClear: true) ?? []);
+        Log?.OnCleared();
+    }
+
+    /// <summary>Marks a state, and writes it.</summary>
+    /// <param name="state">The state.</param>
+    /// <param name="write">Writes it, with the outbox's events.</param>
+    /// <param name="isInRaft">False if another storage may serve the write.</param>
+    public async Task WriteAsync<T>(IGrainState<T> state, Func<StagedEvent[], Task> write, bool isInRaft)
+    {
+        var etag = state.ETag;
         var entries = EntriesOf(state);
         var version = (int)Members<T>.Version!.GetValue(state.State)!;
         var others = entries.Where(one => one[0] is MarkStart && !one.StartsWith(_own, StringComparison.Ordinal));
@@ -50,23 +65,35 @@ internal sealed class EventWrites(IGrainContext activation, string clusterId)
         );
         try
         {
-            await write();
+            await write(Log?.Take(isClear: false) ?? []);
         }
         catch (Exception exception)
         {
-            var isInDoubt = exception is not (RaftException or InconsistentStateException);
+            var isInDoubt = WriteOutcome.IsUnknown(exception, isInRaft ? state.ETag != etag : null);
             _failure = new(version, entries.Contains(clusterId), isInDoubt);
+            if (!isInDoubt && exception is not InconsistentStateException && !WriteOutcome.IsPassing(exception))
+            {
+                Log?.OnRefused(exception);
+            }
+
             throw;
         }
+
+        Log?.OnStored();
     }
 
-    /// <summary>Reads the state after a failed write.</summary>
+    /// <summary>Reads the state.</summary>
     /// <param name="state">Gets the state.</param>
     /// <param name="read">Reads it. It is told whether it must keep a write in doubt from being applied later.</param>
     public async Task ReadAsync<T>(IGrainState<T> state, Func<bool, Task> read)
     {
-        var failure = _failure!;
-        await read(failure.IsInDoubt);
+        await read(_failure is { IsInDoubt: true });
+        HasRead = true;
+        if (_failure is not { } failure)
+        {
+            return;
+        }
+
         var entries = EntriesOf(state);
         var isStored = entries.Contains(MarkOf(failure.Version));
         var later = entries.Count(one =>
@@ -77,7 +104,8 @@ internal sealed class EventWrites(IGrainContext activation, string clusterId)
             // The events must be neither confirmed nor written again. Orleans repeats this read until the activation
             // ends.
             var unknown = new OutcomeUnknownException(
-                "Other activations have written this state so often that it no longer shows whether a write of this one was stored."
+                "Other activations have written this state so often that it no longer shows whether a write "
+                    + "of this one was stored."
             );
             activation.Deactivate(new(DeactivationReasonCode.ApplicationError, unknown, unknown.Message));
             throw unknown;
@@ -91,6 +119,10 @@ internal sealed class EventWrites(IGrainContext activation, string clusterId)
             ]
         );
         _failure = null;
+        if (isStored)
+        {
+            Log?.OnStored();
+        }
     }
 
     private static string[] EntriesOf<T>(IGrainState<T> state) =>
@@ -104,7 +136,7 @@ internal sealed class EventWrites(IGrainContext activation, string clusterId)
 
     private sealed record Failure(int Version, bool Bit, bool IsInDoubt);
 
-    // They are public, in a package that this one does not depend on.
+    // Orleans' two classes have no common interface.
     private static class Members<T>
     {
         public static PropertyInfo? Vector { get; } = Find("WriteVector");
@@ -112,8 +144,6 @@ internal sealed class EventWrites(IGrainContext activation, string clusterId)
         public static PropertyInfo? Version { get; } = Find("GlobalVersion");
 
         private static PropertyInfo? Find(string name) =>
-            States.DeclaredStates.KindOfStored(typeof(T)) is States.StateKind.EventSourced
-                ? typeof(T).GetProperty(name)
-                : null;
+            DeclaredStates.KindOfStored(typeof(T)) is StateKind.EventSourced ? typeof(T).GetProperty(name) : null;
     }
 }

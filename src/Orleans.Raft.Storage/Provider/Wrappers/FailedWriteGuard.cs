@@ -27,6 +27,10 @@ internal sealed class FailedWriteGuard(IGrainContextAccessor contexts, ProviderO
         return writes;
     }
 
+    /// <summary>The attachment for the outbox's events of an event-sourced state.</summary>
+    public IAttachment? Attach(RaftStateId id, StagedEvent[] events) =>
+        outbox!.BeginWrite(id, events, DeliveryContext.IsSet ? WriteOrigin.Delivery : WriteOrigin.Outside);
+
     /// <summary>Waits for a read that the current code has begun.</summary>
     public Task WatchReadAsync(GrainId grain, object state, Task read) =>
         ActivationOf(grain)?.GetComponent<FailedChanges>() is { } changes ? ReadAsync(changes, state, read) : read;

@@ -50,10 +50,22 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         CancellationToken cancellationToken
     )
     {
-        var read = RunAsync(
-            new Call<T>(Operation.Read, raft.Names.IdOf(grainId, stateName), grainState),
-            cancellationToken
-        );
+        var call = new Call<T>(Operation.Read, raft.Names.IdOf(grainId, stateName), grainState);
+        if (Guard?.EventWritesOf<T>(grainId) is { } events)
+        {
+            return events.ReadAsync(grainState, async isInDoubt =>
+            {
+                // After another write, the one in doubt can no longer be applied, in either storage.
+                await RunAsync(call, cancellationToken);
+                await (
+                    isInDoubt
+                        ? RunAsync(call with { Operation = Operation.Write }, cancellationToken)
+                        : Task.CompletedTask
+                );
+            });
+        }
+
+        var read = RunAsync(call, cancellationToken);
         return Guard?.WatchReadAsync(grainId, grainState, read) ?? read;
     }
 
@@ -87,8 +99,10 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
         };
 
     private Task StoreAsync<T>(Call<T> call, CancellationToken cancellationToken) =>
-        Guard?.StoreAsync(call.Id, call.State, () => RunAsync(call, cancellationToken))
-        ?? RunAsync(call, cancellationToken);
+        call.Operation is Operation.Write && Guard?.EventWritesOf<T>(call.Id.GrainId) is { } events
+            ? events.WriteAsync(call.State, _ => RunAsync(call, cancellationToken), isInRaft: false)
+            : Guard?.StoreAsync(call.Id, call.State, () => RunAsync(call, cancellationToken))
+                ?? RunAsync(call, cancellationToken);
 
     private async Task RunAsync<T>(Call<T> call, CancellationToken cancellationToken)
     {

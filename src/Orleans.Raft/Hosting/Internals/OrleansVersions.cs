@@ -13,6 +13,7 @@ internal static class OrleansVersions
     private static readonly string[] LeftBehind =
     [
         "DurableJobs",
+        "EventSourcing",
         "Journaling",
         "Reminders",
         "Streaming",
@@ -62,7 +63,9 @@ internal static class OrleansVersions
         }
     }
 
-    /// <summary>The numbers of a text such as "10.4.2-alpha.1. Commit Hash: …". Some packages are always prereleases.</summary>
+    /// <summary>
+    /// The numbers of a text such as "10.4.2-alpha.1. Commit Hash: …". Some packages are always prereleases.
+    /// </summary>
     public static Version Parse(string? text) =>
         Version.TryParse(text?.Split('-', '+', ' ')[0].TrimEnd('.'), out var version) ? version : new Version(0, 0, 0);
 

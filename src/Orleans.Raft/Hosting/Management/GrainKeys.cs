@@ -15,15 +15,20 @@ internal enum KeyKind
 }
 
 /// <summary>
-/// Translates between the two forms of a grain's key. The stored form is that of a <see cref="GrainId"/>, in which 42 is
-/// <c>2A</c> and a GUID has no hyphens. The program's form is what <c>GetGrain</c> was given. In both, the extension
+/// Translates between the two forms of a grain's key. The stored form is that of a <see cref="GrainId"/>, in which 42
+/// is <c>2A</c> and a GUID has no hyphens. The program's form is what <c>GetGrain</c> was given. In both, the extension
 /// of a compound key follows a plus sign. Only the grain's class tells whether the stored <c>42</c> is a text or 66.
 /// </summary>
 internal sealed class GrainKeys(IServiceProvider services)
 {
     private readonly Dictionary<string, (Type? Class, KeyKind Kind)> _types = [];
 
-    /// <summary>The key as the program wrote it; null if it has no such form. For an unknown kind it is a guess.</summary>
+    /// <summary>Those of the silo whose classes it knows.</summary>
+    public IServiceProvider Services => services;
+
+    /// <summary>
+    /// The key as the program wrote it; null if it has no such form. For an unknown kind it is a guess.
+    /// </summary>
     public static string? ToProgram(KeyKind kind, string stored)
     {
         var (head, rest) = Split(stored);
@@ -78,7 +83,9 @@ internal sealed class GrainKeys(IServiceProvider services)
     /// <inheritdoc cref="Describe(string, string)"/>
     public string Describe(GrainId grain) => Describe(grain.Type.ToString()!, grain.Key.ToString());
 
-    /// <summary>The grain whose id a text is; null unless this silo has its class. A type may contain slashes.</summary>
+    /// <summary>
+    /// The grain whose id a text is; null unless this silo has its class. A type may contain slashes.
+    /// </summary>
     public (string Type, string Key)? Parse(string id) =>
         Enumerable
             .Range(1, Math.Max(0, id.Length - 1))

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Indexes;
 
@@ -18,7 +19,9 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
 
     public ImmutableArray<RaftIndexColumn> Columns => declaration.Columns;
 
-    /// <summary>The span of an expiry; null for an index. An expiry's index key is the time to which it is added.</summary>
+    /// <summary>
+    /// The span of an expiry; null for an index. An expiry's index key is the time to which it is added.
+    /// </summary>
     public TimeSpan? Lifetime => declaration.Lifetime;
 
     /// <summary>
@@ -29,14 +32,38 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
 
     public RaftIndex Declaration => declaration;
 
-    /// <summary>The distinct index keys of a state, in ascending order. A null state has none.</summary>
+    /// <summary>The class in which Orleans stores the state; null if it is stored as it is.</summary>
+    public StoredClass? Wrapper { get; init; }
+
+    /// <summary>
+    /// The distinct index keys of a state as it is stored, in ascending order. A null state has none. A transactional
+    /// one has those of its committed value and of all prepared ones (docs/safety/transactions.md#prepared-entries).
+    /// </summary>
     /// <exception cref="RaftException">A selector threw, or a limit of one index is exceeded. The caller checks
     /// <see cref="IndexLimits.MaxEntries"/> for all indexes together.</exception>
     public byte[][] IndexKeysOf(GrainId grainId, object? state)
     {
         try
         {
-            return state is null ? [] : declaration.IndexKeysOf(state);
+            if (state is null || Wrapper is null)
+            {
+                return state is null ? [] : declaration.IndexKeysOf(state);
+            }
+
+            // A state does not expire while a transaction needs its record.
+            return Lifetime is not null && !Wrapper.IsSettled(state)
+                ? []
+                :
+                [
+                    .. new SortedSet<byte[]>(
+                        Wrapper
+                            .PreparedOf(state)
+                            .Append(Wrapper.ValueOf(state))
+                            .OfType<object>()
+                            .SelectMany(declaration.IndexKeysOf),
+                        IndexKey.Order
+                    ),
+                ];
         }
         catch (Exception exception)
         {
@@ -47,15 +74,16 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
 
     /// <summary>The index keys of a stored state.</summary>
     /// <exception cref="RaftException">As for a state in memory, or the payload cannot be read.</exception>
-    public byte[][] IndexKeysOf(RaftStateRecord record) => IndexKeysOf(record.GrainId, StateOf(record));
+    public byte[][] IndexKeysOf(RaftStateRecord record) =>
+        CountsFromLastWrite ? [] : IndexKeysOf(record.GrainId, StateOf(record));
 
-    /// <summary>Deserializes a stored state.</summary>
+    /// <summary>Deserializes a stored state, as its <see cref="Wrapper"/> if it has one.</summary>
     /// <exception cref="RaftException">The payload cannot be read.</exception>
     public object? StateOf(RaftStateRecord record)
     {
         try
         {
-            return declaration.StateOf(record);
+            return Wrapper is null ? declaration.StateOf(record) : Wrapper.Read(record);
         }
         catch (Exception exception)
         {

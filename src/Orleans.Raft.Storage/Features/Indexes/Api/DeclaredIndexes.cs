@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Metadata;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Indexes;
 
@@ -30,7 +31,17 @@ internal sealed class DeclaredIndexes
                 .Select(index => new DeclaredIndex(
                     index,
                     index.Target.GrainClass is { } grainClass ? TypeOf(grainClass, services) : index.Target.GrainType
-                ))
+                )
+                {
+                    Wrapper = StoredClass.Of(
+                        DeclaredStates.StoredClassOf(
+                            index.Target.GrainClass,
+                            index.Target.StateName,
+                            provider,
+                            services
+                        )
+                    ),
+                })
         );
 
     /// <summary>Finds a silo's class of a grain type. Null outside a silo.</summary>
@@ -92,6 +103,12 @@ internal sealed class DeclaredIndexes
                 return $"{target} has more than one expiry";
             }
 
+            if (target.Kind is StateKind.EventSourced && index is { Wrapper: null, CountsFromLastWrite: false })
+            {
+                return $"index {index} is on {target}, of which only the events are stored. Use the log-consistency "
+                    + "provider StateStorage for a new class, or remove the declaration";
+            }
+
             if (target.GrainClass is null && classOf is not null)
             {
                 var grainClass = classOf($"{index.GrainType}");
@@ -138,7 +155,7 @@ internal sealed class DeclaredIndexes
     }
 
     // A generic class has one grain type for each set of type arguments.
-    private static GrainType TypeOf(Type grainClass, IServiceProvider services)
+    public static GrainType TypeOf(Type grainClass, IServiceProvider services)
     {
         var resolver = services.GetRequiredService<GrainTypeResolver>();
         if (!grainClass.IsConstructedGenericType)

@@ -57,7 +57,13 @@ internal readonly record struct IndexQuery(string Index, int Version, IndexKeyRa
 
     public IndexResult Result { get; init; }
 
-    public bool NeedsPayloads => Result is not IndexResult.Id || Filter is not null || Check is not null;
+    /// <summary>Whether an entry may be that of a value which is only prepared.</summary>
+    public bool IsTransactional { get; init; }
+
+    /// <summary>Whether only its state can tell that an entry is a result.</summary>
+    public bool NeedsStates => IsTransactional || Filter is not null || Check is not null;
+
+    public bool NeedsPayloads => Result is not IndexResult.Id || NeedsStates;
 
     /// <summary>The query with other conditions on the columns.</summary>
     public IndexQuery With(IndexKeyFilter filter)

@@ -33,6 +33,17 @@ internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, strin
     /// </summary>
     public string? FindMismatch(Type grainClass)
     {
+        // A silo without the class would read the stored class as the state's own.
+        if (
+            DeclaredStates.KindOf(grainClass, StateName)
+            is (StateKind.Transactional or StateKind.EventSourced)
+                and var kind
+        )
+        {
+            return $"State '{StateName}' of {grainClass.Name} is {kind.Describe()}. Declare the index with "
+                + $"RaftIndex.For<{grainClass.Name}, {StateType.Name}>";
+        }
+
         var found = DeclaredStates.StatesOf(grainClass).FirstOrDefault(state => state.Name == StateName);
         var hasFactory =
             DeclaredStates.HasStateFactory(grainClass)
@@ -49,7 +60,11 @@ internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, strin
     public string? ProviderName =>
         GrainClass is null
             ? null
-            : DeclaredStates.StatesOf(GrainClass).FirstOrDefault(state => state.Name == StateName)?.Provider;
+            : DeclaredStates.StatesOf(GrainClass).FirstOrDefault(state => state.Name == StateName)?.Provider
+                ?? (Kind is StateKind.EventSourced ? DeclaredStates.ProviderOfView(GrainClass) : null);
+
+    /// <summary>The kind of the state, as far as the class shows it.</summary>
+    public StateKind Kind => GrainClass is null ? StateKind.Persistent : DeclaredStates.KindOf(GrainClass, StateName);
 
     public override string ToString() => $"state '{StateName}' of {GrainClass?.Name ?? GrainType.ToString()}";
 
@@ -58,15 +73,19 @@ internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, strin
         var states = DeclaredStates.StatesOf(grainClass).ToList();
         var found = states.Find(state => state.Name == stateName);
         var kind = DeclaredStates.KindOf(grainClass, stateName);
+        var view = DeclaredStates.JournaledBaseOf(grainClass)?.GenericTypeArguments[0];
         var problem = found switch
         {
-            _ when kind is not StateKind.Persistent =>
+            _ when kind is StateKind.Durable =>
                 $"is {kind.Describe()}, and such states cannot be indexed or expire. Remove the declaration, or "
                     + "keep the data in a [PersistentState]",
+            null when kind is StateKind.EventSourced => view == stateType
+                ? null
+                : $"has the type {view?.Name}, not {stateType.Name}",
 
             null when DeclaredStates.IsEventSourced(grainClass) && !DeclaredStates.HasStateFactory(grainClass) =>
-                "is not declared, and the class is event-sourced. To index a persistent state of such a class, give "
-                    + "its constructor a [PersistentState] or an IPersistentStateFactory",
+                "is not declared. The class is event-sourced, so its state is named "
+                    + $"'{DeclaredStates.ViewNameOf(grainClass)}'",
 
             // A class that shows no state may get one from IPersistentStateFactory.
             null when states.Count == 0 => null,

@@ -58,7 +58,8 @@ public abstract class RaftIndex
     /// included.</typeparam>
     /// <typeparam name="TState">The type of the state, as the grain declares it.</typeparam>
     /// <param name="stateName">The name of the state, as in the grain's <c>[PersistentState]</c>. The state of a
-    /// <see cref="Grain{TGrainState}"/> is named <c>state</c>.</param>
+    /// <see cref="Grain{TGrainState}"/> is named <c>state</c>, and that of an event-sourced grain has the full name of
+    /// its class.</param>
     /// <exception cref="ArgumentException">The class is abstract or an interface, or it has no such state.</exception>
     public static RaftIndexBuilder<TState> For<TGrain, TState>(string stateName)
         where TGrain : IAddressable

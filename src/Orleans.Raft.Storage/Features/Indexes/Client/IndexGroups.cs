@@ -19,6 +19,9 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
 
     public string Provider => provider;
 
+    /// <summary>Is asked only for transactional states.</summary>
+    public Func<ITransactionSettler>? Settler { get; init; }
+
     /// <summary>Null where a test supplies the groups.</summary>
     public IFeatureHost? Host { get; init; }
 
@@ -86,6 +89,20 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
             RaftReadOptions.Linearizable,
             cancellationToken
         ) ?? throw new RaftException($"Index '{index.Name}' is on a grain type that provider '{provider}' reserves.");
+
+    /// <inheritdoc cref="StateRecords.ReadAsync"/>
+    public Task<RaftStateRecord?> ReadAsync(RaftStateId id, CancellationToken cancellationToken) =>
+        records.ReadAsync(id, cancellationToken);
+
+    /// <summary>Has the grain store the outcomes of a record's prepared values.</summary>
+    /// <exception cref="RaftException">The record cannot be read, or an outcome could not be stored.</exception>
+    public async Task SettleAsync(DeclaredIndex index, RaftStateRecord record, CancellationToken cancellationToken)
+    {
+        if (index.StateOf(record) is { } stored && index.Wrapper!.PreparedOf(stored).Any())
+        {
+            await Settler!().SettleAsync(new(record.GrainId, index.StateName), cancellationToken);
+        }
+    }
 
     /// <summary>Sends a request to the owners of all slots, and follows the slots that splits move meanwhile.</summary>
     /// <returns>The answers, which together cover each slot once.</returns>

@@ -49,6 +49,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     )
     {
         var (index, local) = await FindAsync(query, cancellationToken);
+        query = WithKind(query);
         var wanted = query.NeedsPayloads ? IndexReadFlags.Payloads : IndexReadFlags.PositionsOnly;
         var whole = ReadOf(query, IndexReadKind.Entries, index, wanted);
         var read = token is null ? whole : PageToken.Decode(groups.Provider, whole, token);
@@ -86,10 +87,8 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                         serializerId: default,
                         payload: default
                     );
-                if (
-                    Select(query, local?.Declared, new IndexHit(IndexRowKeys.IndexKeyOf(position)[1..], state)) is
-                    { } hit
-                )
+                var entry = new IndexHit(IndexRowKeys.IndexKeyOf(position)[1..], state);
+                if (await SelectAsync(query, local?.Declared, entry, cancellationToken) is { } hit)
                 {
                     hits.Add(hit);
                 }
@@ -105,7 +104,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     /// <inheritdoc/>
     public async ValueTask<long> CountAsync(IndexQuery query, CancellationToken cancellationToken)
     {
-        query = query with { Result = IndexResult.Id, IsReversed = false };
+        query = WithKind(query) with { Result = IndexResult.Id, IsReversed = false };
         if (query.NeedsPayloads)
         {
             var count = 0L;
@@ -163,22 +162,53 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             (byte[])[(byte)IndexKeyKind.Value, .. indexKeys.To.Span]
         );
 
+    private IndexQuery WithKind(IndexQuery query) =>
+        query with
+        {
+            IsTransactional = indexes.Find(query.Index, query.Version)?.Declared.Wrapper is { IsTransactional: true },
+        };
+
     // The hit with its state if the query needs that; null if it is to be left out.
-    private static IndexHit? Select(IndexQuery query, DeclaredIndex? index, IndexHit hit)
+    private async ValueTask<IndexHit?> SelectAsync(
+        IndexQuery query,
+        DeclaredIndex? index,
+        IndexHit hit,
+        CancellationToken cancellationToken
+    )
     {
-        if (query is { Result: not IndexResult.State, Filter: null, Check: null })
+        if (query is { Result: not IndexResult.State, NeedsStates: false })
         {
             return hit;
         }
 
         object? state;
+        var check = query.Check;
         try
         {
             state = index!.StateOf(hit.Record);
-            if (query.Check is { } check && !index.HasEntry(hit.Record.GrainId, state, hit.IndexKey, check))
+            if (index.Wrapper is { } wrapper && state is not null)
+            {
+                // A prepared value may have been acknowledged already, or may yet abort.
+                if (wrapper.PreparedOf(state).Any())
+                {
+                    await groups.SettleAsync(index, hit.Record, cancellationToken);
+                    var settled = await groups.ReadAsync(new(hit.Record.GrainId, index.StateName), cancellationToken);
+                    hit = hit with { Record = settled ?? hit.Record };
+                    state = settled is null ? null : index.StateOf(settled);
+                    check ??= static _ => true;
+                }
+
+                state = state is null ? null : wrapper.ValueOf(state);
+            }
+
+            if (check is not null && !index.HasEntry(hit.Record.GrainId, state, hit.IndexKey, check))
             {
                 return null;
             }
+        }
+        catch (RaftException failure) when (WriteOutcome.IsPassing(failure))
+        {
+            throw;
         }
         catch (RaftException) when (query.SkipsFailed)
         {

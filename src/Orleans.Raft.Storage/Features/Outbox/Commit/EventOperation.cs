@@ -31,8 +31,8 @@ internal sealed class EventOperation(ProviderOutbox outbox, EventsOfWrite? taken
     private int MaxBytes => LimitOf(outbox.Options, _origin);
 
     /// <summary>
-    /// The size at which a lane is full for a write (docs/safety/events.md#cycles). A lane that is not full takes a whole
-    /// write, so each limit is far enough below the next one that its writes can't reach that.
+    /// The size at which a lane is full for a write (docs/safety/events.md#cycles). A lane that is not full takes a
+    /// whole write, so each limit is far enough below the next one that its writes can't reach that.
     /// </summary>
     public static int LimitOf(IOutboxOptions options, WriteOrigin origin) =>
         origin is WriteOrigin.Outside
@@ -49,12 +49,17 @@ internal sealed class EventOperation(ProviderOutbox outbox, EventsOfWrite? taken
         var size = command.Payload.Length + _added.Sum(static one => (long)one.Size);
         if (size > options.MaxStateSize)
         {
-            taken?.Staged.OnTooLarge();
+            taken?.Staged?.OnTooLarge();
             throw new RaftException(
-                $"State '{taken?.Staged.StateName}' and its {_added.Length} events are {size} bytes serialized; provider "
+                $"{(taken?.Staged is { } staged ? $"State '{staged.StateName}'" : "A state")} and its "
+                    + $"{_added.Length} events are {size} bytes serialized; provider "
                     + $"'{outbox.Name}' takes up to {nameof(IOutboxOptions.MaxStateSize)} = "
-                    + $"{options.MaxStateSize} for both together. Nothing was written. ReadStateAsync discards the "
-                    + "events and the changes that are not stored."
+                    + $"{options.MaxStateSize} for both together. Nothing was written."
+                    + (
+                        taken?.Staged is null
+                            ? ""
+                            : " ReadStateAsync discards the events and the changes that are not stored."
+                    )
             );
         }
 
@@ -103,7 +108,8 @@ internal sealed class EventOperation(ProviderOutbox outbox, EventsOfWrite? taken
             + $"{outbox.Options.MaxOutboxBytes}"
             + (_origin is WriteOrigin.Outside ? "" : $" and the reserve for subscribers, together {MaxBytes}");
         return new(
-            $"The outbox of group {group} is full for {string.Join(" or ", _events.Select(static one => one.Lane).Distinct())}: "
+            $"The outbox of group {group} is full for "
+                + $"{string.Join(" or ", _events.Select(static one => one.Lane).Distinct())}: "
                 + $"{limit} bytes of events wait for that queue, which is full, unavailable or "
                 + "overloaded. Nothing was written. 'orleans-raft stream list' shows the queues."
         );

@@ -50,7 +50,11 @@ internal sealed class OutboxAttachments(ProviderOutbox outbox, GroupRouter route
     )
     {
         // A grain's class need not show the kind of its state.
-        ProviderOutbox.RequirePersistent(DeclaredStates.KindOfStored(typeof(T)), id.GrainId.Type, id.StateName);
+        if (DeclaredStates.KindOfStored(typeof(T)) is not StateKind.Persistent and var kind)
+        {
+            throw ProviderOutbox.Unsupported(kind, id.GrainId.Type, id.StateName);
+        }
+
         staged.OnReading(true);
         try
         {

@@ -13,7 +13,9 @@ internal interface IOutboxState
     Action Reset();
 }
 
-/// <summary>One call of <c>IRaftOutbox.WriteAsync</c> or <c>ClearAsync</c>, which waits for the fate of its events.</summary>
+/// <summary>
+/// One call of <c>IRaftOutbox.WriteAsync</c> or <c>ClearAsync</c>, which waits for the fate of its events.
+/// </summary>
 /// <param name="putBack">For a clear, restores the state in memory as it was before.</param>
 internal sealed class OutboxCommit(Action? putBack)
 {
@@ -50,14 +52,16 @@ internal enum WriteOrigin
     Delivery,
 }
 
-/// <summary>What a write or clear has taken from <see cref="StagedEvents"/>, at the moment at which it takes the state.</summary>
-/// <param name="Staged">From where.</param>
+/// <summary>
+/// What a write or clear has taken from <see cref="StagedEvents"/>, at the moment at which it takes the state.
+/// </summary>
+/// <param name="Staged">From where; null for the events of an <see cref="IEventHolder"/>.</param>
 /// <param name="Events">The events, in their order.</param>
 /// <param name="Commits">The calls that wait for it.</param>
 /// <param name="Lost">The writes of unknown outcome before it.</param>
 /// <param name="Origin">For whom it is.</param>
 internal sealed record EventsOfWrite(
-    StagedEvents Staged,
+    StagedEvents? Staged,
     StagedEvent[] Events,
     OutboxCommit[] Commits,
     InDoubtOutboxWrite[] Lost,

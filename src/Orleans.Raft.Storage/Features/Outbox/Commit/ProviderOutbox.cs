@@ -2,10 +2,13 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
+using Orleans.Serialization;
 
 namespace Orleans.Raft.Storage.Outbox;
 
-/// <summary>What a write needs to know of a Raft stream provider. A service whose key is that provider's name.</summary>
+/// <summary>
+/// What a write needs to know of a Raft stream provider. A service whose key is that provider's name.
+/// </summary>
 internal interface IEventQueues
 {
     /// <summary>Rejects a payload that the provider does not take.</summary>
@@ -21,10 +24,14 @@ internal interface IEventQueues
     ValueTask<int> QueueOfAsync(StreamId stream, CancellationToken cancellationToken);
 }
 
-/// <summary>Finds the events that go with a provider's operations: those that the grain has added, and the change.</summary>
+/// <summary>
+/// Finds the events that go with a provider's operations: those that the grain has added, and the change.
+/// </summary>
 internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServiceProvider services)
 {
-    /// <summary>Orleans' grains for subscriptions. Each new stream writes such a state, so its changes could feed themselves.</summary>
+    /// <summary>
+    /// Orleans' grains for subscriptions. Each new stream writes such a state, so its changes could feed themselves.
+    /// </summary>
     public static readonly GrainType Subscriptions = GrainType.Create("pubsubrendezvous");
 
     // Null until some activation has an outbox.
@@ -41,24 +48,32 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
     public static StagedEvents? Of(IGrainContext context, string provider, string stateName) =>
         context.GetComponent<Attached>()?.GetValueOrDefault((provider, stateName));
 
-    /// <summary>Refuses an outbox for a state that its grain does not write itself (docs/safety/events.md#outbox-kinds).</summary>
-    /// <exception cref="OrleansConfigurationException">It is such a state.</exception>
-    public static void RequirePersistent(StateKind kind, GrainType grain, string stateName)
+    /// <summary>The error for an outbox that cannot follow its state (docs/safety/events.md#outbox-kinds).</summary>
+    public static OrleansConfigurationException Unsupported(StateKind kind, GrainType grain, string stateName) =>
+        new(
+            $"The grain type {grain} has an outbox for the state '{stateName}', which is {kind.Describe()}. Its "
+                + "changes can't commit together with the outbox's events, so the grain is not activated. "
+                + kind switch
+                {
+                    StateKind.Transactional =>
+                        "Make the state a [TransactionalState] parameter of the same constructor.",
+                    StateKind.EventSourced => "Use the log-consistency provider StateStorage or LogStorage.",
+                    StateKind.Persistent or StateKind.Durable =>
+                        "To use an outbox, keep the data in a [PersistentState], and give [RaftOutbox] the same names.",
+                }
+        );
+
+    /// <summary>Serializes an event with the current request context.</summary>
+    /// <exception cref="RaftException">Its stream cannot take it.</exception>
+    public StagedEvent Encode(RaftOutboxEvent one, Serializer serializer)
     {
-        if (kind is not StateKind.Persistent)
-        {
-            throw new OrleansConfigurationException(
-                $"The grain type {grain} has an outbox for the state '{stateName}', which is {kind.Describe()}. Its "
-                    + "changes can't commit together with the outbox's events, so the grain is not activated. "
-                    + (
-                        kind is StateKind.Durable
-                            ? ""
-                            : "Remove the outbox, keep the events in the state, and set RaftGrainStorageOptions."
-                                + $"{nameof(IOutboxOptions.ChangeFeedProvider)}, which publishes each stored state. "
-                    )
-                    + "To use an outbox, keep the data in a [PersistentState], and give [RaftOutbox] the same names."
-            );
-        }
+        ArgumentNullException.ThrowIfNull(one);
+        var payload = EventPayload.Encode(serializer, [one.Item], RequestContext.Entries.ToDictionary());
+        var queues = QueuesOf(one.ProviderName);
+        queues.RequireFit(one.StreamId, payload.Length);
+        queues.RequireFittingKey(one.StreamId);
+        var encoded = new PendingEvent(IsChange: false, one.StreamId, payload).Encode();
+        return new StagedEvent(one.ProviderName, one.StreamId, encoded);
     }
 
     /// <summary>Gives an activation's state an outbox, and returns its staged events.</summary>
@@ -82,12 +97,17 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
         return change is null && taken is null ? null : new EventOperation(this, taken, change);
     }
 
+    /// <summary>Begins a write or clear with the events of an <see cref="IEventHolder"/>.</summary>
+    public EventOperation? BeginWrite(RaftStateId id, StagedEvent[] events, WriteOrigin origin) =>
+        BeginWrite(id.GrainId, id.StateName, new(Staged: null, events, [], [], origin) { ResetsState = true });
+
     /// <summary>The queues of a stream provider.</summary>
     /// <exception cref="RaftException">This silo has no such provider.</exception>
     public IEventQueues QueuesOf(string provider) =>
         services.GetKeyedService<IEventQueues>(provider)
         ?? throw new RaftException(
-            $"Events can commit with a state only on Raft streams, and this silo has no Raft stream provider '{provider}'. "
+            "Events can commit with a state only on Raft streams, and this silo has no Raft stream provider "
+                + $"'{provider}'. "
                 + $"Call AddRaftStreams(\"{provider}\") on every silo."
         );
 

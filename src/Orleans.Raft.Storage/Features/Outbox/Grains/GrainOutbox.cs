@@ -3,7 +3,9 @@ using Orleans.Streams;
 
 namespace Orleans.Raft.Storage.Outbox;
 
-/// <summary>An activation's outbox for one state. It turns events into bytes, which the provider finds when it writes.</summary>
+/// <summary>
+/// An activation's outbox for one state. It turns events into bytes, which the provider finds when it writes.
+/// </summary>
 /// <param name="provider">The state's provider.</param>
 /// <param name="staged">The activation's events for the state.</param>
 /// <param name="serializer">For the events.</param>
@@ -48,7 +50,8 @@ internal sealed class GrainOutbox(
             throw new RaftException(
                 $"The event was not added: with the {Count} others for state '{staged.StateName}' it has "
                     + $"{staged.Size + added.Size} bytes, and one write of provider '{provider.Name}' takes up to "
-                    + $"{nameof(IOutboxOptions.MaxStateSize)} = {provider.Options.MaxStateSize}. Write the state first, "
+                    + $"{nameof(IOutboxOptions.MaxStateSize)} = {provider.Options.MaxStateSize}. Write the "
+                    + "state first, "
                     + "or call ReadStateAsync to discard the events and the changes that are not stored."
             );
         }
@@ -96,14 +99,17 @@ internal sealed class GrainOutbox(
             cancellationToken.ThrowIfCancellationRequested();
             var state = staged.FindState()
                 ?? throw new InvalidOperationException(
-                    $"The outbox can't write the state '{staged.StateName}', because that is neither the state of a Grain<TState> "
-                        + "nor a [PersistentState] parameter of the same constructor. Make it one of them. Nothing was written."
+                    $"The outbox can't write the state '{staged.StateName}', because that is neither the "
+                        + "state of a Grain<TState> "
+                        + "nor a [PersistentState] parameter of the same constructor. Make it one of them. "
+                        + "Nothing was written."
                 );
             await staged.CommitAsync(state, [.. events.Select(Encode)], isClear).WaitAsync(cancellationToken);
         }
         catch (Exception)
         {
-            // Also if the state has been read again since the failure: the caller may be about to undo its change in it.
+            // Also if the state has been read again since the failure: the caller may be about to undo its change in
+            // it.
             staged.OnCommitFailed();
             throw;
         }
@@ -114,21 +120,14 @@ internal sealed class GrainOutbox(
         if (!staged.HasState)
         {
             throw new InvalidOperationException(
-                $"This grain has not loaded a state '{staged.StateName}' from the storage '{provider.Name}', so no write "
-                    + "would store the event. Give [RaftOutbox] the same names as [PersistentState], and use the outbox no "
+                $"This grain has not loaded a state '{staged.StateName}' from the storage '{provider.Name}', "
+                    + "so no write "
+                    + "would store the event. Give [RaftOutbox] the same names as [PersistentState], and use "
+                    + "the outbox no "
                     + "earlier than in OnActivateAsync."
             );
         }
     }
 
-    private StagedEvent Encode(RaftOutboxEvent one)
-    {
-        ArgumentNullException.ThrowIfNull(one);
-        var payload = EventPayload.Encode(serializer, [one.Item], RequestContext.Entries.ToDictionary());
-        var queues = provider.QueuesOf(one.ProviderName);
-        queues.RequireFit(one.StreamId, payload.Length);
-        queues.RequireFittingKey(one.StreamId);
-        var encoded = new PendingEvent(IsChange: false, one.StreamId, payload).Encode();
-        return new StagedEvent(one.ProviderName, one.StreamId, encoded);
-    }
+    private StagedEvent Encode(RaftOutboxEvent one) => provider.Encode(one, serializer);
 }

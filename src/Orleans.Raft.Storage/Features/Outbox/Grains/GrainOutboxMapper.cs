@@ -22,7 +22,8 @@ internal sealed partial class GrainOutboxMapper(OutboxCallFilter calls, ILogger<
         if (parameter.ParameterType != typeof(IRaftOutbox))
         {
             throw new ArgumentException(
-                $"The parameter '{parameter.Name}' of {parameter.Member.DeclaringType} has [RaftOutbox], so its type must be "
+                $"The parameter '{parameter.Name}' of {parameter.Member.DeclaringType} has [RaftOutbox], so "
+                    + "its type must be "
                     + $"{nameof(IRaftOutbox)}.",
                 nameof(parameter)
             );
@@ -36,7 +37,20 @@ internal sealed partial class GrainOutboxMapper(OutboxCallFilter calls, ILogger<
         var kind = DeclaredStates.KindOfWrites(parameter.Member.DeclaringType!, metadata.StateName, provider);
         return context =>
         {
-            ProviderOutbox.RequirePersistent(kind, context.GrainId.Type, metadata.StateName);
+            if (kind is not StateKind.Persistent)
+            {
+                var services = context.ActivationServices;
+                var grain = parameter.Member.DeclaringType!;
+                return DeclaredStates.StoredClassOf(grain, metadata.StateName, provider, services) is null
+                    ? throw ProviderOutbox.Unsupported(kind, context.GrainId.Type, metadata.StateName)
+                    : new HeldOutbox(
+                        context,
+                        ProviderOf(context, metadata),
+                        metadata.StateName,
+                        services.GetRequiredService<Serializer>()
+                    );
+            }
+
             OutboxStates.RequireReachable(parameter.Member.DeclaringType!, metadata.StateName);
             return Create(context, metadata, interleaves);
         };
@@ -51,22 +65,26 @@ internal sealed partial class GrainOutboxMapper(OutboxCallFilter calls, ILogger<
             .SelectMany(static one => one.GetMethods())
             .Any(static method => method.IsDefined(typeof(AlwaysInterleaveAttribute)));
 
-    private GrainOutbox Create(IGrainContext context, RaftOutboxAttribute names, bool interleaves)
+    private static ProviderOutbox ProviderOf(IGrainContext context, RaftOutboxAttribute names)
     {
         var services = context.ActivationServices;
         var storage = string.IsNullOrWhiteSpace(names.StorageName)
             ? services.GetService<IGrainStorage>()
             : services.GetKeyedService<IGrainStorage>(names.StorageName);
-        if (OutboxAttachments.OutboxOf(storage) is not { } provider)
-        {
-            throw new OrleansConfigurationException(
+        return OutboxAttachments.OutboxOf(storage)
+            ?? throw new OrleansConfigurationException(
                 $"The grain type {context.GrainId.Type} has an outbox for the state '{names.StateName}' in the storage "
-                    + $"'{names.StorageName ?? "Default"}', which is {(storage is null ? "not registered" : $"a {storage.GetType().Name}")}. "
+                    + $"'{names.StorageName ?? "Default"}', which is "
+                    + $"{(storage is null ? "not registered" : $"a {storage.GetType().Name}")}. "
                     + "Events can commit only with a state in a storage that AddRaftGrainStorage has added, and that "
                     + "declares no move."
             );
-        }
+    }
 
+    private GrainOutbox Create(IGrainContext context, RaftOutboxAttribute names, bool interleaves)
+    {
+        var services = context.ActivationServices;
+        var provider = ProviderOf(context, names);
         var staged = provider.Attach(context, names.StateName);
         var state = default(IOutboxState);
         staged.Interleaves = interleaves;
@@ -87,7 +105,8 @@ internal sealed partial class GrainOutboxMapper(OutboxCallFilter calls, ILogger<
     [LoggerMessage(
         1,
         LogLevel.Warning,
-        "The calls of the grain type {GrainType} interleave, and it uses IRaftOutbox.Add. A read or clear by one call can then "
+        "The calls of the grain type {GrainType} interleave, and it uses IRaftOutbox.Add. A read or clear by "
+            + "one call can then "
             + "discard the events of another. Pass the events to IRaftOutbox.WriteAsync or ClearAsync instead"
     )]
     private partial void LogInterleaves(GrainType grainType);

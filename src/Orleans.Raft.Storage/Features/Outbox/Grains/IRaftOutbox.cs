@@ -12,6 +12,10 @@ namespace Orleans.Raft;
 /// the two. If it fails, the change and its events are given up together: the state is read again before the grain's
 /// next call, and can't be written until it has been read. This also holds in reentrant grains. Like the state, the
 /// outbox must be used only on the grain's own scheduler.
+/// <para>
+/// The events of a transactional state belong to the current transaction, and are published if that commits. Those of
+/// an event-sourced state belong to the event that the grain has just raised, and are published if that is stored.
+/// </para>
 /// </remarks>
 /// <example>
 /// With the constructor parameters <c>[PersistentState("order", "raft")] IPersistentState&lt;Order&gt; order</c> and
@@ -32,10 +36,11 @@ public interface IRaftOutbox
     /// </summary>
     /// <param name="events">The events in their order; may be empty.</param>
     /// <param name="cancellationToken">Ends the wait. The outcome is then unknown.</param>
-    /// <exception cref="RaftException">Neither the state nor the events were stored, and they never will be. For example,
-    /// the outbox is full, a stream is not a Raft stream, or state and events exceed
+    /// <exception cref="RaftException">Neither the state nor the events were stored, and they never will be. For
+    /// example, the outbox is full, a stream is not a Raft stream, or state and events exceed
     /// <c>RaftGrainStorageOptions.MaxStateSize</c>.</exception>
-    /// <exception cref="OutcomeUnknownException">Both were stored, or neither. The state as it is read next tells which.</exception>
+    /// <exception cref="OutcomeUnknownException">Both were stored, or neither. The state as it is read next tells
+    /// which.</exception>
     /// <exception cref="Orleans.Storage.InconsistentStateException">Nothing was stored, because another activation has
     /// changed the state, or because this call has not read the state since its last failure.</exception>
     /// <exception cref="InvalidOperationException">The grain has not loaded a state with the outbox's name.</exception>
@@ -68,7 +73,9 @@ public interface IRaftOutbox
     Task ClearAsync<T>(IAsyncStream<T> stream, T item, CancellationToken cancellationToken = default) =>
         ClearAsync([RaftOutboxEvent.Create(stream, item)], cancellationToken);
 
-    /// <summary>Serializes an event with the current request context, and keeps it for the state's next write or clear.</summary>
+    /// <summary>
+    /// Serializes an event with the current request context, and keeps it for the state's next write or clear.
+    /// </summary>
     /// <remarks>
     /// This is for grains whose calls don't interleave. After a failed write the event remains, like the changes in
     /// memory, and goes with the next write. After a failed clear it goes only with a repetition of that clear.

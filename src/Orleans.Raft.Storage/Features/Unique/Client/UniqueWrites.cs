@@ -101,6 +101,14 @@ internal sealed class UniqueWrites(
             foreach (var values in all.Where(static one => one.Wanted.Count > 0))
             {
                 var replies = await contest.ReserveAsync(values.Index.Stored, values.Wanted);
+                if (values.Index.Declared.Wrapper is { IsTransactional: true } && Array.Exists(replies, IsHeld))
+                {
+                    await Task.WhenAll(
+                        replies.Where(IsHeld).Select(one => SettleAsync(values.Index, one, cancellationToken))
+                    );
+                    replies = await contest.ReserveAsync(values.Index.Stored, values.Wanted);
+                }
+
                 if (await IsDuplicateAsync(values, replies, searches, cancellationToken))
                 {
                     throw new RaftDuplicateValueException(
@@ -149,13 +157,29 @@ internal sealed class UniqueWrites(
     private static IndexKeyList? HeldIn(ReadOnlyMemory<byte> indexKeys, LocalIndex index) =>
         StateIndexKeys.Find(indexKeys, index.Id) is { IsPending: false } list ? list : null;
 
+    private static bool IsHeld(ReservationReply reply) => reply.Kind is Result.Held;
+
+    // The holder may have given the value up in a transaction that is acknowledged, or taken it in one that has
+    // aborted.
+    private async Task SettleAsync(LocalIndex index, ReservationReply held, CancellationToken cancellationToken)
+    {
+        var holder = new RaftStateId(
+            IndexGroups.GrainOf(index.Stored, held.Found!.Grain.Span),
+            index.Declared.StateName
+        );
+        if (await groups.Indexes.ReadAsync(holder, cancellationToken) is { } record)
+        {
+            await groups.Indexes.SettleAsync(index.Declared, record, cancellationToken);
+        }
+    }
+
     private async ValueTask<bool> IsDuplicateAsync(
         UniqueValues values,
         ReservationReply[] replies,
         bool searches,
         CancellationToken cancellationToken
     ) =>
-        Array.Exists(replies, static one => one.Kind is Result.Held)
+        Array.Exists(replies, IsHeld)
         || (
             searches
             && !Array.TrueForAll(replies, static one => one.IsComplete)

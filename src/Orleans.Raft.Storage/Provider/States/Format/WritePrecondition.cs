@@ -29,7 +29,8 @@ internal readonly record struct WritePrecondition(
     /// </summary>
     public const int MaxOperations = 8;
 
-    private const string NoRecord = "none";
+    /// <summary>An ETag that expects no record, as null does.</summary>
+    public const string NoRecord = "none";
 
     /// <summary>There must be no record.</summary>
     public static WritePrecondition Absent { get; } = new(true, null, []);

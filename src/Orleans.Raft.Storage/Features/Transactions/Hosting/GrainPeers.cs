@@ -1,0 +1,82 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Transactions;
+using Orleans.Transactions.Abstractions;
+
+namespace Orleans.Raft.Storage.Transactions;
+
+/// <summary>Sends a participant's messages as the grain calls that Orleans' own participants make.</summary>
+internal sealed partial class GrainPeers(ParticipantId self, ILogger logger) : ITransactionPeers
+{
+    // Orleans' message for a vote has no place for its cause.
+    private const string CauseKey = "orleans-raft-refusal";
+
+    private static readonly TransactionCall<ITransactionManagerExtension> Prepared = new(nameof(Prepared));
+    private static readonly TransactionCall<ITransactionManagerExtension> Ping = new(nameof(Ping));
+    private static readonly TransactionCall<ITransactionalResourceExtension> Preparing = new(nameof(Prepare));
+    private static readonly TransactionCall<ITransactionalResourceExtension> Canceling = new(nameof(Cancel));
+    private static readonly TransactionCall<ITransactionalResourceExtension> Confirm = new(nameof(Confirm));
+
+    /// <summary>What the vote says whose call is running.</summary>
+    public static Refusal? RefusalOf(TransactionalStatus status) =>
+        status is TransactionalStatus.Ok ? null : new(status, RequestContext.Get(CauseKey) as Exception);
+
+    /// <inheritdoc/>
+    public void Vote(ParticipantId manager, Guid id, DateTime at, Refusal? refusal) =>
+        TrySendAsync(Prepared, manager, [id, at, self, refusal?.Status ?? TransactionalStatus.Ok], refusal?.Cause)
+            .Ignore();
+
+    /// <inheritdoc/>
+    public void Ask(ParticipantId manager, Guid id, DateTime at) =>
+        TrySendAsync(Ping, manager, [id, at, self]).Ignore();
+
+    /// <inheritdoc/>
+    public void Prepare(ParticipantId participant, Guid id, DateTime at, AccessCounter accesses) =>
+        TrySendAsync(Preparing, participant, [id, accesses, at, self]).Ignore();
+
+    /// <inheritdoc/>
+    public void Cancel(ParticipantId participant, Guid id, DateTime at, TransactionalStatus status) =>
+        TrySendAsync(Canceling, participant, [id, at, status]).Ignore();
+
+    /// <inheritdoc/>
+    public Task<bool> TryConfirmAsync(ParticipantId participant, Guid id, DateTime at) =>
+        TrySendAsync(Confirm, participant, [id, at]);
+
+    private async Task<bool> TrySendAsync<TExtension>(
+        TransactionCall<TExtension> call,
+        ParticipantId target,
+        object?[] arguments,
+        Exception? cause = null
+    )
+        where TExtension : IAddressable
+    {
+        try
+        {
+            // The message does not belong to the call that has happened to set it off.
+            RequestContext.Clear();
+            if (cause is not null && target.IsOurs())
+            {
+                // A serializer's or a selector's own exception may not be one that the manager's silo can read.
+                RequestContext.Set(
+                    CauseKey,
+                    cause is RaftException { InnerException: null } ? cause : new RaftException(cause.Message)
+                );
+            }
+
+            await call.SendAsync(target.Reference, [target.Name, .. arguments]);
+            return true;
+        }
+        catch (Exception exception)
+        {
+            LogNotSent(target.Reference.GrainId.Type, target.Reference.GrainId, arguments[0], exception.Message);
+            return false;
+        }
+    }
+
+    [LoggerMessage(
+        1,
+        LogLevel.Warning,
+        "Grain type {GrainType}: {Grain} has not taken a message of the transaction {Transaction}, and will "
+            + "be told again. {Reason}"
+    )]
+    private partial void LogNotSent(GrainType grainType, GrainId grain, object? transaction, string reason);
+}

@@ -1,0 +1,109 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Providers;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.States;
+using Orleans.Storage;
+using Orleans.Transactions;
+using Orleans.Transactions.Abstractions;
+
+namespace Orleans.Raft.Storage.Transactions;
+
+/// <summary>Creates the transactional states of grains. It leaves those in other storages to Orleans.</summary>
+internal sealed class TransactionalStates(IGrainContextAccessor contexts) : ITransactionalStateFactory
+{
+    /// <summary>Adds the feature. Orleans' <c>UseTransactions</c> may come before or after.</summary>
+    public static void AddTo(IServiceCollection services)
+    {
+        if (services.Any(static service => service.ServiceType == typeof(ITransactionSettler)))
+        {
+            return;
+        }
+
+        services.AddSingleton<ITransactionSettler, TransactionSettler>();
+        services.AddSingleton<IIncomingGrainCallFilter>(new RefusalFilter());
+        services.AddSummarizedLog<GrainPeers>(["GrainType"]);
+        services.AddSummarizedLog<TransactionSweeper>([]);
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, TransactionSweeper>();
+
+        // An application's own factory stays.
+        if (
+            services.LastOrDefault(static one => one.ServiceType == typeof(ITransactionalStateFactory))
+                is not { } former
+            || former.ImplementationType == typeof(TransactionalStateFactory)
+        )
+        {
+            services.AddTransient<ITransactionalStateFactory, TransactionalStates>();
+        }
+    }
+
+    /// <inheritdoc/>
+    public ITransactionalState<TState> Create<TState>(TransactionalStateConfiguration config)
+        where TState : class, new()
+    {
+        var activation = contexts.GrainContext;
+        var services = activation.ActivationServices;
+        var isDefault = string.IsNullOrEmpty(config.StorageName);
+        var provider = isDefault ? ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME : config.StorageName!;
+        var key = isDefault ? null : provider;
+        if (
+            services.GetKeyedService<GroupRouter>(provider) is not { } router
+            || services.GetKeyedService<ITransactionalStateStorageFactory>(key) is not null
+            || services.GetKeyedService<IGrainStorage>(key) is not { } storage
+        )
+        {
+            return new TransactionalStateFactory(contexts).Create<TState>(config);
+        }
+
+        var state = new RaftTransactionalState<TState>(services, CreateParticipant);
+        HeldOutbox.Offer(activation, provider, config.StateName, state);
+        activation.ObservableLifecycle.Subscribe(nameof(TransactionalStates), GrainLifecycleStage.SetupState, state);
+        return state;
+
+        Participant<TState> CreateParticipant()
+        {
+            var unique = Array.FindAll(
+                services.GetRequiredKeyedService<LocalIndexes>(provider).Of(activation.GrainId.Type, config.StateName)
+                    ?? [],
+                static index => index.Stored.IsUnique
+            );
+            var roles = config.SupportedRoles | ParticipantRoles.Ours;
+            var self = new ParticipantId(config.StateName, activation.GrainReference, roles);
+            var participant = new Participant<TState>(
+                self,
+                new(new(activation.GrainId, config.StateName), storage, router),
+                new GrainPeers(self, services.GetSummarizedLog<GrainPeers>()),
+                services.GetRequiredService<IOptions<TransactionalStateOptions>>().Value,
+                SiloTime.Of(services),
+                new(services.GetRequiredService<IClock>()),
+                services.GetRequiredService<ITransactionDataCopier<TState>>().DeepCopy
+            )
+            {
+                UniqueValuesOf = unique is [] ? null : value => UniqueValuesOf(unique, value),
+            };
+            TransactionEndpoint.Add(contexts, config.StateName, participant);
+            return participant;
+        }
+    }
+
+    private static string[] UniqueValuesOf(LocalIndex[] indexes, object value)
+    {
+        try
+        {
+            return
+            [
+                .. from index in indexes
+                from indexKey in index.Declared.Declaration.IndexKeysOf(value)
+                select $"{index.Id} {Convert.ToHexString(indexKey)}",
+            ];
+        }
+        catch (Exception)
+        {
+            // A later update may still complete the value. If none does, its write reports the selector's error.
+            return [];
+        }
+    }
+}

@@ -1,0 +1,65 @@
+using Orleans.Transactions;
+using Orleans.Transactions.Abstractions;
+
+namespace Orleans.Raft.Storage.Transactions;
+
+/// <summary>The messages of Orleans' protocol that a state receives. None of them arrives twice.</summary>
+internal interface IParticipant
+{
+    /// <summary>From the agent: the transaction has failed before its commit began.</summary>
+    void Abort(Guid id);
+
+    /// <summary>From the agent: the transaction has changed no state.</summary>
+    Task<TransactionalStatus> CommitReadOnlyAsync(Guid id, AccessCounter accesses, DateTime at);
+
+    /// <summary>From the agent, to all participants but the manager.</summary>
+    Task PrepareAsync(Guid id, AccessCounter accesses, DateTime at, ParticipantId manager);
+
+    /// <summary>From the agent, to the manager.</summary>
+    Task<TransactionalStatus> ManageAsync(
+        Guid id,
+        AccessCounter accesses,
+        DateTime at,
+        List<ParticipantId> writers,
+        int participants
+    );
+
+    /// <summary>From a participant to the manager. Without a refusal, it votes for the commit.</summary>
+    void CountVote(Guid id, ParticipantId voter, Refusal? refusal);
+
+    /// <summary>From a participant that lacks the outcome, to the manager.</summary>
+    Task AnswerAsync(Guid id, DateTime at, ParticipantId asking);
+
+    /// <summary>From the manager: it has committed. The manager forgets that when all have returned.</summary>
+    Task ConfirmAsync(Guid id);
+
+    /// <summary>From the manager: it has aborted.</summary>
+    Task CancelAsync(Guid id);
+
+    /// <inheritdoc cref="States.ITransactionSettler.SettleAsync" path="/*[not(self::param)]"/>
+    Task SettleAsync();
+}
+
+/// <summary>The messages that a participant sends. Any of them may be lost.</summary>
+internal interface ITransactionPeers
+{
+    void Vote(ParticipantId manager, Guid id, DateTime at, Refusal? refusal);
+
+    void Ask(ParticipantId manager, Guid id, DateTime at);
+
+    void Prepare(ParticipantId participant, Guid id, DateTime at, AccessCounter accesses);
+
+    void Cancel(ParticipantId participant, Guid id, DateTime at, TransactionalStatus status);
+
+    /// <summary>Whether the participant has answered that it has stored the commit.</summary>
+    Task<bool> TryConfirmAsync(ParticipantId participant, Guid id, DateTime at);
+}
+
+/// <summary>Tells our participants from Orleans' own, which may take part in the same transaction.</summary>
+internal static class ParticipantRoles
+{
+    /// <summary>A role that Orleans ignores. Its own participants can't be reminded early without harm.</summary>
+    public const ParticipantId.Role Ours = (ParticipantId.Role)0x40;
+
+    public static bool IsOurs(this ParticipantId participant) => (participant.SupportedRoles & Ours) != 0;
+}

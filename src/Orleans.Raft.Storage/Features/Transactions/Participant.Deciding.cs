@@ -1,0 +1,366 @@
+using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.States;
+using Orleans.Transactions;
+using Orleans.Transactions.Abstractions;
+
+namespace Orleans.Raft.Storage.Transactions;
+
+// The messages by which a transaction is decided, and the reminders for those that are lost.
+internal sealed partial class Participant<T>
+{
+    // In a message to prepare: the manager lacks the vote.
+    private static readonly AccessCounter Reminder = new() { Reads = -1 };
+
+    private static readonly TimeSpan Tick = TimeSpan.FromSeconds(1);
+    private static readonly Backoff Reminders = new(Tick / 2, 4 * Tick);
+
+    // A state in use drops its commit records with its next write.
+    private static readonly TimeSpan CollectionDelay = 2 * Tick;
+
+    // The transactions that have committed here, and that some participant may not have stored yet.
+    private readonly Dictionary<Guid, CommitRecord> _commits = [];
+
+    // The events of the confirmed transactions that the record still has as prepared.
+    private readonly List<StagedEvent> _confirmedEvents = [];
+
+    // When a write must drop commit records that are no longer needed; null if the record has none.
+    private Deadline? _collection;
+    private bool _isWatching;
+
+    /// <inheritdoc/>
+    public async Task PrepareAsync(Guid id, AccessCounter accesses, DateTime at, ParticipantId manager)
+    {
+        if (accesses.Equals(Reminder) && (_lock.Find(id) ?? Find(id)) is { } known)
+        {
+            if (known.Stage is TransactionStage.Voted)
+            {
+                peers.Vote(manager, id, at, refusal: null);
+            }
+
+            return;
+        }
+
+        var own = TryUnlock(id, accesses, at);
+        if (own is { HasChange: true })
+        {
+            own.Manager = manager;
+            Enqueue(own);
+            return;
+        }
+
+        // What it has read must not change before it commits. Only a write keeps other activations from that.
+        var isValid = own is not null && await RoundAsync(mustWrite: true);
+        peers.Vote(manager, id, at, isValid ? null : new Refusal(TransactionalStatus.BrokenLock));
+    }
+
+    /// <inheritdoc/>
+    public Task<TransactionalStatus> ManageAsync(
+        Guid id,
+        AccessCounter accesses,
+        DateTime at,
+        List<ParticipantId> writers,
+        int participants
+    )
+    {
+        var own = TryUnlock(id, accesses, at) ?? new(id) { Time = at };
+        own.Answer = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        own.Ballot.Writers = writers;
+        own.Ballot.Needed = participants - 1;
+        if (own is { HasChange: true, Ballot.Refusal: null })
+        {
+            own.Limit = Deadline.After(options.PrepareTimeout, time);
+            own.NextReminder = Deadline.After(Reminders.First, time);
+            Enqueue(own);
+        }
+        else
+        {
+            Reject(own, own.Ballot.Refusal ?? new(TransactionalStatus.BrokenLock));
+            Advance();
+        }
+
+        return own.Answer.Task;
+    }
+
+    /// <inheritdoc/>
+    public void CountVote(Guid id, ParticipantId voter, Refusal? refusal)
+    {
+        if ((_lock.Find(id) ?? Find(id)) is not { } own)
+        {
+            return;
+        }
+
+        if (refusal is null)
+        {
+            own.Ballot.Voters.Add(voter);
+        }
+        else if (own is { IsManagedHere: true, Stage: TransactionStage.Queued })
+        {
+            AbortFrom(own, refusal.Value);
+        }
+        else
+        {
+            own.Ballot.Refusal ??= refusal;
+        }
+
+        Advance();
+    }
+
+    /// <inheritdoc/>
+    public async Task AnswerAsync(Guid id, DateTime at, ParticipantId asking)
+    {
+        await LoadedAsync();
+        if (_commits.ContainsKey(id))
+        {
+            await peers.TryConfirmAsync(asking, id, at);
+        }
+        else if (Find(id) is { } own)
+        {
+            if (!own.Ballot.Voters.Contains(asking))
+            {
+                CountVote(id, asking, new(TransactionalStatus.BrokenLock));
+            }
+        }
+        else if (_lock.Find(id) is not { Limit.HasPassed: false })
+        {
+            // Without its lock, it cannot commit here. After a write, it cannot commit in another activation either.
+            _lock.Release(id);
+            if (await RoundAsync(mustWrite: true))
+            {
+                peers.Cancel(asking, id, at, TransactionalStatus.PresumedAbort);
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public async Task ConfirmAsync(Guid id)
+    {
+        await LoadedAsync();
+        if (Find(id) is { } own)
+        {
+            // It has got this state's vote, so those before it have committed too, or are leftovers without events.
+            var decided = _queue.IndexOf(own) + 1;
+            _confirmedEvents.AddRange(_queue.Take(decided).SelectMany(static one => one.Events));
+            Commit(decided);
+            _isDirty = true;
+        }
+
+        // Also if it is unknown: another activation may have prepared it.
+        if (!await RoundAsync(mustWrite: false))
+        {
+            throw new RaftUnavailableException($"The state {record.Id} has not stored a commit. {Obstacle}");
+        }
+    }
+
+    /// <inheritdoc/>
+    public async Task CancelAsync(Guid id)
+    {
+        await LoadedAsync();
+        _lock.Release(id);
+        if (Find(id) is { IsManagedHere: false } own)
+        {
+            AbortFrom(own, refusal: null);
+        }
+
+        Advance();
+    }
+
+    private Transaction<T>? Find(Guid id) => _queue.Find(one => one.Id == id);
+
+    private void Enqueue(Transaction<T> own)
+    {
+        own.Stage = TransactionStage.Queued;
+        _queue.Add(own);
+        Advance();
+    }
+
+    // Call it after each change, and last.
+    private void Advance()
+    {
+        if (_claimant is { } claimant && _lock.Find(claimant.Id) != claimant)
+        {
+            _isDirty |= claimant.HasClaim && !_queue.Contains(claimant);
+            _claimant = null;
+        }
+
+        if (_queue is [{ Stage: TransactionStage.Stored } head, ..])
+        {
+            head.Stage = TransactionStage.Voted;
+            head.NextReminder = Deadline.After(
+                head.Manager.IsOurs() ? Reminders.First : options.RemoteTransactionPingFrequency,
+                time
+            );
+            peers.Vote(head.Manager, head.Id, head.Time, refusal: null);
+        }
+
+        _waits.Check();
+        Work();
+        Watch();
+    }
+
+    // Makes the first changes of the queue the committed value.
+    private void Commit(int count)
+    {
+        _committed = _queue[count - 1].Value;
+        _sequence += count;
+        _queue.RemoveRange(0, count);
+    }
+
+    // The refusal is null if the manager has aborted it.
+    private void AbortFrom(Transaction<T> first, Refusal? refusal)
+    {
+        // Each restored change has its own outcome, because one may be left over from before the others.
+        var at = _queue.IndexOf(first);
+        var aborted = _queue.GetRange(at, first.Stage is TransactionStage.Restored ? 1 : _queue.Count - at);
+        _queue.RemoveRange(at, aborted.Count);
+        _lock.Break(static holder => holder.HasChange);
+        _isCareful = false;
+        foreach (var one in aborted)
+        {
+            _isDirty |= one.MayBeStored || one.HasClaim;
+            if ((one == first ? refusal : new(TransactionalStatus.CascadingAbort)) is { } reason)
+            {
+                Reject(one, reason);
+            }
+        }
+    }
+
+    // Tells the others that a transaction, for which this participant has not voted, cannot commit.
+    private void Reject(Transaction<T> own, Refusal refusal)
+    {
+        if (own.Answer is not { } answer)
+        {
+            peers.Vote(own.Manager, own.Id, own.Time, refusal);
+            return;
+        }
+
+        var status = refusal.Status.DefinitelyAborted() ? refusal.Status : TransactionalStatus.CommitFailure;
+        foreach (var writer in Others(own.Ballot.Writers))
+        {
+            peers.Cancel(writer, own.Id, own.Time, status);
+        }
+
+        if (refusal.Cause is { } cause)
+        {
+            answer.SetException(ExceptionOf(own.Id, cause));
+        }
+        else
+        {
+            answer.SetResult(status);
+        }
+    }
+
+    private static OrleansTransactionAbortedException ExceptionOf(Guid id, Exception refusal)
+    {
+        var message = $"Transaction {id} has aborted. {refusal.Message}";
+        return WriteOutcome.IsPassing(refusal)
+            ? new OrleansTransactionTransientFailureException($"{id}", message, refusal)
+            : new OrleansTransactionAbortedException($"{id}", message, refusal);
+    }
+
+    private IEnumerable<ParticipantId> Others(List<ParticipantId> writers) =>
+        writers.Where(one => !ParticipantId.Comparer.Equals(one, self));
+
+    private async Task AnnounceAsync(Guid id, CommitRecord commit)
+    {
+        var pauses = new Backoff(Tick / 10, options.ConfirmationRetryDelay);
+        _commits[id] = commit;
+        await Task.WhenAll(Others(commit.WriteParticipants).Select(TellAsync));
+        if (IsOpen())
+        {
+            _commits.Remove(id);
+            _collection ??= Deadline.After(CollectionDelay, time);
+
+            // Only then is a cleared state's record gone.
+            _isDirty |= _committed is null;
+            Advance();
+        }
+
+        bool IsOpen() => !_isStopped && _commits.GetValueOrDefault(id) == commit;
+
+        async Task TellAsync(ParticipantId writer)
+        {
+            for (var tries = 0; IsOpen() && !await peers.TryConfirmAsync(writer, id, commit.Timestamp); tries++)
+            {
+                await Task.Delay(pauses.After(tries), time);
+            }
+        }
+    }
+
+    private bool NeedsTicks => !_isStopped && (_waits.Count > 0 || _queue is not [] || _collection is not null);
+
+    private void Watch()
+    {
+        if (!_isWatching && NeedsTicks)
+        {
+            WatchAsync().Ignore();
+        }
+    }
+
+    private async Task WatchAsync()
+    {
+        _isWatching = true;
+        RequestContext.Clear();
+        while (NeedsTicks)
+        {
+            await Task.Delay(Tick, time);
+            OnTick();
+        }
+
+        _isWatching = false;
+    }
+
+    private void OnTick()
+    {
+        if (_waits.Count > 0)
+        {
+            _lock.Break(static holder => holder.Limit.HasPassed);
+        }
+
+        if (
+            _queue.Find(static one => one is { IsManagedHere: true, Stage: TransactionStage.Queued }) is
+            { Limit.HasPassed: true } late
+        )
+        {
+            AbortFrom(late, new(TransactionalStatus.PrepareTimeout));
+        }
+
+        Remind();
+        _isDirty |= _collection is { HasPassed: true };
+        Advance();
+        _waits.EndOverdue();
+    }
+
+    private void Remind()
+    {
+        foreach (var one in _queue.TakeWhile(static (one, at) => at == 0 || one.Stage is TransactionStage.Restored))
+        {
+            if (_isStopped || !(one.IsManagedHere || one.Stage is TransactionStage.Voted or TransactionStage.Restored))
+            {
+                continue;
+            }
+
+            if (one.NextReminder.HasPassed)
+            {
+                one.NextReminder = Deadline.After(Reminders.After(one.Reminders++), time);
+                Remind(one);
+            }
+        }
+    }
+
+    private void Remind(Transaction<T> own)
+    {
+        if (!own.IsManagedHere)
+        {
+            peers.Ask(own.Manager, own.Id, own.Time);
+            return;
+        }
+
+        foreach (var writer in Others(own.Ballot.Writers))
+        {
+            if (writer.IsOurs() && !own.Ballot.Voters.Contains(writer))
+            {
+                peers.Prepare(writer, own.Id, own.Time, Reminder);
+            }
+        }
+    }
+}

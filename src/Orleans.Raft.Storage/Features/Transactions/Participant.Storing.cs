@@ -1,0 +1,320 @@
+using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.States;
+using Orleans.Storage;
+using Orleans.Transactions;
+using Orleans.Transactions.Abstractions;
+
+namespace Orleans.Raft.Storage.Transactions;
+
+// The rounds. One runs at a time, and serves all that has come up since the last.
+internal sealed partial class Participant<T>
+{
+    // They vote one after another, so more of them would only make each write larger.
+    private const int MaxStoredChanges = 3;
+
+    private static readonly Backoff Retries = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromSeconds(1));
+
+    private long _sequence;
+    private DateTime _latest = DateTime.UnixEpoch;
+
+    // Whether the record lacks an outcome that is known here.
+    private bool _isDirty;
+
+    // Whether a write with several changes was refused, so that they must be tried one by one.
+    private bool _isCareful;
+    private bool _isLoaded;
+    private bool _isWorking;
+    private bool _isStopped;
+    private bool _mustWrite;
+    private TaskCompletionSource<bool>? _nextRound;
+    private Exception? _failure;
+    private int _failures;
+
+    /// <summary>Reads the record, and takes up the transactions that it has open.</summary>
+    public async Task LoadAsync()
+    {
+        var stored = await record.LoadAsync();
+        _committed = TransactionalClass<T>.CommittedOf(stored);
+        _sequence = Math.Max(stored.CommittedSequenceId, 0);
+        _latest = clock.Merge(stored.Metadata.TimeStamp);
+        foreach (var pending in TransactionalClass<T>.PendingOf(stored).OrderBy(static one => one.TimeStamp))
+        {
+            // A claim has not committed, or it would be the committed value.
+            if (ParticipantId.Comparer.Equals(pending.TransactionManager, self))
+            {
+                _isDirty = true;
+                continue;
+            }
+
+            _queue.Add(PreparedChange.Decode(pending, Deadline.After(TimeSpan.Zero, time)));
+        }
+
+        _isLoaded = true;
+        _failure = null;
+        foreach (var (id, commit) in stored.Metadata.CommitRecords)
+        {
+            AnnounceAsync(id, commit).Ignore();
+        }
+
+        Remind();
+        Advance();
+    }
+
+    /// <summary>Stores what it can in a moment. The next activation takes up the rest.</summary>
+    public async Task StopAsync(CancellationToken cancellationToken)
+    {
+        _isDirty |= _collection is not null;
+        Advance();
+        await _waits.UntilAsync(() => !_isWorking, Tick).CompletesWithinAsync(Tick, time, cancellationToken);
+        _isStopped = true;
+        _waits.EndAll();
+        _nextRound?.TrySetResult(false);
+    }
+
+    // Whether a round that begins after this call succeeds, without the record being read again before it.
+    private Task<bool> RoundAsync(bool mustWrite)
+    {
+        if (_isStopped || !_isLoaded)
+        {
+            return Task.FromResult(false);
+        }
+
+        var round = _nextRound ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
+        _mustWrite |= mustWrite;
+        Advance();
+        return round.Task;
+    }
+
+    private bool HasWork => !_isStopped && (!_isLoaded || _isDirty || _nextRound is not null || NewChanges().Any());
+
+    private void Work()
+    {
+        if (!_isWorking && HasWork)
+        {
+            WorkAsync().Ignore();
+        }
+    }
+
+    private async Task WorkAsync()
+    {
+        _isWorking = true;
+        RequestContext.Clear();
+        while (HasWork)
+        {
+            if (!await (_isLoaded ? TryRoundAsync() : TryLoadAsync()))
+            {
+                Advance();
+                await Task.Delay(Retries.After(_failures++), time);
+            }
+
+            Advance();
+        }
+
+        _isWorking = false;
+        _waits.Check();
+    }
+
+    private async Task<bool> TryLoadAsync()
+    {
+        try
+        {
+            await LoadAsync();
+            return true;
+        }
+        catch (Exception exception)
+        {
+            // The calls that wait for the state report it.
+            _failure = exception;
+            return false;
+        }
+    }
+
+    // What the next write adds to the record: a claim, or the commits at the head of the queue and then changes to
+    // prepare.
+    private IEnumerable<Transaction<T>> NewChanges()
+    {
+        if (_queue is [] && _claimant is { Stage: TransactionStage.Queued })
+        {
+            yield return _claimant;
+        }
+
+        var isAtHead = true;
+        var stored = 0;
+        foreach (var one in _queue.Take(_isCareful ? 1 : _queue.Count))
+        {
+            isAtHead &= one.MayCommit;
+            if (!one.IsManagedHere && ++stored > MaxStoredChanges)
+            {
+                break;
+            }
+
+            if (isAtHead || (!one.IsManagedHere && one.Stage is TransactionStage.Queued))
+            {
+                yield return one;
+            }
+        }
+    }
+
+    // False if the next round should wait a little.
+    private async Task<bool> TryRoundAsync()
+    {
+        var round = _nextRound;
+        var mustWrite = _mustWrite;
+        List<Transaction<T>> changes = [.. NewChanges()];
+        var isAlone = changes is [var only] && (_queue is [] || only == _queue[0]);
+        _nextRound = null;
+        _mustWrite = false;
+        try
+        {
+            await (
+                _isDirty || changes is not [] ? WriteAsync(changes)
+                : mustWrite ? record.RewriteAsync()
+                : record.CheckAsync()
+            );
+            _failure = null;
+            _failures = 0;
+            round?.SetResult(true);
+            return true;
+        }
+        catch (Exception exception)
+        {
+            _failure = exception;
+            round?.SetResult(false);
+            if (exception is InconsistentStateException or OutcomeUnknownException)
+            {
+                Forget(exception as OutcomeUnknownException);
+                return true;
+            }
+
+            OnRefused(changes, exception, isAlone);
+            return changes is not [];
+        }
+    }
+
+    private async Task WriteAsync(List<Transaction<T>> changes)
+    {
+        var commits = changes.FindAll(static one => one.IsManagedHere);
+        foreach (var one in changes)
+        {
+            one.Stage = one.IsManagedHere ? TransactionStage.Committing : one.Stage;
+            one.MayBeStored = !one.IsManagedHere && one != _claimant;
+            one.HasClaim |= one == _claimant;
+        }
+
+        var announced = commits
+            .Where(static one => one.Ballot.Writers.Count > 1)
+            .Select(static one =>
+                KeyValuePair.Create(
+                    one.Id,
+                    new CommitRecord { Timestamp = one.Time, WriteParticipants = one.Ballot.Writers }
+                )
+            )
+            .ToList();
+        var stored = TransactionalClass<T>.Create(
+            commits is [.., var last] ? last.Value : _committed,
+            _sequence + commits.Count
+        );
+        stored.Metadata = new() { TimeStamp = _latest, CommitRecords = new(_commits.Concat(announced)) };
+        foreach (var one in _queue.Append(_claimant).OfType<Transaction<T>>().Where(IsPrepared))
+        {
+            stored.PendingStates.Add(
+                PreparedChange.Encode(one, stored.CommittedSequenceId + stored.PendingStates.Count + 1)
+            );
+        }
+
+        // The events of a commit elsewhere cannot be refused any more, so they may use the outbox's reserve.
+        var confirmed = _confirmedEvents.Count;
+        var origin =
+            commits.TrueForAll(static one => one.IsOfDelivery || one.Events is []) ? WriteOrigin.Delivery
+            : confirmed > 0 || commits.Exists(static one => one.IsOfDelivery) ? WriteOrigin.Mixed
+            : WriteOrigin.Outside;
+        var wasDirty = _isDirty;
+        var collection = _collection;
+        _isDirty = false;
+        _collection = null;
+        try
+        {
+            await record.WriteAsync(
+                stored,
+                [.. _confirmedEvents, .. commits.SelectMany(static one => one.Events)],
+                origin
+            );
+        }
+        catch (Exception)
+        {
+            _isDirty |= wasDirty;
+            _collection ??= collection;
+            throw;
+        }
+
+        _confirmedEvents.RemoveRange(0, confirmed);
+        changes.ForEach(static one => one.Stage = TransactionStage.Stored);
+        if (commits is not [])
+        {
+            Commit(commits.Count);
+            commits.ForEach(static one => one.Answer!.SetResult(TransactionalStatus.Ok));
+            announced.ForEach(one => AnnounceAsync(one.Key, one.Value).Ignore());
+        }
+
+        _isCareful &= _queue is not [];
+
+        static bool IsPrepared(Transaction<T> one) =>
+            one.MayBeStored || (one.HasClaim && one.Stage is not TransactionStage.Committing);
+    }
+
+    // The record is as it was.
+    private void OnRefused(List<Transaction<T>> changes, Exception refusal, bool isAlone)
+    {
+        foreach (var one in changes)
+        {
+            one.Stage = TransactionStage.Queued;
+            one.MayBeStored = false;
+        }
+
+        if (changes is [var only] && only == _claimant)
+        {
+            only.Ballot.Refusal = new(TransactionalStatus.CommitFailure, refusal);
+            _lock.Release(only.Id);
+        }
+        else if (!isAlone && !WriteOutcome.IsPassing(refusal))
+        {
+            _isCareful = true;
+        }
+        else if (changes.Find(_queue.Contains) is { } first)
+        {
+            AbortFrom(first, new(TransactionalStatus.CommitFailure, refusal));
+        }
+    }
+
+    // Another activation has written, or a write has an unknown outcome. Only the record can say what holds now.
+    private void Forget(OutcomeUnknownException? doubt)
+    {
+        foreach (
+            var one in _queue.Where(static one =>
+                one.Stage is not (TransactionStage.Voted or TransactionStage.Restored)
+            )
+        )
+        {
+            if (doubt is not null && one.Stage is TransactionStage.Committing)
+            {
+                one.Answer!.SetException(doubt);
+            }
+            else
+            {
+                Reject(one, new(TransactionalStatus.BrokenLock));
+            }
+        }
+
+        _queue.Clear();
+        _commits.Clear();
+        _confirmedEvents.Clear();
+        _lock.Break(static _ => true);
+        _nextRound?.TrySetResult(false);
+        _nextRound = null;
+        _claimant = null;
+        _collection = null;
+        _isLoaded = false;
+        _isDirty = false;
+        _isCareful = false;
+    }
+}

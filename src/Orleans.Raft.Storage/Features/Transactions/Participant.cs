@@ -1,0 +1,264 @@
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Outbox;
+using Orleans.Transactions;
+using Orleans.Transactions.Abstractions;
+
+namespace Orleans.Raft.Storage.Transactions;
+
+/// <summary>
+/// One activation of one transactional state. It takes the place of Orleans' own participant, and keeps its API, its
+/// messages and its stored class (docs/safety/transactions.md).
+/// </summary>
+/// <remarks>
+/// <para>
+/// A transaction takes the state's <b>lock</b>, and changes a copy. When it ends, Orleans' <b>agent</b> names one of
+/// the changed states its <b>manager</b>, and tells the others to prepare. Each of those stores its change beside the
+/// committed value, and <b>votes</b>. With all votes, the manager stores its own change together with a <b>commit
+/// record</b>. That write is the commit. The manager answers the agent, and <b>confirms</b> to the others, who make
+/// their changes the committed values. Then it drops the commit record. A participant that hears nothing <b>asks</b>
+/// the manager, for whom a transaction without a commit record has aborted.
+/// </para>
+/// <para>
+/// The lock is free as soon as a transaction is prepared. The next writer builds on the undecided change, so the
+/// changes form a <b>queue</b>. Only its head may vote or commit, and an abort takes all behind it along. Readers wait
+/// until the queue is empty.
+/// </para>
+/// <para>
+/// A grain may have a second activation, and then memory proves nothing. So whatever leaves this class follows a
+/// <b>round</b>: a write, or a read that finds the record as this activation has left it. If another activation has
+/// written, the round fails, and this one forgets everything and reads the record again.
+/// </para>
+/// <para>All methods run on the grain's scheduler.</para>
+/// </remarks>
+/// <param name="self">Its identity in messages and records.</param>
+/// <param name="record">Its stored record.</param>
+/// <param name="peers">Reaches the other participants.</param>
+/// <param name="options">Orleans' time limits.</param>
+/// <param name="time">For those.</param>
+/// <param name="clock">Keeps the times of a state's transactions ascending, as Orleans' participants need.</param>
+/// <param name="copy">Copies a value.</param>
+internal sealed partial class Participant<T>(
+    ParticipantId self,
+    ParticipantRecord<T> record,
+    ITransactionPeers peers,
+    TransactionalStateOptions options,
+    TimeProvider time,
+    CausalClock clock,
+    Func<T, T> copy
+) : IParticipant
+    where T : class, new()
+{
+    private readonly TransactionLock<T> _lock = new(options, time);
+    private readonly ConditionWaits _waits = new(time);
+    private readonly List<Transaction<T>> _queue = [];
+
+    // Null if the state was never written, or is cleared.
+    private T? _committed;
+
+    // The holder of the lock, if it has taken unique values or waits for them.
+    private Transaction<T>? _claimant;
+
+    public ParticipantId Self => self;
+
+    /// <summary>The entries of a value in the state's unique indexes; null if it has no such index.</summary>
+    public Func<T, string[]>? UniqueValuesOf { get; init; }
+
+    /// <summary>Runs a function on the value that a transaction sees.</summary>
+    public Task<TResult> ReadAsync<TResult>(TransactionInfo info, Func<T, TResult> read) =>
+        AccessAsync(info, isUpdate: false, own => read((own.HasChange ? own.Value : _committed) ?? new()));
+
+    /// <summary>Runs a function on a transaction's own copy.</summary>
+    public async Task<TResult> UpdateAsync<TResult>(TransactionInfo info, Func<T, TResult> update)
+    {
+        var claimant = default(Transaction<T>);
+        var result = await AccessAsync(info, isUpdate: true, own =>
+        {
+            if (!own.HasChange)
+            {
+                own.Value = (_queue is [.., var last] ? last.Value : _committed) is { } value ? copy(value) : null;
+                own.HasChange = true;
+            }
+
+            var held = own.Value is null ? [] : UniqueValuesOf?.Invoke(own.Value);
+            var returned = update(own.Value ??= new());
+            claimant = UniqueValuesOf?.Invoke(own.Value).Except(held!).Any() is true ? own : null;
+            return returned;
+        });
+        await (claimant is null ? Task.CompletedTask : ClaimAsync(claimant, info));
+        return result;
+    }
+
+    /// <summary>Clears the state if the transaction commits.</summary>
+    public Task ClearAsync(TransactionInfo info) => AccessAsync(info, isUpdate: true, static own =>
+        {
+            own.Value = null;
+            return own.HasChange = true;
+        });
+
+    /// <summary>
+    /// The events of a running transaction; null unless it has changed the state, and still has the lock.
+    /// </summary>
+    public List<StagedEvent>? EventsOf(TransactionInfo info)
+    {
+        var own = _lock.Find(info.TransactionId);
+        own?.IsOfDelivery = DeliveryContext.IsSet;
+        return own is { HasChange: true } ? own.Events : null;
+    }
+
+    /// <inheritdoc/>
+    public void Abort(Guid id)
+    {
+        // It may have failed on an outdated value, which its repetition should not see again.
+        if (_lock.Release(id) is not null)
+        {
+            RoundAsync(mustWrite: false).Ignore();
+        }
+    }
+
+    /// <inheritdoc/>
+    public async Task<TransactionalStatus> CommitReadOnlyAsync(Guid id, AccessCounter accesses, DateTime at) =>
+        TryUnlock(id, accesses, at) is not null && await RoundAsync(mustWrite: false)
+            ? TransactionalStatus.Ok
+            : TransactionalStatus.BrokenLock;
+
+    /// <inheritdoc/>
+    public async Task SettleAsync()
+    {
+        for (var attempts = 0; attempts < 3; attempts++)
+        {
+            await LoadedAsync();
+            Guid[] open =
+            [
+                .. from one in _queue
+                where one.Stage is TransactionStage.Voted or TransactionStage.Restored
+                select one.Id,
+            ];
+            if (!await UntilAsync(() => _isLoaded && !_queue.Exists(one => open.Contains(one.Id))))
+            {
+                break;
+            }
+
+            _isDirty |= _collection is not null;
+            if (await RoundAsync(mustWrite: false))
+            {
+                return;
+            }
+        }
+
+        throw new RaftUnavailableException($"The state {record.Id} has an open transaction. {Obstacle}");
+    }
+
+    private string Obstacle =>
+        _failure is not null ? $"Its last write or read has failed: {_failure.Message}"
+        : _queue is [{ IsManagedHere: false } head, ..]
+            ? $"It waits for the outcome of transaction {head.Id} from {head.Manager.Reference?.GrainId}."
+        : "Other transactions keep it locked. Let all transactions use their grains in the same order.";
+
+    private async Task<TResult> AccessAsync<TResult>(
+        TransactionInfo info,
+        bool isUpdate,
+        Func<Transaction<T>, TResult> access
+    )
+    {
+        var id = info.TransactionId;
+        var isExclusive = isUpdate || info.UseExclusiveLock;
+        var own = _lock.Find(id);
+        if (own is null && info.Participants.ContainsKey(self))
+        {
+            throw Broken();
+        }
+
+        if (isExclusive && own is not null && !_lock.TryUpgrade(own))
+        {
+            Abort(id);
+            throw new OrleansTransactionLockUpgradeException(info.Id);
+        }
+
+        // A writer does not build on restored changes, because an earlier release may have left aborted ones among
+        // them.
+        if (
+            !await UntilAsync(() => _isLoaded && (own = _lock.TryEnter(info, isExclusive)) is not null)
+            || !await UntilAsync(() =>
+                _lock.Find(id) != own
+                || own!.HasChange
+                || _queue is []
+                || (isUpdate && _queue[0].Stage is not TransactionStage.Restored)
+            )
+        )
+        {
+            var message = $"Transaction {id} has aborted, because the state {record.Id} was not free. {Obstacle}";
+            Abort(id);
+            throw new OrleansTransactionTransientFailureException(info.Id, message);
+        }
+
+        if (_lock.Find(id) != own)
+        {
+            throw Broken();
+        }
+
+        own!.Accesses += isUpdate ? new AccessCounter { Writes = 1 } : new AccessCounter { Reads = 1 };
+        if (isUpdate)
+        {
+            info.RecordWrite(self, clock.MergeUtcNow(info.TimeStamp));
+        }
+        else
+        {
+            info.RecordRead(self, clock.MergeUtcNow(info.TimeStamp));
+        }
+
+        return access(own);
+
+        OrleansBrokenTransactionLockException Broken() => new(info.Id, $"at the state {record.Id}");
+    }
+
+    // Stores a change at once, as one that this participant manages. That write takes its new unique values, so a
+    // duplicate fails the update itself.
+    private async Task ClaimAsync(Transaction<T> own, TransactionInfo info)
+    {
+        own.Manager = self;
+        own.Stage = TransactionStage.Queued;
+        _claimant = own;
+        Advance();
+        var isDone = await UntilAsync(() => own.Stage is TransactionStage.Stored || _lock.Find(own.Id) != own);
+        if (!isDone || _lock.Find(own.Id) != own)
+        {
+            Abort(own.Id);
+            throw own.Ballot.Refusal?.Cause is { } cause
+                ? ExceptionOf(own.Id, cause)
+                : new OrleansBrokenTransactionLockException(info.Id, $"when taking a unique value for {record.Id}");
+        }
+    }
+
+    // Null unless the transaction has held the lock through all the accesses that the agent knows of.
+    private Transaction<T>? TryUnlock(Guid id, AccessCounter accesses, DateTime at)
+    {
+        var own = _lock.Release(id);
+        if (own is not null && own.Accesses.Equals(accesses))
+        {
+            own.Time = at;
+            _latest = clock.Merge(at);
+            return own;
+        }
+
+        Advance();
+        return null;
+    }
+
+    private Task<bool> UntilAsync(Func<bool> condition)
+    {
+        var wait = _isStopped ? Task.FromResult(false) : _waits.UntilAsync(condition, options.LockAcquireTimeout);
+        Watch();
+        return wait;
+    }
+
+    private async ValueTask LoadedAsync()
+    {
+        while (!_isLoaded)
+        {
+            if (!await UntilAsync(() => _isLoaded))
+            {
+                throw new RaftUnavailableException($"The state {record.Id} is not available. {Obstacle}");
+            }
+        }
+    }
+}

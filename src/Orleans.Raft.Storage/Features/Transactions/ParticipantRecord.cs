@@ -1,0 +1,106 @@
+using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.States;
+using Orleans.Storage;
+using Orleans.Transactions;
+
+namespace Orleans.Raft.Storage.Transactions;
+
+/// <summary>
+/// The stored record of one participant. Each call but <see cref="LoadAsync"/> succeeds only if the record is as this
+/// object has last seen it, and otherwise throws <see cref="InconsistentStateException"/>. A write that may have been
+/// applied throws <see cref="OutcomeUnknownException"/>. After any other error, the record is unchanged.
+/// </summary>
+/// <param name="id">The state.</param>
+/// <param name="storage">Its provider.</param>
+/// <param name="router">Reaches its group.</param>
+internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage, GroupRouter router)
+    where T : class, new()
+{
+    private readonly GrainState<TransactionalStateRecord<T>> _state = new(new());
+
+    // Null if the state may be in another storage, as during a move. Then a write serves for everything.
+    private readonly IStateOperations? _direct = storage as IStateOperations;
+
+    public RaftStateId Id => id;
+
+    public async Task<TransactionalStateRecord<T>> LoadAsync()
+    {
+        await storage.ReadStateAsync(id.StateName, id.GrainId, _state);
+        return _state.State = _state.RecordExists ? _state.State! : TransactionalClass<T>.Create(null, 0);
+    }
+
+    /// <summary>Stores a record, and publishes events with it.</summary>
+    public Task WriteAsync(TransactionalStateRecord<T> stored, StagedEvent[] events, WriteOrigin origin) =>
+        StoreAsync(() =>
+        {
+            _state.State = stored;
+            var attachment = events is [] ? null : OutboxOf().BeginWrite(id, events, origin);
+            return _direct is null ? storage.WriteStateAsync(id.StateName, id.GrainId, _state)
+                : TransactionalClass<T>.IsEmpty(stored) ? _direct.ClearAsync(id, _state, attachment, default)
+                : _direct.WriteAsync(id, _state, attachment, default);
+        });
+
+    /// <summary>
+    /// Gives the record a new version, without a change for the feed, and without renewing its expiry.
+    /// </summary>
+    public Task RewriteAsync() =>
+        _direct is null
+            ? WriteAsync(_state.State!, [], default)
+            : StoreAsync(async () =>
+            {
+                var location = await router.LocateAsync(id.GrainId, id.StateName, default);
+                var command = GroupRouter.RewriteOf(location, await ReadUnchangedAsync(location));
+                var answer = await router.ProposeAsync(location, command, default);
+                _state.ETag = answer is { Result: GrainResult.Written or GrainResult.Cleared, Record: { } rewritten }
+                    ? WritePrecondition.Of(rewritten).ToETag()
+                    : throw Changed();
+            });
+
+    /// <summary>Only checks the record.</summary>
+    public async Task CheckAsync() =>
+        await (
+            _direct is null
+                ? RewriteAsync()
+                : ReadUnchangedAsync(await router.LocateAsync(id.GrainId, id.StateName, default))
+        );
+
+    private async Task<GrainRecord?> ReadUnchangedAsync(StateLocation location)
+    {
+        var found = await router.ReadAsync(location, RaftReadOptions.Linearizable, default);
+        return WritePrecondition.Parse(_state.ETag).Holds(found) ? found : throw Changed();
+    }
+
+    private InconsistentStateException Changed() => new($"Somebody else has changed the state {id}.");
+
+    private ProviderOutbox OutboxOf() =>
+        OutboxAttachments.OutboxOf(storage)
+        ?? throw new RaftException(
+            $"The state {id} has events of a transaction, which cannot be published while its provider declares a move."
+        );
+
+    private async Task StoreAsync(Func<Task> store)
+    {
+        var before = _state.State;
+        var etag = _state.ETag;
+        try
+        {
+            await store();
+        }
+        catch (Exception exception)
+        {
+            // With the former ETag, the next read makes the outcome final.
+            var isInDoubt = WriteOutcome.IsUnknown(exception, _direct is null ? null : _state.ETag != etag);
+            _state.State = before;
+            _state.ETag = etag;
+            if (isInDoubt && exception is not OutcomeUnknownException)
+            {
+                throw new OutcomeUnknownException(
+                    $"The state {id} may have been written: {exception.Message}",
+                    exception
+                );
+            }
+
+            throw;
+        }
+    }
+}

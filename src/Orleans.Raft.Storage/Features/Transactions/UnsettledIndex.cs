@@ -1,0 +1,75 @@
+using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.States;
+using Orleans.Transactions;
+
+namespace Orleans.Raft.Storage.Transactions;
+
+/// <summary>
+/// An index of the records that have a prepared change or a commit record, by the time of their last transaction. A
+/// silo declares it by itself for the states that others wait for, so that <see cref="TransactionSweeper"/> finds them.
+/// </summary>
+internal sealed class UnsettledIndex<T>(IndexedState target, GrainType grainType)
+    : RaftIndex(
+        new(null, grainType, target.StateName, typeof(TransactionalStateRecord<T>)),
+        $"{UnsettledIndex.Prefix}{grainType}:{target.StateName}",
+        version: 1,
+        [RaftIndexColumn.Of(typeof(DateTimeOffset), "time", descending: false, each: false)]
+    )
+    where T : class, new()
+{
+    private static readonly TransactionalClass<T> Stored = new();
+
+    internal override IEnumerable<Delegate> Selectors => [];
+
+    internal override byte[][] IndexKeysOf(object state) =>
+        Stored.IsSettled(state)
+            ? []
+            : [IndexKey.OfInstant(new(((TransactionalStateRecord<T>)state).Metadata.TimeStamp.Ticks, TimeSpan.Zero))];
+
+    internal override object? StateOf(RaftStateRecord record) => Stored.Read(record);
+}
+
+/// <summary>Finds the states that need an <see cref="UnsettledIndex{T}"/>.</summary>
+internal static class UnsettledIndex
+{
+    /// <summary>How the names of these indexes begin.</summary>
+    public const string Prefix = "transactions:";
+
+    /// <summary>Those for the transactional states that have an outbox, an expiry or unique values.</summary>
+    /// <param name="provider">The provider's name.</param>
+    /// <param name="declared">The application's indexes.</param>
+    /// <param name="services">The silo's services.</param>
+    public static IEnumerable<RaftIndex> For(string provider, DeclaredIndexes declared, IServiceProvider services)
+    {
+        var indexed =
+            from index in declared.All
+            where
+                index.Wrapper is { IsTransactional: true } && (index.Lifetime is not null || index.Declaration.IsUnique)
+            select (index.GrainType, index.Declaration.Target);
+        var publishing =
+            from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
+            where !grain.ContainsGenericParameters
+            from parameter in DeclaredStates.ParametersOf(grain)
+            let outbox = parameter.GetCustomAttribute<RaftOutboxAttribute>()
+            where outbox is not null
+            from state in DeclaredStates.StatesOf(grain)
+            where state.IsTransactional && state.Provider == provider && state.Name == outbox.StateName
+            let type = DeclaredIndexes.TypeOf(grain, services)
+            select (GrainType: type, Target: new IndexedState(grain, type, state.Name, state.Type));
+        return indexed
+            .Concat(publishing)
+            .DistinctBy(static one => (one.GrainType, one.Target.StateName))
+            .Select(static one =>
+                (RaftIndex)
+                    Activator.CreateInstance(
+                        typeof(UnsettledIndex<>).MakeGenericType(one.Target.StateType),
+                        one.Target,
+                        one.GrainType
+                    )!
+            );
+    }
+}

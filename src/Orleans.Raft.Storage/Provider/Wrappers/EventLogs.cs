@@ -1,0 +1,65 @@
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.EventSourcing;
+using Orleans.EventSourcing.Common;
+using Orleans.Metadata;
+using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// Gives an <see cref="EventLog{TView, TEvent}"/> to each event-sourced grain whose storage is a Raft provider.
+/// </summary>
+internal sealed class EventLogs(IServiceProvider services) : IConfigureGrainContextProvider
+{
+    /// <inheritdoc/>
+    public bool TryGetConfigurator(
+        GrainType grainType,
+        GrainProperties properties,
+        [NotNullWhen(true)] out IConfigureGrainContext? configurator
+    )
+    {
+        services.GetRequiredService<GrainClassMap>().TryGetGrainClass(grainType, out var grain);
+        configurator =
+            grain is { ContainsGenericParameters: false }
+            && DeclaredStates.JournaledBaseOf(grain) is { } journaled
+            && DeclaredStates.EventSourcedClassOf(grain, services) is not null
+            && DeclaredStates.ProviderOfView(grain) is var provider
+            && services.GetKeyedService<GroupRouter>(provider) is not null
+            && !EventLogInternals.FindDifferences(services).Any()
+                ? (IConfigureGrainContext?)
+                    Activator.CreateInstance(
+                        typeof(Installer<,>).MakeGenericType(journaled.GenericTypeArguments),
+                        provider,
+                        DeclaredStates.ViewNameOf(grain)
+                    )
+                : null;
+        return configurator is not null;
+    }
+
+    private sealed class Installer<TView, TEvent>(string provider, string stateName) : IConfigureGrainContext
+        where TView : class, new()
+        where TEvent : class
+    {
+        // Orleans creates its adaptor in the stage before.
+        public void Configure(IGrainContext context) =>
+            context.ObservableLifecycle.Subscribe(nameof(EventLogs), GrainLifecycleStage.SetupState + 1, _ =>
+            {
+                var adaptor = EventLogInternals<TView, TEvent>.Adaptor!;
+                if (
+                    context.GrainInstance is JournaledGrain<TView, TEvent> grain
+                    && adaptor.GetValue(grain)
+                        is PrimaryBasedLogViewAdaptor<TView, TEvent, SubmissionEntry<TEvent>> inner
+                )
+                {
+                    var log = new EventLog<TView, TEvent>(inner, context);
+                    adaptor.SetValue(grain, log);
+                    context.SetComponent<IEventLog>(log);
+                    HeldOutbox.Offer(context, provider, stateName, log);
+                }
+
+                return Task.CompletedTask;
+            });
+    }
+}

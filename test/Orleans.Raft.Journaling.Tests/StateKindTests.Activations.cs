@@ -1,0 +1,182 @@
+using System.Threading.Channels;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Time.Testing;
+using Orleans.Raft.Storage.States;
+using Orleans.Raft.Storage.Transactions;
+using Orleans.Storage;
+using Orleans.Transactions;
+using Orleans.Transactions.Abstractions;
+using Xunit;
+
+namespace Orleans.Raft.Journaling.Tests;
+
+// Transactions beside a second activation. The test creates the activations, and carries their messages.
+public sealed partial class StateKindTests
+{
+    private const string Bare = "plain-transactional";
+
+    private readonly Channel<string> _sent = Channel.CreateUnbounded<string>();
+
+    [Fact]
+    public Task A_manager_cannot_commit_what_its_second_activation_has_canceled() =>
+        AloneAsync(async () =>
+        {
+            var (manager, second, other) = (
+                await ActivateAsync("a"),
+                await ActivateAsync("a"),
+                await ActivateAsync("b")
+            );
+            var (info, answer) = await PrepareAsync(manager, other);
+
+            await second.AnswerAsync(info.TransactionId, info.TimeStamp, other.Self);
+            Assert.Equal("cancel", await _sent.Reader.ReadAsync());
+            manager.CountVote(info.TransactionId, other.Self, refusal: null);
+            Assert.Equal(TransactionalStatus.BrokenLock, await answer);
+        });
+
+    [Fact]
+    public Task A_second_activation_neither_cancels_a_commit_nor_acknowledges_it_unstored() =>
+        AloneAsync(async () =>
+        {
+            var (manager, other) = (await ActivateAsync("a"), await ActivateAsync("b"));
+            var (secondManager, secondOther) = (await ActivateAsync("a"), await ActivateAsync("b"));
+            var (info, answer) = await PrepareAsync(manager, other);
+            manager.CountVote(info.TransactionId, other.Self, refusal: null);
+            Assert.Equal((TransactionalStatus.Ok, "confirm"), (await answer, await _sent.Reader.ReadAsync()));
+
+            await secondManager.AnswerAsync(info.TransactionId, info.TimeStamp, other.Self);
+            Assert.Equal("confirm", await _sent.Reader.ReadAsync());
+            await Assert.ThrowsAsync<RaftUnavailableException>(() => secondOther.ConfirmAsync(info.TransactionId));
+            await secondOther.ConfirmAsync(info.TransactionId);
+            var stored = await Catalog.ReadAsync(
+                other.Self.Reference.GrainId,
+                "state",
+                RaftReadOptions.Linearizable,
+                None
+            );
+            Assert.Equal([1], stored!.GetState<TransactionalStateRecord<Tally>>()!.CommittedState.Numbers);
+        });
+
+    [Fact]
+    public Task A_transaction_that_has_read_keeps_a_second_activation_from_writing_before_it() =>
+        AloneAsync(async () =>
+        {
+            var (reader, writer) = (await ActivateAsync("a"), await ActivateAsync("a"));
+            var (reading, writing) = (NewTransaction(), NewTransaction());
+            await reader.ReadAsync(reading, static _ => 0);
+            await writer.UpdateAsync(writing, static _ => 0);
+
+            await reader.PrepareAsync(
+                reading.TransactionId,
+                new() { Reads = 1 },
+                reading.TimeStamp,
+                ParticipantOf(Bare, "b")
+            );
+            Assert.Equal("vote", await _sent.Reader.ReadAsync());
+            Assert.Equal(TransactionalStatus.BrokenLock, await ManageAsync(writer, writing, writer.Self));
+        });
+
+    // Orleans' own participant leaves such a record: the aborted change has the higher number, and the earlier time.
+    [Fact]
+    public async Task An_aborted_change_does_not_take_a_later_committed_one_along()
+    {
+        var (manager, other, committed) = (ParticipantOf(Bare, "a"), ParticipantOf(Bare, "b"), Guid.NewGuid());
+        await StoreAsync(
+            other,
+            new() { PendingStates = [Change(1, committed, second: 2), Change(2, Guid.NewGuid(), second: 1)] }
+        );
+        await AloneAsync(async () =>
+        {
+            var restored = await ActivateAsync("b");
+            var stored = await Catalog.ReadAsync(other.Reference.GrainId, "state", RaftReadOptions.Linearizable, None);
+            await restored.CancelAsync(
+                Guid.Parse(stored!.GetState<TransactionalStateRecord<Tally>>()!.PendingStates[1].TransactionId)
+            );
+            await restored.ConfirmAsync(committed);
+            Assert.Equal(1, await restored.ReadAsync(NewTransaction(), static tally => tally.Numbers.Single()));
+        });
+
+        PendingTransactionState<Tally> Change(int sequence, Guid id, int second) =>
+            new()
+            {
+                SequenceId = sequence,
+                TransactionId = $"{id}",
+                TimeStamp = DateTime.UnixEpoch.AddSeconds(second),
+                TransactionManager = manager,
+                State = new() { Numbers = [sequence] },
+            };
+    }
+
+    // As a grain's scheduler, it runs one piece of work at a time.
+    private static Task AloneAsync(Func<Task> test) =>
+        Task
+            .Factory.StartNew(test, None, default, new ConcurrentExclusiveSchedulerPair().ExclusiveScheduler)
+            .Unwrap()
+            .WaitAsync(TimeSpan.FromMinutes(1));
+
+    private static TransactionInfo NewTransaction() => new(Guid.NewGuid(), DateTime.UtcNow, DateTime.UtcNow);
+
+    private static Task<TransactionalStatus> ManageAsync(
+        Participant<Tally> manager,
+        TransactionInfo info,
+        params List<ParticipantId> writers
+    ) =>
+        manager.ManageAsync(
+            info.TransactionId,
+            info.Participants[manager.Self],
+            info.TimeStamp,
+            writers,
+            writers.Count
+        );
+
+    private async Task<(TransactionInfo, Task<TransactionalStatus>)> PrepareAsync(
+        Participant<Tally> manager,
+        Participant<Tally> other
+    )
+    {
+        var info = NewTransaction();
+        await manager.UpdateAsync(info, static tally => tally.Numbers = [1]);
+        await other.UpdateAsync(info, static tally => tally.Numbers = [1]);
+        await other.PrepareAsync(info.TransactionId, info.Participants[other.Self], info.TimeStamp, manager.Self);
+        Assert.Equal("vote", await _sent.Reader.ReadAsync());
+        return (info, ManageAsync(manager, info, manager.Self, other.Self));
+    }
+
+    private async Task<Participant<Tally>> ActivateAsync(string key)
+    {
+        var self = ParticipantOf(Bare, key);
+        var record = new ParticipantRecord<Tally>(
+            new(self.Reference.GrainId, self.Name),
+            Test.Services.GetRequiredKeyedService<IGrainStorage>(Provider),
+            Test.Services.GetRequiredKeyedService<GroupRouter>(Provider)
+        );
+        var participant = new Participant<Tally>(
+            self,
+            record,
+            new Messages(_sent),
+            new(),
+            new FakeTimeProvider(),
+            new(new Clock()),
+            static tally => new() { Numbers = [.. tally.Numbers] }
+        );
+        await participant.LoadAsync();
+        return participant;
+    }
+
+    private sealed class Messages(ChannelWriter<string> sent) : ITransactionPeers
+    {
+        public void Vote(ParticipantId manager, Guid id, DateTime at, Refusal? refusal) =>
+            sent.TryWrite(refusal is null ? "vote" : "refusal");
+
+        public void Ask(ParticipantId manager, Guid id, DateTime at) => sent.TryWrite("ask");
+
+        public void Prepare(ParticipantId participant, Guid id, DateTime at, AccessCounter accesses) =>
+            sent.TryWrite("reminder");
+
+        public void Cancel(ParticipantId participant, Guid id, DateTime at, TransactionalStatus status) =>
+            sent.TryWrite("cancel");
+
+        public Task<bool> TryConfirmAsync(ParticipantId participant, Guid id, DateTime at) =>
+            Task.FromResult(!sent.TryWrite("confirm"));
+    }
+}

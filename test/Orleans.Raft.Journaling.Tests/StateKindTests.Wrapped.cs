@@ -1,0 +1,266 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.States;
+using Orleans.Storage;
+using Orleans.Transactions;
+using Xunit;
+
+namespace Orleans.Raft.Journaling.Tests;
+
+// What is special about transactional and event-sourced states.
+public sealed partial class StateKindTests
+{
+    [Fact]
+    public async Task A_query_has_an_acknowledged_transaction_whose_participant_has_not_stored_the_commit()
+    {
+        var (first, second) = (Joint("transactional", "a"), Joint("transactional", "b"));
+        await Test.ReplayAsync(
+            "transactional/b write 2: Unavailable",
+            async () =>
+            {
+                await first.AddJointlyAsync(2, second);
+                await first.AddJointlyAsync(3, null);
+                var all = await Catalog.Query(IndexOf("transactional")).ToPageAsync(10);
+                Assert.Equal(
+                    ["b: 2", "a: 2 3"],
+                    all.Items.Select(static one => $"{one.GrainId.Key}: {string.Join(' ', one.State.Numbers)}")
+                );
+            },
+            static () => Task.CompletedTask
+        );
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_query_decides_what_a_crash_has_left_prepared(bool hasCommitted)
+    {
+        await LeavePreparedAsync("transactional", hasCommitted, number: 2);
+        var query = Catalog.Query(IndexOf("transactional"));
+        Assert.Equal(hasCommitted ? 1 : 0, await query.Equal(2).CountAsync());
+        Assert.Equal(hasCommitted ? 0 : 1, (await query.Equal(1).ToIdPageAsync(5)).Ids.Count);
+    }
+
+    [Fact]
+    public async Task A_prepared_state_does_not_expire_and_is_settled_without_a_call()
+    {
+        await LeavePreparedAsync("transactional", hasCommitted: true, number: 2, committed: Overdue);
+        await Until.AsyncTrue(
+            async () =>
+                (
+                    await Catalog.ReadAsync(
+                        GrainId.Create("transactional", "b"),
+                        "state",
+                        RaftReadOptions.Linearizable,
+                        None
+                    )
+                )!.GetState<TransactionalStateRecord<Tally>>()!,
+            static record => record.CommittedState.Numbers is [1, 2]
+        );
+    }
+
+    [Fact]
+    public async Task A_state_is_cleared_with_an_event_only_if_its_transaction_commits()
+    {
+        var (first, second) = (Joint("transactional-outbox", "a"), Joint("transactional-outbox", "b"));
+        await first.AddJointlyAsync(1, second);
+        await Assert.ThrowsAsync<OrleansTransactionAbortedException>(() => first.ClearJointlyAsync(-1, second));
+        Assert.Equal([1], (await Test.ReadStateAsync<Tally>(second))!.Numbers);
+
+        await first.ClearJointlyAsync(2, second);
+        await Until.AsyncTrue(async () => await Catalog.ExportAsync().CountAsync(), static count => count == 0);
+        await Test.DrainAsync();
+        Assert.Equal([1, 1, 2, 2], Heard.OfType<int>().Order());
+        await second.AddAsync(3);
+        Assert.Equal(3, Assert.Single(await second.ListAsync()));
+    }
+
+    [Fact]
+    public async Task The_events_of_a_transaction_are_published_once_if_it_commits_under_each_fault()
+    {
+        var (first, second) = (Joint("transactional-outbox", "a"), Joint("transactional-outbox", "b"));
+        foreach (var write in new[] { "a write 1", "b write 1", "b write 2" })
+        {
+            foreach (
+                var fault in new[] { RaftWriteFault.Busy, RaftWriteFault.UnknownApplied, RaftWriteFault.UnknownLost }
+            )
+            {
+                await Test.ReplayAsync($"transactional-outbox/{write}: {fault}", StoryAsync, CheckAsync, () =>
+                    Task.Run(Heard.Clear)
+                );
+            }
+        }
+
+        async Task StoryAsync()
+        {
+            Assert.True(
+                await Record.ExceptionAsync(() => first.AddJointlyAsync(1, second))
+                    is null
+                        or OrleansTransactionException
+            );
+            await RaftTestCluster.RetryAsync(() => second.ListAsync());
+        }
+
+        async Task CheckAsync()
+        {
+            var numbers = await first.ListAsync();
+            Assert.Equal(numbers, await second.ListAsync());
+            Assert.Equal([.. numbers, .. numbers], Heard.OfType<int>());
+        }
+    }
+
+    [Theory]
+    [InlineData("a")]
+    [InlineData("b")]
+    public async Task A_change_that_the_storage_refuses_aborts_its_transaction_with_the_cause(string large)
+    {
+        var (first, second) = (Joint("transactional", "a"), Joint("transactional", "b"));
+        await Test.SeedStateAsync(Joint("transactional", large), new Tally { Numbers = [.. new int[Unindexable - 1]] });
+        var refusal = await Assert.ThrowsAsync<OrleansTransactionAbortedException>(() =>
+            first.AddJointlyAsync(1, second)
+        );
+        Assert.Contains(
+            "Index 'transactional'",
+            Assert.IsType<RaftException>(refusal.InnerException).Message,
+            StringComparison.Ordinal
+        );
+        Assert.DoesNotContain(1, (await first.ListAsync()).Concat(await second.ListAsync()));
+    }
+
+    [Fact]
+    public async Task A_unique_value_belongs_to_one_transaction_and_is_free_when_that_has_aborted()
+    {
+        var racers = Enumerable.Range(0, 6).Select(number => Joint("unique", $"{number}")).ToList();
+        var failures = await Task.WhenAll(racers.Select(static one => Record.ExceptionAsync(() => one.AddAsync(1))));
+        Assert.Single(failures, static failure => failure is null);
+        Assert.All(failures.OfType<Exception>(), static failure =>
+            Assert.Equal(
+                "unique",
+                Assert
+                    .IsType<RaftDuplicateValueException>(
+                        Assert.IsType<OrleansTransactionAbortedException>(failure).InnerException
+                    )
+                    .IndexName
+            )
+        );
+
+        var aborted = await Assert.ThrowsAsync<OrleansTransactionAbortedException>(() =>
+            racers[0].AddJointlyAsync(2, racers[1])
+        );
+        Assert.IsType<RaftDuplicateValueException>(aborted.InnerException);
+        await Joint(Bare, "m").AddJointlyAsync(2, racers[1]);
+        Assert.Contains(2, await racers[1].ListAsync());
+        Assert.DoesNotContain(2, await racers[0].ListAsync());
+    }
+
+    [Fact]
+    public async Task A_transactional_state_that_was_cleared_from_outside_is_read_again()
+    {
+        var grain = GrainOf(Test, "transactional");
+        await grain.AddAsync(1);
+        var storage = Test.Services.GetRequiredKeyedService<IGrainStorage>(Provider);
+        var stored = new GrainState<TransactionalStateRecord<Tally>>(new());
+        await storage.ReadStateAsync("state", grain.GetGrainId(), stored);
+        await storage.ClearStateAsync("state", grain.GetGrainId(), stored);
+
+        await Assert.ThrowsAsync<OrleansBrokenTransactionLockException>(() => grain.AddAsync(2));
+        await grain.AddAsync(3);
+        Assert.Equal([3], (await grain.ListAsync()).AsEnumerable());
+    }
+
+    [Fact]
+    public async Task A_transaction_spans_a_state_in_another_storage()
+    {
+        var (own, foreign) = (Joint("transactional", "a"), Joint("foreign", "a"));
+        await own.AddJointlyAsync(1, foreign);
+        await foreign.AddJointlyAsync(2, own);
+        await Assert.ThrowsAsync<OrleansTransactionAbortedException>(() => foreign.AddJointlyAsync(-1, own));
+        Assert.Equal([1, 2, 1, 2], (await own.ListAsync()).Concat(await foreign.ListAsync()));
+    }
+
+    [Theory]
+    [InlineData("view")]
+    [InlineData("log")]
+    public async Task The_caller_gets_the_error_of_events_that_can_never_be_stored(string kind)
+    {
+        var grain = GrainOf(Test, $"{kind}-outbox").AsReference<ISourcedTallyGrain>();
+        await grain.AddAsync(1);
+        Assert.Contains("MaxStateSize", await grain.AddManyAsync(30_000), StringComparison.Ordinal);
+        await grain.AddAsync(2);
+        await Test.DrainAsync();
+        Assert.Equal([1, 2], (await grain.ListAsync()).AsEnumerable());
+        Assert.Equal([1, 2], Heard.OfType<int>());
+    }
+
+    [Theory]
+    [InlineData("view")]
+    [InlineData("log")]
+    public async Task The_outbox_follows_a_conditional_event_and_a_clear(string kind)
+    {
+        var grain = GrainOf(Test, $"{kind}-outbox").AsReference<ISourcedTallyGrain>();
+        await grain.AddAsync(1);
+        var router = Test.Services.GetRequiredKeyedService<GroupRouter>(Provider);
+        var name = (kind is "view" ? typeof(ViewSender) : typeof(LogSender)).FullName!;
+        var location = await router.LocateAsync(grain.GetGrainId(), name, None);
+        var found = await router.ReadAsync(location, RaftReadOptions.Linearizable, None);
+        await router.ProposeAsync(
+            location,
+            new GrainCommand(GrainCommandKind.Clear, location, OperationIds.Next(), WritePrecondition.Of(found)),
+            None
+        );
+
+        Assert.False(await grain.TryAddAsync(2));
+        Assert.True(await grain.TryAddAsync(3));
+        await grain.ClearAsync(4);
+        await Test.DrainAsync();
+        Assert.Equal([1, 3, 4], Heard.OfType<int>());
+        Assert.Empty(await grain.ListAsync());
+    }
+
+    private IJointTallyGrain Joint(string type, string key) =>
+        Test.Client.GetGrain<IJointTallyGrain>(GrainId.Create(type, key));
+
+    private ParticipantId ParticipantOf(string type, string key) =>
+        new("state", (GrainReference)Joint(type, key), ParticipantId.Role.Resource | ParticipantId.Role.Manager);
+
+    private async Task StoreAsync(ParticipantId owner, TransactionalStateRecord<Tally> record)
+    {
+        var storage = Test.Services.GetRequiredKeyedService<IGrainStorage>(Provider);
+        var state = new GrainState<TransactionalStateRecord<Tally>>(record);
+        await storage.ReadStateAsync(owner.Name, owner.Reference.GrainId, state);
+        state.State = record;
+        await storage.WriteStateAsync(owner.Name, owner.Reference.GrainId, state);
+    }
+
+    // The grain "b" has prepared a second number. The manager has no index, and nothing activates it.
+    private async Task LeavePreparedAsync(string type, bool hasCommitted, int number, int committed = 1)
+    {
+        var (manager, other, id) = (
+            ParticipantOf("plain-transactional", "a"),
+            ParticipantOf(type, "b"),
+            Guid.NewGuid()
+        );
+        var decided = new TransactionalStateRecord<Tally>();
+        decided.Metadata.CommitRecords[hasCommitted ? id : Guid.NewGuid()] = new()
+        {
+            WriteParticipants = [manager, other],
+        };
+        await StoreAsync(manager, decided);
+        await StoreAsync(
+            other,
+            new()
+            {
+                CommittedState = new() { Numbers = [committed] },
+                PendingStates =
+                [
+                    new()
+                    {
+                        SequenceId = 1,
+                        TransactionId = $"{id}",
+                        TransactionManager = manager,
+                        State = new() { Numbers = [1, number] },
+                    },
+                ],
+            }
+        );
+    }
+}
