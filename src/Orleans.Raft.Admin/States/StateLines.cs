@@ -202,7 +202,7 @@ internal sealed class StateLines(
     {
         if (
             value is not null
-            && StateJson.Read(record, _keys.ClassOf($"{record.GrainId.Type}")).Value is { } shown
+            && StateJson.Read(record, _keys.ClassOf($"{record.GrainId.Type}"), _keys.Services).Value is { } shown
             && !JsonNode.DeepEquals(value, JsonNode.Parse(shown.GetRawText(), documentOptions: Strict))
         )
         {
