@@ -101,8 +101,7 @@ internal sealed class KeyValueGrain([PersistentState("value", SiloHost.Provider)
                 }
                 else
                 {
-                    // Who asks again is told the same; so the name of the request stays for a while where the value
-                    // was.
+                    // A repeated request must get the same answer, so its name stays for a while.
                     value.State = new StoredValue { IsDeleted = true, Request = request };
                     await value.WriteStateAsync();
                     ForgetLater();

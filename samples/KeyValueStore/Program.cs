@@ -1,5 +1,3 @@
-using System.Diagnostics;
-using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
@@ -16,8 +14,6 @@ internal static class Program
     private const string LogVariable = "KEYVALUESTORE_LOG";
     private const string TokenVariable = "KEYVALUESTORE_ADMIN_TOKEN";
     private static readonly TimeSpan MaxStopTime = TimeSpan.FromSeconds(8);
-    private static readonly TimeSpan WaitingInterval = TimeSpan.FromSeconds(8);
-    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(1);
 
     private static async Task<int> Main(string[] arguments)
     {
@@ -43,10 +39,9 @@ internal static class Program
             }
         }
 
-        var log = new PlainLog(Console.Error, TimeProvider.System);
-        var cluster = new SiloCluster(options, log);
+        var cluster = new SiloCluster(options);
         var client = new KeyValueClient(cluster);
-        await using var web = BuildWeb(options, log);
+        await using var web = BuildWeb(options);
         try
         {
             web.MapWhen(HttpApi.IsForConsole, console =>
@@ -64,41 +59,34 @@ internal static class Program
             return Refuse($"{TokenVariable} is invalid. {exception.Message}");
         }
 
-        return await RunAsync(options, cluster, client, web, log);
+        return await RunAsync(options, cluster, client, web);
     }
 
-    /// <summary>Silence, unless something is wrong; or what the environment variable asks for, then in full.</summary>
-    internal static void ConfigureLogging(ILoggingBuilder logging, PlainLog log)
+    /// <summary>Only Raft's warnings and this program's, unless the environment asks for a level.</summary>
+    internal static void ConfigureLogging(ILoggingBuilder logging)
     {
-        logging.ClearProviders();
+        logging.AddSimpleConsole(console =>
+        {
+            console.SingleLine = true;
+            console.TimestampFormat = "HH:mm:ss.fff ";
+        });
         if (Enum.TryParse<LogLevel>(Environment.GetEnvironmentVariable(LogVariable), ignoreCase: true, out var asked))
         {
-            logging
-                .AddSimpleConsole(console =>
-                {
-                    console.SingleLine = true;
-                    console.TimestampFormat = "HH:mm:ss.fff ";
-                })
-                .SetMinimumLevel(asked);
+            logging.SetMinimumLevel(asked);
             return;
         }
 
         logging
-            .AddProvider(log)
-            .SetMinimumLevel(LogLevel.Warning)
-            // A port in use is told in one line of our own, and so is a start that failed.
-            .AddFilter("Microsoft.Extensions.Hosting.Internal.Host", LogLevel.Critical)
-            .AddFilter("Orleans.Runtime.Silo", LogLevel.Critical)
-            // That a silo is not ready yet is told by /health/ready.
-            .AddFilter("Microsoft.Extensions.Diagnostics.HealthChecks", LogLevel.Critical);
+            .SetMinimumLevel(LogLevel.Critical)
+            .AddFilter("Orleans.Raft", LogLevel.Warning)
+            .AddFilter(nameof(KeyValueStore), LogLevel.Warning);
     }
 
     private static async Task<int> RunAsync(
         CommandLine options,
         SiloCluster cluster,
         KeyValueClient client,
-        WebApplication web,
-        PlainLog log
+        WebApplication web
     )
     {
         using var stopping = new CancellationTokenSource();
@@ -108,15 +96,11 @@ internal static class Program
         try
         {
             Console.WriteLine(
-                $"Starting {string.Join(", ", options.Local.Select(node => node.Name))} on {Path.GetFullPath(options.Data)} …"
+                $"Starting {string.Join(", ", options.Local.Select(node => node.Name))} on "
+                    + $"{Path.GetFullPath(options.Data)} …"
             );
-            await StartAsync(cluster, log, stopping.Token);
+            await cluster.StartAllAsync(stopping.Token);
             Console.WriteLine(Greeting(options));
-            foreach (var moved in await Founding.FindMovedAsync(client, options))
-            {
-                Console.Error.WriteLine(moved);
-            }
-
             if (options.Import is not null)
             {
                 await TryImportAsync(options.Import, client, stopping.Token);
@@ -131,14 +115,13 @@ internal static class Program
         }
         catch (Exception exception) when (!cluster.HasStarted)
         {
-            exitCode =
-                exception is UsageException or OrleansConfigurationException || IsPortTaken(exception) ? BadUsage : 1;
+            exitCode = exception is OrleansConfigurationException || IsPortTaken(exception) ? BadUsage : 1;
             Console.Error.WriteLine(exception.Message.ReplaceLineEndings(" "));
         }
 
         await StopAsync(cluster, web, isTold: cluster.HasStarted);
 
-        // Whatever still waits for others waits in vain.
+        // A silo that still waits for the others would keep the process alive.
         Environment.Exit(exitCode);
         return exitCode;
 
@@ -149,23 +132,6 @@ internal static class Program
             cluster.BeginStop();
             stopping.Cancel();
         }
-    }
-
-    private static async Task StartAsync(SiloCluster cluster, PlainLog log, CancellationToken cancellationToken)
-    {
-        var start = cluster.StartAllAsync(cancellationToken);
-        while (
-            await Task.WhenAny(start, Task.Delay(WaitingInterval, cancellationToken)) != start
-            && !cancellationToken.IsCancellationRequested
-        )
-        {
-            if (log.Waiting is { } reason)
-            {
-                Console.Error.WriteLine(reason);
-            }
-        }
-
-        await start;
     }
 
     /// <summary>Whatever is acknowledged is on disk already, so a stop that takes too long may be cut short.</summary>
@@ -205,19 +171,12 @@ internal static class Program
         }
     }
 
-    private static WebApplication BuildWeb(CommandLine options, PlainLog log)
+    private static WebApplication BuildWeb(CommandLine options)
     {
         // Like the sample's own routes, the console then needs no token on this machine.
         var builder = WebApplication.CreateEmptyBuilder(new() { EnvironmentName = Environments.Development });
-        ConfigureLogging(builder.Logging, log);
-        builder
-            .WebHost.UseKestrelCore()
-            .UseUrls(options.Urls)
-            .ConfigureKestrel(kestrel =>
-            {
-                kestrel.AddServerHeader = false;
-                kestrel.ConfigureEndpointDefaults(NulKeys.Allow);
-            });
+        ConfigureLogging(builder.Logging);
+        builder.WebHost.UseKestrelCore().UseUrls(options.Urls);
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
         builder.Services.AddRoutingCore();
         builder.Services.Configure<RaftAdminOptions>(admin =>
@@ -231,39 +190,12 @@ internal static class Program
     {
         try
         {
-            await ImportAsync(file, client, cancellationToken);
+            await new Importer(client).RunAsync(file, cancellationToken);
         }
-        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or UsageException)
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
             Console.Error.WriteLine($"--import {file}: {exception.Message}");
         }
-    }
-
-    private static async Task ImportAsync(string file, KeyValueClient client, CancellationToken cancellationToken)
-    {
-        await using var stream = File.OpenRead(file);
-        var count = 0;
-        var clock = Stopwatch.StartNew();
-        var summary = await new Importer(client).RunAsync(
-            PipeReader.Create(stream),
-            line =>
-            {
-                count++;
-                if (line.Error is not null)
-                {
-                    Console.WriteLine($"{file}, line {line.Number}: {line.Error}");
-                }
-                else if (clock.Elapsed > ProgressInterval)
-                {
-                    Console.WriteLine($"importing {file}: {count}");
-                    clock.Restart();
-                }
-
-                return ValueTask.CompletedTask;
-            },
-            cancellationToken
-        );
-        Console.WriteLine($"{file}: {summary}");
     }
 
     private static bool IsPortTaken(IPAddress address, int port)
@@ -280,7 +212,7 @@ internal static class Program
         }
     }
 
-    /// <summary>Somebody took a port after it was found free.</summary>
+    /// <summary>Another process has taken a port after it was found free.</summary>
     private static bool IsPortTaken(Exception exception) =>
         exception is SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse }
         || (exception.InnerException is { } inner && IsPortTaken(inner));

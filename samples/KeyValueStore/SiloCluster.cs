@@ -5,10 +5,11 @@ namespace KeyValueStore;
 /// <summary>
 /// The silos of this process, each with its own folder of data. One that the others have declared dead starts again.
 /// </summary>
-internal sealed class SiloCluster(CommandLine options, PlainLog log)
+internal sealed class SiloCluster(CommandLine options)
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(7);
     private static readonly TimeSpan AbandonTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(200);
 
     private readonly Slot[] _slots = [.. options.Local.Select(node => new Slot(node))];
     private readonly Lock _publishing = new();
@@ -35,9 +36,12 @@ internal sealed class SiloCluster(CommandLine options, PlainLog log)
             await start;
         }
 
-        await Founding.CheckAsync(this, options, cancellationToken);
+        while (!await AnswersAsync(cancellationToken))
+        {
+            await Task.Delay(RetryAfter, cancellationToken);
+        }
+
         HasStarted = true;
-        log.OnStarted();
     }
 
     /// <summary>Asks the health checks with a tag of all silos that should run.</summary>
@@ -58,8 +62,7 @@ internal sealed class SiloCluster(CommandLine options, PlainLog log)
             lines.AddRange(report.Entries.Values.Select(entry => entry.Description));
         }
 
-        // Nobody who asks whether to send requests here should be told yes while a silo starts again after
-        // the others had given it up.
+        // The process is not ready while its only silo restarts after an eviction.
         return lines.Count == 0 ? (tag == "live", "No silo runs here.") : (isWell, string.Join('\n', lines));
     }
 
@@ -67,7 +70,6 @@ internal sealed class SiloCluster(CommandLine options, PlainLog log)
     public void BeginStop()
     {
         IsStopping = true;
-        log.OnEnding();
         _ending.Cancel();
     }
 
@@ -76,6 +78,20 @@ internal sealed class SiloCluster(CommandLine options, PlainLog log)
     {
         BeginStop();
         return Task.WhenAll(_slots.Select(slot => StopAsync(slot, StopTimeout)));
+    }
+
+    // A silo may run before the groups have a majority.
+    private async Task<bool> AnswersAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await new KeyValueClient(this).GetAsync([0], cancellationToken);
+            return true;
+        }
+        catch (Exception exception) when (Failure.IsExpected(exception))
+        {
+            return false;
+        }
     }
 
     private async Task StartAsync(Slot slot, CancellationToken cancellationToken)
@@ -87,7 +103,7 @@ internal sealed class SiloCluster(CommandLine options, PlainLog log)
         {
             if (slot.Host is null && !IsStopping)
             {
-                var host = SiloHost.Build(slot.Node, options, log, reason => OnGivenUp(slot, reason));
+                var host = SiloHost.Build(slot.Node, options, reason => OnGivenUp(slot, reason));
                 slot.Host = host;
                 try
                 {

@@ -17,12 +17,12 @@ internal static class SiloHost
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(8);
 
     /// <summary>Builds a silo; <paramref name="onFatal"/> hears when the cluster has given it up.</summary>
-    public static IHost Build(Node node, CommandLine options, PlainLog log, Action<string> onFatal)
+    public static IHost Build(Node node, CommandLine options, Action<string> onFatal)
     {
         var builder = Host.CreateEmptyApplicationBuilder(
             new HostApplicationBuilderSettings { ApplicationName = node.Name }
         );
-        Program.ConfigureLogging(builder.Logging, log);
+        Program.ConfigureLogging(builder.Logging);
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
         builder.Services.AddSingleton<IFatalErrorHandler>(new FatalErrors(onFatal));
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = StopTimeout);
@@ -37,7 +37,7 @@ internal static class SiloHost
             });
             orleans.Configure<SiloOptions>(silo => silo.SiloName = node.Name);
             orleans.ConfigureEndpoints(
-                node.TryResolve() ?? throw new UsageException($"The host of {node} is not known here."),
+                node.TryResolve() ?? throw new OrleansConfigurationException($"The host of {node} is not known here."),
                 node.Port,
                 node.GatewayPort,
                 listenOnAnyHostAddress: !node.IsLoopback

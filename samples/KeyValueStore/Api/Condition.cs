@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Primitives;
+using Microsoft.Net.Http.Headers;
 
 namespace KeyValueStore;
 
@@ -45,49 +46,12 @@ internal sealed record Condition([property: Id(0)] string[]? IfMatch, [property:
 
     private static string Quoted(string stored) => $"\"{stored}\"";
 
-    /// <summary>
-    /// A list of entity tags (RFC 9110), quotes and all. A header without a tag can't be meant, least of all as "under
-    /// any condition".
-    /// </summary>
-    /// <param name="isWeakEqual">Whether a weak tag may match: it may say that there is nothing new, never that a
-    /// change is safe.</param>
+    // A weak tag may say that there is nothing new, but never that a change is safe.
     private static bool TryParse(StringValues header, bool isWeakEqual, out string[]? tags)
     {
-        tags = null;
-        if (header.Count == 0)
-        {
-            return true;
-        }
-
-        var rest = header.ToString().AsSpan().Trim(" \t");
-        if (rest is Any)
-        {
-            tags = [Any];
-            return true;
-        }
-
-        var found = new List<string>();
-        var count = 0;
-        while ((rest = rest.TrimStart(" \t,")).Length > 0)
-        {
-            var isWeak = rest.StartsWith("W/");
-            rest = isWeak ? rest[2..] : rest;
-            var end = rest.StartsWith("\"") ? rest[1..].IndexOf('"') + 1 : 0;
-            if (end == 0 || rest[(end + 1)..].TrimStart(" \t") is [not ',', ..])
-            {
-                return false;
-            }
-
-            count++;
-            if (isWeakEqual || !isWeak)
-            {
-                found.Add(rest[..(end + 1)].ToString());
-            }
-
-            rest = rest[(end + 1)..];
-        }
-
-        tags = [.. found];
-        return count > 0;
+        tags = EntityTagHeaderValue.TryParseStrictList(header, out var parsed)
+            ? [.. parsed.Where(tag => isWeakEqual || !tag.IsWeak).Select(tag => $"{tag.Tag}")]
+            : null;
+        return header.Count == 0 || tags is not null;
     }
 }

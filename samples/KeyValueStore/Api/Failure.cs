@@ -32,9 +32,9 @@ internal static class Failure
         return exception switch
         {
             TimeoutException => "There was no answer in time.",
-            OperationCanceledException => "It was broken off.",
+            OperationCanceledException => "It was canceled.",
             OrleansException => "The silo that it was sent to is gone, or can't be reached.",
-            _ => "There was an error that nobody foresaw; the log has it.",
+            _ => "There was an unexpected error. The log has it.",
         };
     }
 

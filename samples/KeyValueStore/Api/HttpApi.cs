@@ -30,16 +30,12 @@ internal sealed partial class HttpApi(SiloCluster cluster, KeyValueClient client
         {
             await Problem.WriteAsync(context, exception.StatusCode, exception.Message);
         }
-        catch (UsageException exception)
-        {
-            await Problem.WriteAsync(context, 400, exception.Message);
-        }
         catch (Exception exception)
             when (context.RequestAborted.IsCancellationRequested
                 || exception is ConnectionResetException or ConnectionAbortedException
             )
         {
-            // Nobody waits for the answer any more.
+            // The caller no longer waits for the answer.
             LogAbandoned(logger, context.Request.Method, exception.Message);
         }
         catch (Exception exception)
@@ -61,7 +57,7 @@ internal sealed partial class HttpApi(SiloCluster cluster, KeyValueClient client
     [LoggerMessage(
         EventId = 1,
         Level = LogLevel.Error,
-        Message = "{Method} ended in an error that nobody foresaw; whether it was done is told as unknown"
+        Message = "{Method} has failed unexpectedly, so its outcome is unknown"
     )]
     private static partial void LogUnexpected(ILogger logger, Exception exception, string method);
 
@@ -70,15 +66,10 @@ internal sealed partial class HttpApi(SiloCluster cluster, KeyValueClient client
 
     private Task RouteAsync(HttpContext context)
     {
-        if (!IsRead(context.Request.Method) && IsOfAnotherSite(context.Request))
-        {
-            return Problem.WriteAsync(context, 403, "A page of another site may change nothing here.");
-        }
-
         var (path, query) = Target(context);
         if (path is "/health/live" or "/health/ready")
         {
-            return Only(context, HttpMethods.Get, () => HealthAsync(context, path["/health/".Length..]));
+            return ReadOnlyAsync(context, () => HealthAsync(context, path["/health/".Length..]));
         }
 
         if (cluster.IsStopping || !cluster.HasStarted)
@@ -97,29 +88,11 @@ internal sealed partial class HttpApi(SiloCluster cluster, KeyValueClient client
                 path[KeyPrefix.Length..],
                 query
             ),
-            "/import" => Only(context, HttpMethods.Post, () => ImportAsync(context)),
-            "/export" => Only(context, HttpMethods.Get, () => ExportAsync(context)),
-            "/raft/groups" => Only(context, HttpMethods.Get, () => GroupsAsync(context)),
-            _ => Problem.WriteAsync(
-                context,
-                404,
-                $"Here are /kv/KEY, /import, /export, /raft/groups and {ConsolePath}."
-            ),
+            "/export" => ReadOnlyAsync(context, () => ExportAsync(context)),
+            "/raft/groups" => ReadOnlyAsync(context, () => GroupsAsync(context)),
+            _ => Problem.WriteAsync(context, 404, $"Here are /kv/KEY, /export, /raft/groups and {ConsolePath}."),
         };
     }
-
-    /// <summary>
-    /// A browser sends a plain POST for any page, also to this machine only, and says whose page it was. Programs don't
-    /// say anything.
-    /// </summary>
-    private static bool IsOfAnotherSite(HttpRequest request) =>
-        request.Headers.Origin.Count > 0
-        && request.Headers["Sec-Fetch-Site"] != "same-origin"
-        && !(Uri.TryCreate(request.Headers.Origin, UriKind.Absolute, out var page) && IsAt(page, request.Host));
-
-    // Proxies like to leave the port out, or to add the usual one.
-    private static bool IsAt(Uri page, HostString host) =>
-        page.Host.Equals(host.Host, StringComparison.OrdinalIgnoreCase) && (host.Port ?? page.Port) == page.Port;
 
     private async Task HealthAsync(HttpContext context, string tag)
     {
@@ -268,17 +241,6 @@ internal sealed partial class HttpApi(SiloCluster cluster, KeyValueClient client
         return value.ToArray();
     }
 
-    private async Task ImportAsync(HttpContext context)
-    {
-        context.Features.Get<IHttpMaxRequestBodySizeFeature>()!.MaxRequestBodySize = null;
-        context.Response.ContentType = "text/plain";
-        var answer = new ImportAnswer(context.Response, context.RequestAborted);
-        var importer = new Importer(client) { OnSenderWaits = answer.SendAsync };
-        await answer.EndAsync(
-            await importer.RunAsync(context.Request.BodyReader, answer.AddAsync, context.RequestAborted)
-        );
-    }
-
     private async Task ExportAsync(HttpContext context)
     {
         context.Response.ContentType = "text/plain";
@@ -319,12 +281,8 @@ internal sealed partial class HttpApi(SiloCluster cluster, KeyValueClient client
     /// <summary>HEAD is GET whose body the server leaves out.</summary>
     private static bool IsRead(string method) => HttpMethods.IsGet(method) || HttpMethods.IsHead(method);
 
-    private static Task Only(HttpContext context, string method, Func<Task> handle) =>
-        HttpMethods.Equals(context.Request.Method, method)
-        || (HttpMethods.IsGet(method) && IsRead(context.Request.Method))
-            ? handle()
-        : HttpMethods.IsGet(method) ? MethodNotAllowedAsync(context, "GET, HEAD")
-        : MethodNotAllowedAsync(context, method);
+    private static Task ReadOnlyAsync(HttpContext context, Func<Task> handle) =>
+        IsRead(context.Request.Method) ? handle() : MethodNotAllowedAsync(context, "GET, HEAD");
 
     private static Task MethodNotAllowedAsync(HttpContext context, string allowed)
     {

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Web;
 
 namespace KeyValueStore;
 
@@ -9,8 +10,6 @@ internal static class KeyCodec
 {
     public const int MaxKeyBytes = 512;
 
-    private static readonly string NulEscape = "%0" + NulKeys.Stand;
-
     private const byte LowEscape = (byte)'!';
     private const byte HighEscape = (byte)'~';
 
@@ -19,44 +18,11 @@ internal static class KeyCodec
     /// <c>a%2Fb</c>. Decoded paths and route values cannot be used, they interpret slashes, dots and UTF-8. Null if it
     /// is no key.
     /// </summary>
-    public static byte[]? FromTarget(ReadOnlySpan<char> segment)
-    {
-        var bytes = new List<byte>(segment.Length);
-        for (var i = 0; i < segment.Length; i++)
-        {
-            if (segment[i] == '%')
-            {
-                if (segment[i..].StartsWith(NulEscape))
-                {
-                    bytes.Add(0);
-                    i += 2;
-                    continue;
-                }
-
-                if (
-                    i + 2 >= segment.Length
-                    || !char.IsAsciiHexDigit(segment[i + 1])
-                    || !char.IsAsciiHexDigit(segment[i + 2])
-                )
-                {
-                    return null;
-                }
-
-                bytes.Add(Convert.FromHexString(segment.Slice(i + 1, 2))[0]);
-                i += 2;
-            }
-            else if (segment[i] is '/' or > '\u00ff')
-            {
-                return null;
-            }
-            else
-            {
-                bytes.Add((byte)segment[i]);
-            }
-        }
-
-        return bytes.Count is > 0 and <= MaxKeyBytes ? [.. bytes] : null;
-    }
+    public static byte[]? FromTarget(string segment) =>
+        !segment.Contains('/')
+        && HttpUtility.UrlDecodeToBytes(segment.Replace("+", "%2B")) is { Length: > 0 and <= MaxKeyBytes } key
+            ? key
+            : null;
 
     /// <summary>
     /// The grain's key: printable text, different for different bytes, and in the same order, so that an export is

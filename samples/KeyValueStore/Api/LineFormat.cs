@@ -31,18 +31,24 @@ internal static class LineFormat
         output.Write(bytes);
     }
 
-    /// <summary>Removes what editors add: a byte order mark, and the carriage return of a Windows line end.</summary>
-    /// <exception cref="UsageException">The text is UTF-16.</exception>
-    public static byte[] Trim(ReadOnlySpan<byte> line, bool isFirst) =>
-        line switch
+    /// <summary>The lines of a text, without a byte order mark and the carriage returns of Windows.</summary>
+    /// <exception cref="IOException">The text is UTF-16.</exception>
+    public static List<byte[]> Split(ReadOnlySpan<byte> text)
+    {
+        if (text is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..])
         {
-            [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..] when isFirst => throw new UsageException(
-                "The text is UTF-16. Save it as UTF-8. Nothing was stored."
-            ),
-            [0xEF, 0xBB, 0xBF, .. var rest] when isFirst => Trim(rest, isFirst: false),
-            [.. var rest, (byte)'\r'] => [.. rest],
-            _ => [.. line],
-        };
+            throw new IOException("The text is UTF-16. Save it as UTF-8. Nothing was stored.");
+        }
+
+        text = text is [0xEF, 0xBB, 0xBF, .. var rest] ? rest : text;
+        var lines = new List<byte[]>();
+        foreach (var line in text.Split((byte)'\n'))
+        {
+            lines.Add([.. text[line].TrimEnd((byte)'\r')]);
+        }
+
+        return lines;
+    }
 
     /// <summary>Takes a line apart; the error says what is wrong with it.</summary>
     public static string? TryParse(ReadOnlySpan<byte> line, out byte[] key, out byte[] value)

@@ -2,7 +2,7 @@ namespace KeyValueStore;
 
 /// <summary>
 /// The header <c>Idempotency-Key</c>: a name that a client gives to a request so that it can send it again. Without one
-/// nobody can tell a request that is sent again from another one, so a delete that is sent again would find nothing and
+/// a repeated request looks like a new one, so a delete that is sent again would find nothing and
 /// answer 404.
 /// </summary>
 internal static class RequestName

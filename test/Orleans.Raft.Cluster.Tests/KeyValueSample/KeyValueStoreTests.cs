@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Text;
@@ -23,7 +24,7 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
         {
             await PutAsync(sample, "gone", "value");
             Assert.Equal(HttpStatusCode.NoContent, await DeleteAsync(sample, "gone", "first"));
-            acknowledged = await ImportUntilAsync(sample, records.Count / 3, sample.Process.KillAsync);
+            acknowledged = await PutUntilKilledAsync(sample, records);
         }
 
         Assert.InRange(acknowledged.Count, records.Count / 3, records.Count - 1);
@@ -48,10 +49,11 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
             // disk only.
             Assert.Equal(HttpStatusCode.NoContent, await DeleteAsync(sample, "gone", "first"));
             Assert.Equal(HttpStatusCode.NotFound, await DeleteAsync(sample, "gone", "second"));
+        }
 
-            // And the rest can be imported on top, after which everything is there.
-            var all = await ImportUntilAsync(sample, int.MaxValue, () => Task.CompletedTask);
-            Assert.Equal(records.Count, all.Count);
+        await using (var sample = await SampleProcess.StartAsync(_data, $"--import \"{SampleProcess.DataFile}\""))
+        {
+            await sample.Process.WaitForLineAsync($"imported {records.Count}, failed 0");
             Assert.Equal(
                 await File.ReadAllTextAsync(SampleProcess.DataFile),
                 await sample.Client.GetStringAsync("/export")
@@ -165,8 +167,6 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
         await AssertConditionsAsync(sample);
         await AssertHeadIsGetWithoutABodyAsync(sample);
         await AssertRepeatedRequestsAsync(sample);
-        await AssertImportSaysWhatIsWrongAsync(sample);
-        await AssertPagesOfOthersChangeNothingAsync(sample);
 
         // A body whose length is not told in advance is measured while it comes.
         using (
@@ -194,33 +194,23 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
     }
 
     [Fact]
-    public async Task Every_byte_value_may_stand_in_a_key_and_keys_are_exported_in_the_order_of_their_bytes()
+    public async Task Any_byte_but_0_may_stand_in_a_key_and_keys_are_exported_in_the_order_of_their_bytes()
     {
         await using var sample = await SampleProcess.StartAsync(_data);
-        for (var value = 255; value >= 0; value--)
+        for (var value = 255; value > 0; value--)
         {
-            // The body looks like a request with such a key, which must stay as it is.
-            var body = $"GET /kv/%00 HTTP/1.1 {value}";
             Assert.Equal(
                 HttpStatusCode.NoContent,
-                await StatusAsync(sample, HttpMethod.Put, $"/kv/k%{value:x2}%00", body)
+                await StatusAsync(sample, HttpMethod.Put, $"/kv/k%{value:x2}+", $"is {value}")
             );
+            Assert.Equal($"is {value}", await sample.Client.GetStringAsync(Exact(sample, $"/kv/k%{value:X2}%2B")));
         }
 
-        for (var value = 0; value < 256; value++)
-        {
-            Assert.Equal(
-                $"GET /kv/%00 HTTP/1.1 {value}",
-                await sample.Client.GetStringAsync(Exact(sample, $"/kv/k%{value:X2}%00"))
-            );
-        }
-
-        Assert.Equal(HttpStatusCode.BadRequest, await StatusAsync(sample, HttpMethod.Get, "/kv/%0."));
         var lines = Encoding
             .Latin1.GetString(await sample.Client.GetByteArrayAsync("/export"))
             .Split('\n', StringSplitOptions.RemoveEmptyEntries);
         Assert.Equal(
-            Enumerable.Range(0, 256),
+            Enumerable.Range(1, 255),
             lines.Select(line => int.Parse(line.Split(' ')[^1], System.Globalization.CultureInfo.InvariantCulture))
         );
     }
@@ -269,58 +259,6 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
         );
         Assert.Equal(2, code);
         Assert.Single(text.TrimEnd().Split('\n'));
-    }
-
-    private static async Task AssertImportSaysWhatIsWrongAsync(SampleProcess sample)
-    {
-        var endless = new string('v', 3 << 20);
-        using var response = await sample.Client.PostAsync(
-            "/import",
-            new StringContent(
-                $"endless\t{endless}\nin\\tside\tone\nno tab\n\tno "
-                    + $"key\nin\\tside\ttwo\n{new string('k', 513)}\tv\nlast\tthree"
-            )
-        );
-        var lines = (await response.Content.ReadAsStringAsync()).TrimEnd('\n').Split('\n');
-        Assert.Equal(["in\\tside", "in\\tside", "last"], lines.Where(line => !line.StartsWith('\t')).Order());
-        Assert.Equal(
-            ["\tline 1 a", "\tline 3 no", "\tline 4 a", "\tline 6 a"],
-            lines[..^1]
-                .Where(line => line.StartsWith('\t'))
-                .Select(line => string.Join(' ', line.Split(' ')[..3]))
-                .Order()
-        );
-        Assert.StartsWith("\timported 3, failed 4,", lines[^1], StringComparison.Ordinal);
-        Assert.Equal("two", await sample.Client.GetStringAsync("/kv/in%09side"));
-    }
-
-    /// <summary>A browser sends a POST of plain text for any page, without asking first.</summary>
-    private static async Task AssertPagesOfOthersChangeNothingAsync(SampleProcess sample)
-    {
-        var own = sample.Client.BaseAddress!;
-        foreach (
-            var (origin, host, status) in new[]
-            {
-                ("http://elsewhere.example", own.Authority, HttpStatusCode.Forbidden),
-                (own.GetLeftPart(UriPartial.Authority), own.Authority, HttpStatusCode.OK),
-                // Through a proxy that leaves the port out.
-                ("http://kv.example:8080", "kv.example", HttpStatusCode.OK),
-            }
-        )
-        {
-            using var import = new HttpRequestMessage(HttpMethod.Post, "/import")
-            {
-                Content = new StringContent("page\tvalue\n"),
-            };
-            import.Headers.Add("Origin", origin);
-            import.Headers.Host = host;
-            using var response = await sample.Client.SendAsync(import);
-            Assert.Equal(status, response.StatusCode);
-            Assert.Equal(
-                status is HttpStatusCode.OK ? HttpStatusCode.OK : HttpStatusCode.NotFound,
-                await StatusAsync(sample, HttpMethod.Get, "/kv/page")
-            );
-        }
     }
 
     private static async Task AssertConditionsAsync(SampleProcess sample)
@@ -473,37 +411,31 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
             .Select(line => line.Split('\t'))
             .ToDictionary(parts => parts[0], parts => parts[1], StringComparer.Ordinal);
 
-    /// <summary>
-    /// Imports the data file; once enough keys are acknowledged, does something and goes on reading until the
-    /// connection ends.
-    /// </summary>
-    private static async Task<HashSet<string>> ImportUntilAsync(SampleProcess sample, int count, Func<Task> then)
+    /// <summary>Writes many records at once, and kills the process when a third of them are acknowledged.</summary>
+    private static async Task<HashSet<string>> PutUntilKilledAsync(
+        SampleProcess sample,
+        Dictionary<string, string> records
+    )
     {
-        var acknowledged = new HashSet<string>(StringComparer.Ordinal);
-        var request = new HttpRequestMessage(HttpMethod.Post, "/import")
-        {
-            Content = new StreamContent(File.OpenRead(SampleProcess.DataFile)),
-        };
-        using var response = await sample.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
-        using var reader = new StreamReader(await response.Content.ReadAsStreamAsync(), Encoding.UTF8);
-        var action = Task.CompletedTask;
-        try
-        {
-            while (await reader.ReadLineAsync() is { } line)
+        var acknowledged = new ConcurrentQueue<string>();
+        var count = 0;
+        await Assert.ThrowsAsync<HttpRequestException>(() =>
+            Parallel.ForEachAsync(records, new ParallelOptions { MaxDegreeOfParallelism = 64 }, async (record, _) =>
             {
-                if (!line.StartsWith('\t') && acknowledged.Add(line) && acknowledged.Count == count)
-                {
-                    action = Task.Run(then);
-                }
-            }
-        }
-        catch (IOException) when (count < int.MaxValue)
-        {
-            // The process was killed; a key whose line is cut was not acknowledged.
-        }
-
-        await action;
-        return acknowledged;
+                await PutAsync(
+                    sample,
+                    Uri.EscapeDataString(record.Key),
+                    record.Value.Replace("\\\\", "\\", StringComparison.Ordinal)
+                );
+                acknowledged.Enqueue(record.Key);
+                await (
+                    Interlocked.Increment(ref count) == records.Count / 3
+                        ? sample.Process.KillAsync()
+                        : Task.CompletedTask
+                );
+            })
+        );
+        return [.. acknowledged];
     }
 
     private static async Task AssertStoredAsync(

@@ -167,49 +167,6 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output)
         await Child.RunAsync(Programs.Tool, "group", "verify", "--url", console);
     }
 
-    [Fact]
-    [Trait("Pace", "Waiting")]
-    public async Task A_list_that_is_not_the_clusters_is_refused()
-    {
-        await using var nodes = new SampleNodes();
-        var two = nodes.Founders[..nodes.Founders.LastIndexOf(',')];
-
-        // At birth: who waits alone says for whom and ends quietly; a list that most others don't have is refused, and
-        // they wait on.
-        var waiting = await nodes.Start(1).Process.WaitForLineAsync("Not connected: n1");
-        Assert.EndsWith("Start these, or check their addresses in Voters.", waiting, StringComparison.Ordinal);
-        Assert.Equal(0, await nodes[1].Process.TerminateAsync());
-        Assert.All(LinesOf(nodes[1]), line =>
-            Assert.Matches("^Starting n2|^Stopping|^Membership table waits|^Raft on n2: waits", line)
-        );
-        nodes.Start(0);
-        nodes.Start(1);
-        var oneAndThree = string.Join(',', nodes.Founders.Split(',').Where((_, node) => node != 1));
-        Assert.Equal(2, await nodes.StartWith(2, $"--node n3 --cluster {oneAndThree}").Process.WaitForExitAsync());
-        Assert.StartsWith("--cluster names two founders, n1,n3: ", LinesOf(nodes[2]).Last(), StringComparison.Ordinal);
-        Assert.Equal(
-            2,
-            await nodes.StartWith(2, $"--node n3 --cluster {nodes.Founders},{nodes.Fourth}").Process.WaitForExitAsync()
-        );
-        Assert.Equal(
-            "--cluster names n1,n2,n3,n4; most of the others were started with n1,n2,n3. Give each node the same "
-                + "list, for ever.",
-            LinesOf(nodes[2]).Last()
-        );
-        await nodes.Start(2).WaitUntilRunningAsync();
-
-        Assert.Equal(
-            2,
-            await nodes.StartWith(3, $"--join --node {nodes.Fourth} --cluster {two}").Process.WaitForExitAsync()
-        );
-
-        // The roll call answers if the first question for the stored list fails.
-        Assert.Matches(
-            "^--cluster names n1,n2; (this cluster was founded by|most of the others were started with) n1,n2,n3. Give ",
-            LinesOf(nodes[3]).Last()
-        );
-    }
-
     /// <summary>Reads and writes keys again and again; gives the longest time that one request took.</summary>
     private static async Task<TimeSpan> AskAsync(SampleProcess node, int seed, CancellationToken enough)
     {
@@ -232,8 +189,6 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output)
         Assert.InRange(slowest, TimeSpan.Zero, AnswerLimit);
         return slowest;
     }
-
-    private static string[] LinesOf(SampleProcess node) => node.Process.Output.TrimEnd().Split('\n');
 
     private static async Task<TimeSpan> TimeUntilServedAsync(
         SampleNodes nodes,

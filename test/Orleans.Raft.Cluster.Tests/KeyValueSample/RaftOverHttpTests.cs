@@ -16,12 +16,10 @@ public sealed class RaftOverHttpTests : IDisposable
     public async Task A_file_is_imported_at_the_start_and_the_groups_and_the_console_are_served()
     {
         var file = Path.Combine(_data, "import.tsv");
-        await File.WriteAllTextAsync(file, "imported\\tkey\tfrom a file\n");
+        await File.WriteAllTextAsync(file, "\uFEFFimported\\tkey\tfirst\r\n\nno tab\nimported\\tkey\tfrom a file\r\n");
         await using var sample = await SampleProcess.StartAsync(_data, $"--import \"{file}\"");
-        await Until.AsyncTrue(
-            () => AskAsync(sample, HttpMethod.Get, "/kv/imported%09key"),
-            answer => answer.Status == HttpStatusCode.OK
-        );
+        await sample.Process.WaitForLineAsync("imported 1, failed 1");
+        Assert.Contains("line 3: no tab", sample.Process.Output, StringComparison.Ordinal);
         Assert.Equal("from a file", await sample.Client.GetStringAsync("/kv/imported%09key"));
         Assert.Equal(HttpStatusCode.OK, (await AskAsync(sample, HttpMethod.Get, "/health/live")).Status);
         await Until.AsyncTrue(
@@ -68,9 +66,10 @@ public sealed class RaftOverHttpTests : IDisposable
     [Fact]
     public async Task A_file_that_can_not_be_read_is_named_and_the_silos_run()
     {
-        // Exists, and gives an error to whoever reads it.
-        await using var sample = await SampleProcess.StartAsync(_data, "--import /proc/self/mem");
-        await sample.Process.WaitForLineAsync("--import /proc/self/mem: ");
+        var file = Path.Combine(_data, "wide.tsv");
+        await File.WriteAllTextAsync(file, "key\tvalue\n", System.Text.Encoding.Unicode);
+        await using var sample = await SampleProcess.StartAsync(_data, $"--import \"{file}\"");
+        await sample.Process.WaitForLineAsync("wide.tsv: The text is UTF-16");
         await Until.AsyncTrue(
             () => AskAsync(sample, HttpMethod.Get, "/health/ready"),
             answer => answer.Status == HttpStatusCode.OK
