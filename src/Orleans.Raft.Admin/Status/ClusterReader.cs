@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Wire;
 
@@ -123,7 +124,9 @@ internal sealed class ClusterReader(AdminSilo silo)
         }
     }
 
-    /// <summary>The spares, best first; null if the membership table does not answer, and empty without Raft clustering.</summary>
+    /// <summary>
+    /// The spares, best first; null if the membership table does not answer, and empty without Raft clustering.
+    /// </summary>
     public async Task<IReadOnlyList<RaftClusteringSpare>?> TryReadSparesAsync()
     {
         // A new leader of the voters needs a second to ask the eligible silos.
@@ -158,7 +161,9 @@ internal sealed class ClusterReader(AdminSilo silo)
             )
             : silo.Local.Opened.Groups.All.Select(group => group.Descriptor.Id);
 
-    /// <summary>Updates a survey with the groups' own reports, so that the health status agrees with the table beside it.</summary>
+    /// <summary>
+    /// Updates a survey with the groups' own reports, so that the health status agrees with the table beside it.
+    /// </summary>
     public static ReplicaFindings WithGroups(ReplicaFindings copies, GroupView[] groups)
     {
         return copies with
@@ -305,7 +310,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             .Concat(absent)
             .Select(one => one.Silo == silo.Local.Silo ? one with { IsAnswering = true } : one)
             .Select(one => SiloView.Of(one, voting.Contains(one.Silo), figures.GetValueOrDefault(one.Silo)))
-            .Select(one => Complete(one, used, survey, health.RejectingVoters))
+            .Select(one => Complete(one, used, survey, health))
             .ToArray();
         return new ClusterStatus(
             serviceId,
@@ -345,22 +350,19 @@ internal sealed class ClusterReader(AdminSilo silo)
         ];
     }
 
-    // Membership does not show a silo that waits for the membership table, and the catalog of such a silo may lack groups.
-    private static SiloView Complete(
-        SiloView one,
-        GroupView[] groups,
-        VoterSurvey? survey,
-        IEnumerable<(string Silo, string Reason)> rejections
-    )
+    // Membership does not show a silo that waits for the membership table, and the catalog of such a silo may lack
+    // groups.
+    private static SiloView Complete(SiloView one, GroupView[] groups, VoterSurvey? survey, RaftHealth health)
     {
         one = one with
         {
             Replicas = Math.Max(one.Replicas ?? 0, groups.Count(group => group.On(one.Name) is not null)),
         };
         var waits =
-            rejections.Any(other => other.Silo.Equals(one.Name, StringComparison.OrdinalIgnoreCase))
+            health.RejectingVoters.Any(other => other.Silo.Equals(one.Name, StringComparison.OrdinalIgnoreCase))
                 ? "its connection to the answering silo is rejected"
             : survey?.Find(one.Name) is { IsRunning: true } ? "it waits for the membership table"
+            : health.Findings.Any(found => found.Message == Diagnosis.OfStart(one.Name).Message) ? "it is starting"
             : null;
         return one.State is SiloState.Dead or SiloState.Suspect && waits is not null
             ? one with

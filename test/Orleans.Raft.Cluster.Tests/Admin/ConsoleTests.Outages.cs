@@ -1,6 +1,8 @@
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Orleans.Raft.Cluster.Tests.Page;
 using Orleans.Raft.Cluster.Tests.Samples;
+using Orleans.Raft.Tool;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Admin;
@@ -20,6 +22,7 @@ public sealed partial class ConsoleTests
         ("usage?orphans=all", "Nothing is orphaned", "The search is incomplete"),
         ("autopilot", "Events", "No answer from"),
         ("jobs", "know of no job", "The jobs of s2, s3 are not known"),
+        ("jobs", "No backlog", "The background work of s2, s3 is not known"),
         ("backups", "Last good backup", "No answer from"),
         ("states?type=visit", "Key in the program", Unknown),
         ("indexes", "by-number", Unknown),
@@ -64,7 +67,25 @@ public sealed partial class ConsoleTests
 
         // The page Streams stays open, and must lose its error by itself.
         using var http = new HttpClient { BaseAddress = new Uri(url) };
-        (await http.PutAsync(new Uri("/stopped", UriKind.Relative), null)).EnsureSuccessStatusCode();
+        var starting = http.PutAsync(new Uri("/stopped", UriKind.Relative), null);
+        while (!starting.IsCompleted)
+        {
+            var status = await http.GetStringAsync(new Uri("/admin/api/v1/status", UriKind.Relative));
+            Assert.DoesNotMatch("Exception|   at ", status);
+            var now = JsonNode.Parse(status)!;
+            Assert.All(
+                now.Items("silos")
+                    .Where(one => status.Contains($"The silo {one["name"]} is starting.", StringComparison.Ordinal)),
+                one =>
+                {
+                    Assert.Matches("joining|live", one.Text("state"));
+                    Assert.DoesNotContain(one.Text("name"), $"{now["headline"]?["step"]}", StringComparison.Ordinal);
+                }
+            );
+            await Task.WhenAny(starting, Task.Delay(TimeSpan.FromMilliseconds(300)));
+        }
+
+        (await starting).EnsureSuccessStatusCode();
         await WaitAsync(browser, "#side", "Healthy");
         await Until.AsyncTrue(() => CountAsync(browser, "main .notice.bad"), static errors => errors == 0);
         await VisitPagesAsync(static page => page.Working);
@@ -104,7 +125,8 @@ public sealed partial class ConsoleTests
                     (
                         await browser.EvaluateAsync(
                             "const found = [...document.querySelectorAll('button:enabled, a')]"
-                                + $".find(one => one.textContent === '{label}'); found?.focus(); found?.click(); return !!found"
+                                + $".find(one => one.textContent === '{label}'); found?.focus(); "
+                                + "found?.click(); return !!found"
                         )
                     )!,
             static isPressed => isPressed

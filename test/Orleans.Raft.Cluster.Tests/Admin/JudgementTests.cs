@@ -46,6 +46,29 @@ public sealed class JudgementTests
     }
 
     [Fact]
+    public void No_recovery_is_advised_while_the_silos_that_the_catalog_lacks_are_starting()
+    {
+        var copies = ReplicaFindings.None with
+        {
+            Voters = new() { HasLeader = true },
+            WithoutMajority = [CatalogGroups.MetaId],
+            CatalogCopies = [("s1", true), ("s2", false), ("s3", false)],
+            Answering = ["s1"],
+        };
+        var starting = new SiloHealthInput("s2", SiloState.Joining) { IsConnected = true };
+
+        Assert.Equal("silo-starting", KindOf(copies, starting));
+        Assert.StartsWith("catalog-", KindOf(copies, starting with { IsConnected = false }), StringComparison.Ordinal);
+        Assert.StartsWith(
+            "catalog-",
+            KindOf(copies with { Answering = ["s1", "s2"] }, starting),
+            StringComparison.Ordinal
+        );
+
+        static string KindOf(ReplicaFindings copies, SiloHealthInput silo) => Diagnosis.Of(new(copies, [silo]))[0].Kind;
+    }
+
+    [Fact]
     public void A_silo_that_is_being_drained_is_not_advised_to_be_added()
     {
         var copies = ReplicaFindings.None with { NonHolders = ["s4"], Answering = ["s4"] };

@@ -49,7 +49,9 @@ internal sealed record HealthInput(ReplicaFindings Copies, IReadOnlyList<SiloHea
     public IReadOnlyList<RaftGroupId> Lacking =>
         [.. Copies.UnderReplicated.Except(Copies.WithoutMajority).Except(Copies.Unwritable)];
 
-    /// <summary>What the silo's voter has found of the others; null while it knows a leader, or if there is none.</summary>
+    /// <summary>
+    /// What the silo's voter has found of the others; null while it knows a leader, or if there is none.
+    /// </summary>
     public VoterSurvey? Voters { get; init; }
 
     /// <inheritdoc cref="IClusteringVote.Rejections"/>
@@ -73,8 +75,8 @@ internal sealed record HealthInput(ReplicaFindings Copies, IReadOnlyList<SiloHea
     public bool IsTableLost => IsTableSilent && (!Voters?.HasMajority ?? LacksVoters(except: []));
 
     /// <summary>
-    /// The remedy for a silo that lacks a majority while silos that it misses show signs of life; otherwise null. They may
-    /// serve callers without it, so no recovery is advised.
+    /// The remedy for a silo that lacks a majority while silos that it misses show signs of life; otherwise null. They
+    /// may serve callers without it, so no recovery is advised.
     /// </summary>
     public Remedy? Isolation =>
         IsShutOut
@@ -85,8 +87,25 @@ internal sealed record HealthInput(ReplicaFindings Copies, IReadOnlyList<SiloHea
     /// <summary>What must be done before any command can change the cluster; null if nothing.</summary>
     public Remedy? Precondition =>
         (Voters is { IsFirstStart: true } && !IsShutOut ? null : Isolation)
+        ?? Returning
         ?? Outages.OfControl(Copies, IsTableSilent ? Voters : null)
         ?? (IsTableLost ? Remedies.MembershipLost() : null);
+
+    // Silos whose voters are back report their replicas a moment later. A recovery would lose writes for nothing.
+    private Remedy? Returning =>
+        Copies.IsCatalogStopped
+        && !IsTableSilent
+        && Silos
+            .Where(one =>
+                one is { State: SiloState.Joining, IsConnected: true } && !Copies.Answering.Contains(one.Name)
+            )
+            .Select(static one => one.Name)
+            .ToArray()
+            is [var first, ..] starting
+        && Copies.CatalogCopies.Count(copy => copy.IsRunning || starting.Contains(copy.Silo))
+            > Copies.CatalogCopies.Length / 2
+            ? Remedies.SiloStarting(first)
+            : null;
 
     private IEnumerable<string> Unreached =>
         Silos
