@@ -14,7 +14,7 @@ namespace Orleans.Raft.Application.Tests;
 public sealed class OutageTests(OutageTests.Silos silos, ITestOutputHelper output) : IClassFixture<OutageTests.Silos>
 {
     private const int Grains = 30;
-    private const int MostLogged = 1 << 20;
+    private const int MostLogged = 512 << 10;
 
     private readonly SiloRig _rig = silos.Rig;
 
@@ -90,12 +90,17 @@ public sealed class OutageTests(OutageTests.Silos silos, ITestOutputHelper outpu
             await _rig.ConnectAsync();
             var batch = new WorkBatch(_rig);
             await ServesAsync(batch);
-            var logs = _rig.Running.Select(static silo => (silo.Process, Before: silo.Process.Output.Length)).ToArray();
+            var before = _rig.Running.ToDictionary(
+                static silo => silo.Process,
+                static silo => silo.Process.Output.Length
+            );
             var clock = Stopwatch.StartNew();
             await scene(batch);
 
             // A stack for each failed call or retry would exceed this many times.
-            var most = logs.Max(static one => one.Process.Output.Length - one.Before);
+            var most = before
+                .Keys.Union(_rig.Running.Select(static silo => silo.Process))
+                .Max(one => one.Output.Length - before.GetValueOrDefault(one));
             output.WriteLine($"The busiest silo has logged {most} characters in {clock.Elapsed.TotalSeconds:0} s.");
             Assert.InRange(most, 0, MostLogged);
         }

@@ -106,6 +106,42 @@ public sealed class OrphanTests
     }
 
     [Fact]
+    public async Task A_rolling_deployment_that_removes_a_class_orphans_its_states_only_with_its_last_silo()
+    {
+        var isNext = new bool[3];
+        await using var scene = new AdminScene(silos: 3, founders: 3, groups: 1, (orleans, silo) =>
+        {
+            // The first silo has the membership table, and so can't restart beside the others.
+            Type[] removed = silo == 0 || isNext[silo] ? [typeof(TillGrain)] : [];
+            orleans.Services.PostConfigure<GrainTypeOptions>(types => types.Classes.ExceptWith(removed));
+        });
+        var person = new Operator(scene.Url(0));
+        await scene.StartAsync(0, 1, 2);
+        await scene.Silos[1].GetRequiredService<IGrainFactory>().GetGrain<ITillGrain>(1).SetAsync(5);
+        var classes = scene.Silos[0].GetRequiredService<GrainClasses>();
+        await Until.TrueAsync(
+            () => classes.Look().Silos.Count(static silo => silo.Has(Till)) == 2,
+            "s1 knows the classes"
+        );
+
+        await scene.Silos.StopAsync(1);
+        await person.ExpectAsync("orphans", 0, "Nothing is orphaned");
+        isNext[1] = true;
+        await scene.StartAsync(1);
+        await person.ExpectAsync("orphans", 0, "Nothing is orphaned");
+        await person.ExpectAsync("state drop till", 1, "has a class on s3");
+
+        await scene.Silos.StopAsync(2);
+        await ExpectUsageAsync(person, "till state");
+        await person.ExpectAsync("state drop till", 1, "s3");
+        isNext[2] = true;
+        await scene.StartAsync(2);
+        classes.Grace = TimeSpan.FromTicks(1);
+        await ExpectUsageAsync(person, "till state orphaned");
+        await person.ExpectAsync("state drop till", 0, "Deleted 1 state of");
+    }
+
+    [Fact]
     public void Every_doubt_about_a_silo_counts_for_the_class()
     {
         var without = new GrainClasses.Silo("s1", ManifestOf(null), null);
