@@ -28,8 +28,8 @@ internal sealed partial class AdminSilo
     private static readonly ConditionalWeakTable<LocalRaft, AdminSilo> Instances = [];
 
     private readonly ExtensionClient _others;
-    private readonly SiloStatisticsReader _figures;
-    private readonly SiloMonitor _watch;
+    private readonly SiloStatisticsReader _statistics;
+    private readonly SiloMonitor _monitor;
     private readonly Lazy<RaftPrometheusExporter> _metrics;
 
     private AdminSilo(IServiceProvider services, LocalRaft raft)
@@ -42,12 +42,12 @@ internal sealed partial class AdminSilo
         var lifetime = services.GetRequiredService<IHostApplicationLifetime>();
         var stopping = lifetime.ApplicationStopping;
         _others = ActivatorUtilities.CreateInstance<ExtensionClient>(services);
-        _figures = new SiloStatisticsReader(services, raft, Time);
-        lifetime.ApplicationStarted.Register(() => Task.Run(_figures.Measure, stopping).Ignore());
+        _statistics = new SiloStatisticsReader(services, raft, Time);
+        lifetime.ApplicationStarted.Register(() => Task.Run(_statistics.Measure, stopping).Ignore());
         var meters = services.GetRequiredService<System.Diagnostics.Metrics.IMeterFactory>();
-        var watch = _watch = new SiloMonitor(services, raft, Logger, stopping);
-        lifetime.ApplicationStarted.Register(() => Task.Run(watch.FollowAsync, stopping).Ignore());
-        History = new SiloHistory(meters, Time, Logger, () => watch.Sample(_figures.ReadLevels()), stopping);
+        var monitor = _monitor = new SiloMonitor(services, raft, Logger, stopping);
+        lifetime.ApplicationStarted.Register(() => Task.Run(monitor.FollowAsync, stopping).Ignore());
+        History = new SiloHistory(meters, Time, Logger, () => monitor.Sample(_statistics.ReadLevels()), stopping);
         Jobs = new JobRunner(raft.Silo, Options.JobTimeout, Time, AuditLog.LoggerOf(services), stopping);
         var isInMemory = services.GetRequiredService<IOptions<RaftOptions>>().Value.InMemory;
         Token = new GeneratedToken(isInMemory ? null : raft.DataDirectory, Logger, lifetime.ApplicationStopped);
@@ -183,11 +183,11 @@ internal sealed partial class AdminSilo
 
         object? answer = topic switch
         {
-            AdminRequestKind.Figures => _figures.Read(),
+            AdminRequestKind.Figures => _statistics.Read(),
             AdminRequestKind.History => History.Read(),
-            AdminRequestKind.Comings => _watch.ReadComings(),
-            AdminRequestKind.Groups => _watch.ReadGroups(),
-            AdminRequestKind.Usage => _watch.ReadUsage(_figures.Folders),
+            AdminRequestKind.Comings => _monitor.ReadComings(),
+            AdminRequestKind.Groups => _monitor.ReadGroups(),
+            AdminRequestKind.Usage => _monitor.ReadUsage(_statistics.Folders),
             AdminRequestKind.Jobs => Jobs.List(),
             AdminRequestKind.Job => Jobs.Find(argument)?.View,
             AdminRequestKind.CancelJob => Jobs.Find(argument)?.Cancel(),

@@ -272,9 +272,9 @@ internal sealed class TestSilos
         services.AddSingleton<IOutgoingGrainCallFilter>(one => new RequestFaults(faults, this, one));
 
         // Last on the way out, so that a held delivery does not count as a call. First on the way in, to see every call.
-        var watch = new CallMonitor(faults, this);
-        services.AddSingleton<IOutgoingGrainCallFilter>(watch);
-        services.Insert(0, ServiceDescriptor.Singleton<IIncomingGrainCallFilter>(watch));
+        var monitor = new CallMonitor(faults, this);
+        services.AddSingleton<IOutgoingGrainCallFilter>(monitor);
+        services.Insert(0, ServiceDescriptor.Singleton<IIncomingGrainCallFilter>(monitor));
         foreach (var agents in services.Where(static one => one.ServiceType == typeof(AgentSettings)).ToArray())
         {
             ((AgentSettings)agents.KeyedImplementationInstance!).CheckpointInterval = StreamPace;

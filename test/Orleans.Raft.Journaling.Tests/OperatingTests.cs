@@ -224,14 +224,14 @@ public sealed class OperatingTests : IAsyncLifetime
             .SingleAsync();
         Assert.InRange(shard.Appends, 1, 999);
 
-        var watch = silo.Services.GetRequiredService<OrphanMonitor>();
+        var monitor = silo.Services.GetRequiredService<OrphanMonitor>();
         silo.Services.GetRequiredService<GrainClasses>().Grace = TimeSpan.FromTicks(1);
-        await Until.TrueAsync(() => watch.Find().Any(), "the jobs are reported");
-        var finding = Assert.Single(watch.Find());
+        await Until.TrueAsync(() => monitor.Find().Any(), "the jobs are reported");
+        var finding = Assert.Single(monitor.Find());
         Assert.EndsWith("trial, which still has 1100 durable jobs.", finding.Message, StringComparison.Ordinal);
         var output = await Child.RunAsync(Programs.Tool, [.. finding.Command!.Split(' ')[1..], "--yes", "--url", url]);
         Assert.Contains("Deleted 1100 durable jobs", output, StringComparison.Ordinal);
-        Assert.Empty(watch.Find());
+        Assert.Empty(monitor.Find());
         Assert.Single(await silo.Services.GetRequiredService<IOrphanSource>().ReadAsync(None).ToListAsync());
         Assert.True(await jobs.CancelAsync(kept, None));
 

@@ -152,7 +152,7 @@ public sealed class DeliveryTests(StreamSilo silo) : IClassFixture<StreamSilo>
         var (stream, inbox) = (silo.Stream("ordered"), new Inbox());
         var contexts = silo.Services.GetRequiredService<IGrainContextAccessor>();
         var seen = new ConcurrentQueue<(string Name, GrainId Context, int? Turn, int Delivered)>();
-        using var watch = new SubscriptionMonitor(Events, silo.Address, happened =>
+        using var monitor = new SubscriptionMonitor(Events, silo.Address, happened =>
         {
             if (stream.StreamId.Equals(happened.GetType().GetField("StreamId")?.GetValue(happened)))
             {
@@ -211,7 +211,7 @@ public sealed class DeliveryTests(StreamSilo silo) : IClassFixture<StreamSilo>
         // The grain stays in the call in which it subscribes, until the agent has gone on without its answer.
         var release = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         silo.Inboxes["events/busy/slow"].OnSubscribed = () => release.Task;
-        using var watch = new SubscriptionMonitor(Events, silo.Address, happened =>
+        using var monitor = new SubscriptionMonitor(Events, silo.Address, happened =>
             _ = happened is StreamingEvents.SubscriptionAttached && release.TrySetResult()
         );
         var slow = await silo.SubscribeAsync("events/busy/slow", first.Events.ElementAt(1).Token);

@@ -231,7 +231,7 @@ public sealed class OperatingTests : IAsyncLifetime
             return release.Task;
         };
         var handshakes = 0;
-        using var watch = new SubscriptionMonitor(Events, silo.Address, happened =>
+        using var monitor = new SubscriptionMonitor(Events, silo.Address, happened =>
             handshakes += happened is StreamingEvents.SubscriptionAdded ? 1 : 0
         );
         await silo.PublishAsync("implicit-a", ["0", "1"]);

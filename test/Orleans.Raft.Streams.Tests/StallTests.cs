@@ -168,8 +168,8 @@ public sealed class StallTests(StreamSilo silo) : IClassFixture<StreamSilo>
     {
         await silo.UntilQueueAsync(provider, static _ => true);
         var queues = silo.Queues(provider);
-        var watch = new QueueMonitor(queues, static _ => null, NullLogger.Instance);
+        var monitor = new QueueMonitor(queues, static _ => null, NullLogger.Instance);
         return rounds =>
-            Enumerable.Repeat(queues.Found[0], rounds).Select(watch.Observe).OfType<StalledQueue>().FirstOrDefault();
+            Enumerable.Repeat(queues.Found[0], rounds).Select(monitor.Observe).OfType<StalledQueue>().FirstOrDefault();
     }
 }

@@ -27,9 +27,10 @@ internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> 
     public FamilyPartUsage[] Parts { get; init; } = [];
 
     /// <summary>Ends an interval of the counts.</summary>
-    public static StateUsage[] TakeBusiest(HotStateTracker busy, TimeSpan interval) =>
+    public static StateUsage[] TakeBusiest(HotStateTracker hotStates, TimeSpan interval) =>
         [
-            .. busy.Take()
+            .. hotStates
+                .Take()
                 .OrderByDescending(one => one.Value.Writes + one.Value.Reads)
                 .Take(GroupUsage.Listed)
                 .Where(one => IdOf(one.Key) is not null)
@@ -41,9 +42,10 @@ internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> 
         ];
 
     /// <inheritdoc cref="TakeBusiest"/>
-    public static TypeLoad[] TakeLoads(HotStateTracker busy, TimeSpan interval) =>
+    public static TypeLoad[] TakeLoads(HotStateTracker hotStates, TimeSpan interval) =>
         [
-            .. busy.TakeTypes()
+            .. hotStates
+                .TakeTypes()
                 .Select(one => new TypeLoad(
                     one.Provider,
                     $"{one.Type}",

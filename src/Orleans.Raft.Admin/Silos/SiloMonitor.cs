@@ -11,7 +11,7 @@ internal sealed class SiloMonitor(IServiceProvider services, LocalRaft raft, ILo
 {
     private readonly AbsenceLog _absences = new();
     private readonly LeadLog _leads = new(raft.Silo);
-    private readonly GroupContentCounter _census = new(services, raft, logger, stopping);
+    private readonly GroupContentCounter _contents = new(services, raft, logger, stopping);
     private readonly GroupRates _rates = new(raft.Time);
     private readonly ProcessCpuMeter _process = new(raft.Time);
     private volatile StateUsage[] _busiest = [];
@@ -54,20 +54,20 @@ internal sealed class SiloMonitor(IServiceProvider services, LocalRaft raft, ILo
 
     /// <inheritdoc cref="ReadComings"/>
     public GroupStatistics? ReadGroups() =>
-        raft.IsOpen && _census.Read() is var (counts, isCounting) ? new(_rates.Last, counts, isCounting) : null;
+        raft.IsOpen && _contents.Read() is var (counts, isCounting) ? new(_rates.Last, counts, isCounting) : null;
 
     /// <inheritdoc cref="ReadComings"/>
     public SiloUsage? ReadUsage(Dictionary<string, long> folders) =>
-        raft.IsOpen ? new SiloUsage(_busiest, folders) { Loads = _loads }.With(_census.ReadUsage()) : null;
+        raft.IsOpen ? new SiloUsage(_busiest, folders) { Loads = _loads }.With(_contents.ReadUsage()) : null;
 
     private void SampleBusiest()
     {
         var interval = raft.Time.GetElapsedTime(Interlocked.Exchange(ref _sampledAt, raft.Time.GetTimestamp()));
-        if (services.GetService<HotStateTracker>() is { } busy)
+        if (services.GetService<HotStateTracker>() is { } hotStates)
         {
             interval += TimeSpan.FromMilliseconds(1);
-            _busiest = SiloUsage.TakeBusiest(busy, interval);
-            _loads = SiloUsage.TakeLoads(busy, interval);
+            _busiest = SiloUsage.TakeBusiest(hotStates, interval);
+            _loads = SiloUsage.TakeLoads(hotStates, interval);
         }
     }
 }

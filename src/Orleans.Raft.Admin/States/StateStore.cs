@@ -37,7 +37,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
     private const int PageBytes = 16 * 1024;
     private const int ParallelGroups = 32;
 
-    private static readonly Comparer<ReadOnlyMemory<byte>> ArenaKeySorter = Comparer<ReadOnlyMemory<byte>>.Create(
+    private static readonly Comparer<ReadOnlyMemory<byte>> KeyOrder = Comparer<ReadOnlyMemory<byte>>.Create(
         static (left, right) => left.Span.SequenceCompareTo(right.Span)
     );
 
@@ -108,7 +108,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         return found
             .SelectMany(kinds => kinds)
             .Distinct()
-            .OrderBy(kind => (ReadOnlyMemory<byte>)kind.KeyOf(""), ArenaKeySorter);
+            .OrderBy(kind => (ReadOnlyMemory<byte>)kind.KeyOf(""), KeyOrder);
     }
 
     /// <summary>The records whose keys have a prefix and are greater than <paramref name="after"/>, in order.</summary>
@@ -120,7 +120,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         ListAsync(
             SlotMap.All,
             prefix,
-            ArenaKeySorter.Compare(after, prefix) >= 0 ? after : StateRange.Before(prefix),
+            KeyOrder.Compare(after, prefix) >= 0 ? after : StateRange.Before(prefix),
             PageBytes,
             cancellationToken
         );
@@ -219,8 +219,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
             }
         }
 
-        bool IsBeyond(ReadOnlyMemory<byte> key) =>
-            !key.Span.StartsWith(prefix) && ArenaKeySorter.Compare(key, prefix) > 0;
+        bool IsBeyond(ReadOnlyMemory<byte> key) => !key.Span.StartsWith(prefix) && KeyOrder.Compare(key, prefix) > 0;
     }
 
     private async Task<List<StateKind>> FindKindsAsync(
@@ -246,7 +245,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
             }
 
             byte[] end = [.. kind.KeyOf(""), byte.MaxValue];
-            after = ArenaKeySorter.Compare(end, key) > 0 ? end : key.ToArray();
+            after = KeyOrder.Compare(end, key) > 0 ? end : key.ToArray();
         }
 
         return kinds;

@@ -57,10 +57,10 @@ internal sealed class ClusterReader(AdminSilo silo)
     public async Task RequireCatalogAsync(CancellationToken cancellationToken)
     {
         var findings = await silo.Local.Opened.Survey.JudgeAfterRoundAsync(cancellationToken);
-        var situation = silo.Local.SituationOf(findings);
-        if (findings.IsCatalogStopped || Outages.OfCatalog(findings, situation.Voters) is not null)
+        var input = silo.Local.HealthInputOf(findings);
+        if (findings.IsCatalogStopped || Outages.OfCatalog(findings, input.Voters) is not null)
         {
-            var remedy = situation.Precondition;
+            var remedy = input.Precondition;
             throw new AdminException(503, $"The catalog has no majority, so nothing was changed. {remedy}");
         }
     }

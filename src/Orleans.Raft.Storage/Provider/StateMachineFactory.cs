@@ -32,19 +32,19 @@ internal static class StateMachineFactory
     /// <param name="signal">Told of new events in the group's outbox.</param>
     public static GrainStateMachine Create(GroupOrigin origin, string serviceId = "", OutboxSignal? signal = null)
     {
-        var constants = new StoredGroupConstants(origin);
+        var storedConstants = new StoredGroupConstants(origin);
         var layout = LayoutOf(origin, serviceId);
         var indexes = new IndexRows();
-        var moves = new MoveRows(constants, layout, indexes);
-        var tombstones = new Tombstones(constants, layout);
+        var moves = new MoveRows(storedConstants, layout, indexes);
+        var tombstones = new Tombstones(storedConstants, layout);
         var unique = new UniqueCheck(indexes);
         var writes = new WriteDecider(
-            constants,
+            storedConstants,
             gate: moves,
             checks: [tombstones, unique],
             effects: [indexes, moves, tombstones, unique]
         );
-        var states = new StateHandler(constants, layout, gate: moves, writes);
+        var states = new StateHandler(storedConstants, layout, gate: moves, writes);
         return new GrainStateMachine(
             states,
             new()
@@ -53,10 +53,12 @@ internal static class StateMachineFactory
                 [0] = states,
                 [Tags.State] = states,
                 [Tags.StateWithParts] = states,
-                [Tags.Outbox] = new OutboxRows(constants, writes, lane => signal?.OnAdded?.Invoke(origin.Id, lane)),
-                [Tags.IndexCommand] = new IndexBuild(constants, layout, indexes),
-                [Tags.IndexRead] = new IndexReadHandler(constants, layout),
-                [Tags.Unique] = new UniqueRows(constants, indexes),
+                [Tags.Outbox] = new OutboxRows(storedConstants, writes, lane =>
+                    signal?.OnAdded?.Invoke(origin.Id, lane)
+                ),
+                [Tags.IndexCommand] = new IndexBuild(storedConstants, layout, indexes),
+                [Tags.IndexRead] = new IndexReadHandler(storedConstants, layout),
+                [Tags.Unique] = new UniqueRows(storedConstants, indexes),
                 [Tags.Move] = moves,
                 [Tags.Purge] = tombstones,
                 [Tags.Batch] = new StateBatchCommand(writes),

@@ -7,7 +7,7 @@ internal interface IBackgroundRowReads
     bool IsSlow { get; }
 
     /// <summary>Where leaders keep the heads of the rows that they write; null while the cache holds all rows.</summary>
-    RowPrefixCache? Heads => null;
+    RowPrefixCache? Prefixes => null;
 
     /// <summary>The share of the recent lookups that needed no file, from 0 to 1; null if there were none.</summary>
     double? CacheHits => null;

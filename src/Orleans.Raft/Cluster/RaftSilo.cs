@@ -24,7 +24,7 @@ internal sealed partial class RaftSilo
     private readonly CancellationTokenSource _stopping = new();
     private readonly UnstartedScheduler _unstarted = new();
     private readonly ReplicaRequests _requests;
-    private readonly SiloReporter _gauge;
+    private readonly SiloReporter _reporter;
     private readonly FailingCalls _calls;
     private readonly StallMonitor _stalls;
     private readonly ReplicaKeeper _keeper;
@@ -104,11 +104,11 @@ internal sealed partial class RaftSilo
 
         Exit = new SiloShutdownSequence(settings, groups, Channels, members, Successors);
         Disk = new DiskMonitor(settings, store, groups, Successors, _stalls);
-        _gauge = new SiloReporter(settings, states, groups, Record, Disk, progress);
-        Splits = new SiloSplits(settings, this, _gauge.Rows, _gauge.Loads);
+        _reporter = new SiloReporter(settings, states, groups, Record, Disk, progress);
+        Splits = new SiloSplits(settings, this, _reporter.Rows, _reporter.Loads);
         _follower = NewFollower();
         Audit = new SiloAudit(settings, this, members);
-        _requests = new ReplicaRequests(settings, groups, Channels, progress, _gauge, Audit, Findings);
+        _requests = new ReplicaRequests(settings, groups, Channels, progress, _reporter, Audit, Findings);
         Backups = new BackupRequests(settings, groups);
         Compactor = new LogCompactor(settings, Shared, groups);
         _placement = new PlacementController(settings, Catalog, groups, Control, Peers, progress);
@@ -213,10 +213,10 @@ internal sealed partial class RaftSilo
     public LogCompactor Compactor { get; }
 
     /// <inheritdoc cref="SiloReporter.ReadVolume"/>
-    public (long Free, long Size)? Volume => _gauge.ReadVolume();
+    public (long Free, long Size)? Volume => _reporter.ReadVolume();
 
     /// <summary>The bytes of a replica's files, roughly.</summary>
-    public long EstimateBytes(Replica replica) => _gauge.BytesOf(replica);
+    public long EstimateBytes(Replica replica) => _reporter.BytesOf(replica);
 
     /// <summary>The rows of a replica as of now.</summary>
     public IStateView OpenView(Replica replica) => _states.OpenView(replica.Generation);
@@ -224,8 +224,8 @@ internal sealed partial class RaftSilo
     /// <summary>Whether the silo is in full service: from then on it requests the leadership of its groups.</summary>
     public bool IsInService
     {
-        get => _gauge.IsInService;
-        set => _gauge.IsInService = value;
+        get => _reporter.IsInService;
+        set => _reporter.IsInService = value;
     }
 
     /// <summary>Runs with each tick.</summary>
@@ -505,7 +505,7 @@ internal sealed partial class RaftSilo
     // Returns why the settings do not fit the stored groups. A silo that has just joined has none.
     private async Task<string?> OpenGroupsAsync(CancellationToken cancellationToken)
     {
-        Channels.Witness.Load(Record.Value.Copies.HighWaterMarks);
+        Channels.RestoredCopies.Load(Record.Value.Copies.HighWaterMarks);
         await _restored.OpenAsync();
         _keeper.OpenControlGroup();
         if (await _keeper.OpenOthersAsync(cancellationToken) is { } refusal)

@@ -156,7 +156,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     public RaftHealth Judge(ReplicaFindings cluster)
     {
         var health = GetHealth();
-        var situation = SituationOf(cluster) with
+        var input = HealthInputOf(cluster) with
         {
             FewCopies = _parts?.Opened.Requests.Missing?.Diagnose(_silos.IsActive) ?? [],
             Rejections = health.RejectingVoters,
@@ -168,11 +168,11 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
                 .. IsOpen ? Features.Where(static one => one.IsFromCatalog).SelectMany(static one => one.Find()) : [],
             ],
         };
-        return health with { Cluster = cluster, Findings = Diagnosis.Of(situation) };
+        return health with { Cluster = cluster, Findings = Diagnosis.Of(input) };
     }
 
     /// <summary>The findings of a survey, with what membership and this silo's voter know of the silos.</summary>
-    public HealthInput SituationOf(ReplicaFindings cluster)
+    public HealthInput HealthInputOf(ReplicaFindings cluster)
     {
         var catalog = _parts?.Opened.Catalog.Current;
         var vote = _settings.Vote;
@@ -189,14 +189,14 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
                 IsHolder = holders.Contains(one.Key),
                 IsConnected = one.Key == Silo || vote?.IsConnected(one.Key) is true,
             };
-        var situation = HealthInput.Of(cluster, vote?.Survey, members);
+        var input = HealthInput.Of(cluster, vote?.Survey, members);
 
         // A new process connects its voter long before membership shows it.
-        return situation with
+        return input with
         {
             Silos =
             [
-                .. situation.Silos.Select(one =>
+                .. input.Silos.Select(one =>
                     one.State is SiloState.Dead && vote?.IsConnected(one.Name) is true
                         ? one with
                         {
@@ -383,7 +383,7 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
             RaftGauges.Show(_settings.Metrics, () => Opened);
             RaftGauges.ShowCertificate(_settings.Metrics, _services.GetRequiredService<CertificateMonitor>());
             RaftGauges.ShowFindings(_settings.Metrics, () => Opened, () => Judge(Opened.Survey.Judge()).Findings);
-            RaftGauges.ShowOutages(_settings.Metrics, () => SituationOf(Opened.Survey.Judge()), _settings.Vote);
+            RaftGauges.ShowOutages(_settings.Metrics, () => HealthInputOf(Opened.Survey.Judge()), _settings.Vote);
             _settings.Vote?.Describe(
                 _settings.FullDirectory,
                 () => Opened.Record.Genesis is not null,

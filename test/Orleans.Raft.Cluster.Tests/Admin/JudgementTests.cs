@@ -29,8 +29,8 @@ public sealed class JudgementTests
         var status = new RaftGroupStatus("g", 0, roles[0] == 'l' ? "s0" : null, 1, 0, 0, [.. replicas]);
         var group = GroupView.Of(status, [roles.IndexOf('x', StringComparison.Ordinal)], lacksMajority);
         Assert.Equal(health, $"{group.Health}");
-        var situation = new HealthInput(ClusterReader.WithGroups(ReplicaFindings.None, [group]), []);
-        Assert.Equal(health is "Healthy" or "Moving", Diagnosis.Of(situation) is []);
+        var input = new HealthInput(ClusterReader.WithGroups(ReplicaFindings.None, [group]), []);
+        Assert.Equal(health is "Healthy" or "Moving", Diagnosis.Of(input) is []);
     }
 
     [Fact]
@@ -65,7 +65,8 @@ public sealed class JudgementTests
             StringComparison.Ordinal
         );
 
-        static string KindOf(ReplicaFindings copies, SiloHealthInput silo) => Diagnosis.Of(new(copies, [silo]))[0].Kind;
+        static string? KindOf(ReplicaFindings copies, SiloHealthInput silo) =>
+            Diagnosis.Of(new(copies, [silo]))[0].Kind;
     }
 
     [Fact]

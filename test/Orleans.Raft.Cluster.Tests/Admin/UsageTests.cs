@@ -79,26 +79,29 @@ public sealed class UsageTests
     [Fact]
     public void A_type_whose_calls_are_spread_over_many_states_has_all_of_them()
     {
-        var busy = new HotStateTracker();
-        busy.Take();
+        var hotStates = new HotStateTracker();
+        hotStates.Take();
         Parallel.For(0, 30_000, call =>
-            busy.Record(new("shop", GrainId.Create("visit", $"{call}"), "s"), call % 3 == 0)
+            hotStates.Record(new("shop", GrainId.Create("visit", $"{call}"), "s"), call % 3 == 0)
         );
-        Assert.Equal(("shop", GrainType.Create("visit"), 20_000L, 10_000L), Assert.Single(busy.TakeTypes()));
-        Assert.Empty(busy.TakeTypes());
+        Assert.Equal(("shop", GrainType.Create("visit"), 20_000L, 10_000L), Assert.Single(hotStates.TakeTypes()));
+        Assert.Empty(hotStates.TakeTypes());
     }
 
     [Fact]
     public void A_state_with_one_percent_of_the_calls_is_found_among_a_million()
     {
-        var (busy, hot) = (new HotStateTracker(), new ProviderStateId("shop", GrainId.Create("till", "hot"), "s"));
-        busy.Take();
+        var (hotStates, hot) = (new HotStateTracker(), new ProviderStateId("shop", GrainId.Create("till", "hot"), "s"));
+        hotStates.Take();
         for (var call = 0; call < 1_000_000; call++)
         {
-            busy.Record(call % 100 == 99 ? hot : hot with { Grain = GrainId.Create("till", $"{call}") }, isRead: false);
+            hotStates.Record(
+                call % 100 == 99 ? hot : hot with { Grain = GrainId.Create("till", $"{call}") },
+                isRead: false
+            );
         }
 
-        var counts = busy.Take();
+        var counts = hotStates.Take();
         Assert.InRange(counts.Count, 1, HotStateTracker.Capacity);
         Assert.Equal(hot, counts.MaxBy(static one => one.Value.Writes).Key);
         Assert.InRange(counts[hot].Writes, 9_000, 10_000);

@@ -184,7 +184,7 @@ public sealed partial class RemedyTests
         Assert.Equal(["rejected"], KindsOf(down with { Rejections = [("s2", "TLS failed."), ("S3", "TLS failed.")] }));
         Assert.Equal("restart-first", KindsOf(down with { Copies = down.Copies with { Stuck = ["s2"] } }).First());
 
-        static IEnumerable<string?> KindsOf(HealthInput situation) => Diagnosis.Of(situation).Select(one => one.Kind);
+        static IEnumerable<string?> KindsOf(HealthInput input) => Diagnosis.Of(input).Select(one => one.Kind);
     }
 
     [Fact]

@@ -165,7 +165,10 @@ public sealed class RestoredCopyTests : IAsyncLifetime
         var log = _silos[2].GetRequiredService<LocalRaft>().Opened.Shared.Store;
         var durable = log.DurableSequence;
         return Until.AsyncTrue(
-            () => Task.FromResult(witness.Channels.Witness.HighWaterMarks.Concat(seen.Channels.Witness.HighWaterMarks)),
+            () =>
+                Task.FromResult(
+                    witness.Channels.RestoredCopies.HighWaterMarks.Concat(seen.Channels.RestoredCopies.HighWaterMarks)
+                ),
             marks => marks.Count(mark => mark.Store == log.Identity && mark.Sequence >= durable) == 2
         );
     }

@@ -19,7 +19,7 @@ internal sealed class RowMonitor
     private readonly SimCluster _cluster;
 
     // Of each group, the facts of the replica that is furthest ahead.
-    private readonly Dictionary<RaftGroupId, (long Index, GroupConstants Facts)> _latest = [];
+    private readonly Dictionary<RaftGroupId, (long Index, GroupConstants Constants)> _latest = [];
 
     // The largest size at which a restore or a split has left a lane, in any group. Its bound counts from there.
     private readonly Dictionary<OutboxLane, long> _inherited = [];
@@ -175,31 +175,31 @@ internal sealed class RowMonitor
         }
 
         // The source of a split deletes the rows that it has given up one by one.
-        if (named != stored && GroupConstants.Decode(rows.Get(GroupConstants.Key)!) is var facts)
+        if (named != stored && GroupConstants.Decode(rows.Get(GroupConstants.Key)!) is var constants)
         {
             var layout = StateMachineFactory.LayoutOf(
-                new(replica.Group, 0, default, 0) { SlotRule = facts.Rule },
+                new(replica.Group, 0, default, 0) { SlotRule = constants.Rule },
                 _cluster.Mix.ServiceId
             );
-            if (facts.Owns((ushort)layout.SlotOf(key)))
+            if (constants.Owns((ushort)layout.SlotOf(key)))
             {
                 _cluster.World.Fail($"a record of {replica.Group} names the base {named:x}, and has {stored:x}");
             }
         }
     }
 
-    private void CompareOwners(RaftGroupId group, long index, GroupConstants facts)
+    private void CompareOwners(RaftGroupId group, long index, GroupConstants constants)
     {
         if (!ComparesOwners || index <= _latest.GetValueOrDefault(group).Index)
         {
             return;
         }
 
-        _latest[group] = (index, facts);
+        _latest[group] = (index, constants);
         foreach (var (other, (_, its)) in _latest.Where(one => one.Key.Name == group.Name && one.Key != group))
         {
             if (
-                facts.Slots is [var mine]
+                constants.Slots is [var mine]
                 && its.Slots is [var theirs]
                 && mine.First <= theirs.Last
                 && theirs.First <= mine.Last

@@ -64,10 +64,10 @@ internal sealed class SplitMonitor(SimCluster cluster)
     {
         if (
             batch.Rows.GetValueOrDefault(FactsKey) is { } stored
-            && GroupConstants.Decode(stored) is { Slots: [_] } facts
+            && GroupConstants.Decode(stored) is { Slots: [_] } constants
         )
         {
-            _owners.Add((machine.Name, facts.Incarnation));
+            _owners.Add((machine.Name, constants.Incarnation));
         }
 
         if (

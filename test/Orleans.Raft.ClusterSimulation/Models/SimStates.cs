@@ -44,7 +44,7 @@ internal sealed class SimStates(SimMachine machine)
     public int RowsPerRead => 2;
 
     // Small, so that heads push each other out.
-    public RowPrefixCache? Heads => machine.Mix.ExceedsCache ? field ??= new RowPrefixCache(capacity: 32) : null;
+    public RowPrefixCache? Prefixes => machine.Mix.ExceedsCache ? field ??= new RowPrefixCache(capacity: 32) : null;
 
     public AppliedState GetApplied(long generation) => _rows.GetApplied(generation);
 

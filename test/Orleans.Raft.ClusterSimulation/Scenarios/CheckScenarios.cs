@@ -17,14 +17,14 @@ internal static class CheckScenarios
         await planner.Process.CallAsync(() => planner.Local.Opened.Survey.JudgeAfterRoundAsync(default));
 
         // The samples are so far apart that the death and the step both fall between the first two.
-        var watch = new PlanMonitor(cluster) { Interval = Seconds(3) };
-        world.Spawn(watch.RunAsync);
-        var second = world.Outside.Clock.GetUtcNow() + watch.Interval;
+        var monitor = new PlanMonitor(cluster) { Interval = Seconds(3) };
+        world.Spawn(monitor.RunAsync);
+        var second = world.Outside.Clock.GetUtcNow() + monitor.Interval;
         await world.WaitAsync(Millis(1));
         (lost.IsGone, lost.HasPower) = (true, false);
         lost.Kill();
         cluster.Membership.Set(lost.Silo!, SiloStatus.Dead);
-        await world.WaitAsync(2 * watch.Interval);
+        await world.WaitAsync(2 * monitor.Interval);
 
         Assert.True(cluster.Catalog!.Events.Single(static step => step.Kind is StepKind.Death).Time < second);
         world.RequireReached(RarePaths.Of(StepKind.Death));

@@ -64,8 +64,8 @@ internal static class IncrementScenarios
     public static async Task The_writer_of_an_increment_crashes_at_each_step(World world)
     {
         using var silos = await StartAsync(world);
-        var (watch, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
-        await watch.NextAsync();
+        var (monitor, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
+        await monitor.NextAsync();
 
         // An increment of one family takes fewer accesses than this, so the last crashes hit the next one.
         for (var step = 0; step < 16; step++)
@@ -81,13 +81,13 @@ internal static class IncrementScenarios
             victim!.Kill();
             sink.Delay = null;
             await silos.StartAsync(victim.Number - 1);
-            await watch.NextAsync();
+            await monitor.NextAsync();
         }
 
-        await watch.AwaitProgressAsync();
-        await watch.CompareAsync();
+        await monitor.AwaitProgressAsync();
+        await monitor.CompareAsync();
         Assert.Single(sink.Names, static name => IncrementName.Parse(name) is null);
-        Assert.All(sink.Names.Where(name => IncrementName.Parse(name)?.Number <= watch.Chain.Last!.Number), name =>
+        Assert.All(sink.Names.Where(name => IncrementName.Parse(name)?.Number <= monitor.Chain.Last!.Number), name =>
             Assert.True(sink.Has(name, BackupManifest.Complete), $"{name} is left incomplete")
         );
     }
@@ -96,8 +96,8 @@ internal static class IncrementScenarios
     public static async Task An_increment_that_was_listed_stays_when_its_writer_stops(World world)
     {
         using var silos = await StartAsync(world);
-        var (watch, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
-        await watch.NextAsync();
+        var (monitor, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
+        await monitor.NextAsync();
         var (listed, stopping) = ("", default(Task));
         sink.Delay = (access, _) => world.WaitAsync(Seconds(access is SinkAccess.Delete ? 1 : 0));
         sink.Stored += (name, file) =>
@@ -110,8 +110,8 @@ internal static class IncrementScenarios
         };
         await silos.UntilAsync(() => stopping is { IsCompleted: true });
         Assert.Null((await sink.VerifyAsync(listed)).Problem);
-        await watch.NextAsync();
-        await watch.CompareAsync();
+        await monitor.NextAsync();
+        await monitor.CompareAsync();
     }
 
     [Scenario(Seeds = 1)]
@@ -120,8 +120,8 @@ internal static class IncrementScenarios
         using var silos = await StartAsync(world, interval: Seconds(90), more: static orleans =>
             orleans.ConfigureRaftBackups(static backups => backups.RetryTimeout = Seconds(10))
         );
-        var (watch, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
-        await watch.NextAsync();
+        var (monitor, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
+        await monitor.NextAsync();
         var (run, writer) = (Guid.Empty, default(SimSilo));
         sink.Hold = (name, file) =>
         {
@@ -138,8 +138,8 @@ internal static class IncrementScenarios
         };
         await silos.UntilAsync(() => writer is not null);
         await silos.UntilAsync(() => !writer!.Services.GetRequiredService<BackupContext>().Runs.ContainsKey(run));
-        await watch.NextAsync();
-        await watch.CompareAsync();
+        await monitor.NextAsync();
+        await monitor.CompareAsync();
     }
 
     [Scenario(Seeds = 1)]
@@ -147,32 +147,32 @@ internal static class IncrementScenarios
     {
         const int Changed = 1500;
         using var silos = await StartAsync(world, groups: 1);
-        var (watch, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
+        var (monitor, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
         await silos.WriteAllAsync(0, Changed + 100, "first");
-        await watch.NextAsync();
-        await watch.NextAsync();
+        await monitor.NextAsync();
+        await monitor.NextAsync();
 
         // The increment is held up before its mark, so its rounds have more notes than a page or a sweep takes.
         var hold = new TaskCompletionSource();
         sink.Delay = (_, _) => hold.Task;
-        await silos.UntilAsync(() => watch.Chain.Lease is { Ended: null });
-        var before = watch.Chain.Last!;
+        await silos.UntilAsync(() => monitor.Chain.Lease is { Ended: null });
+        var before = monitor.Chain.Last!;
         await silos.WriteAllAsync(0, Changed, "second");
         await silos.WriteAllAsync(0, Changed, new string('3', 500));
         sink.Delay = null;
         hold.SetResult();
-        await watch.NextAsync();
-        Assert.Equal(Changed, (await watch.NextAsync()).Records - before.Records);
-        await watch.AwaitProgressAsync();
-        await watch.CompareAsync();
+        await monitor.NextAsync();
+        Assert.Equal(Changed, (await monitor.NextAsync()).Records - before.Records);
+        await monitor.AwaitProgressAsync();
+        await monitor.CompareAsync();
     }
 
     [Scenario(Seeds = 1)]
     public static async Task A_sink_that_stays_down_costs_no_write_and_no_more_space(World world)
     {
         using var silos = await StartAsync(world, interval: Seconds(30));
-        var watch = new IncrementMonitor(silos.Cluster);
-        var before = await watch.NextAsync();
+        var monitor = new IncrementMonitor(silos.Cluster);
+        var before = await monitor.NextAsync();
         await silos.UntilCheckAsync(0, "raft-backup", HealthStatus.Healthy);
 
         silos.Cluster.Sink.FailurePercent = 100;
@@ -187,15 +187,15 @@ internal static class IncrementScenarios
             () => silos.ObserveAsync(2, "orleans-raft-backup-increments-overdue"),
             static one => one is [1]
         );
-        Assert.NotEqual(0, watch.CountNotes());
-        await silos.UntilAsync(() => !watch.Chain.IsRecording && watch.CountNotes() == 0);
+        Assert.NotEqual(0, monitor.CountNotes());
+        await silos.UntilAsync(() => !monitor.Chain.IsRecording && monitor.CountNotes() == 0);
         await silos.WriteAllAsync(1, 40, "not noted");
-        Assert.Equal(0, watch.CountNotes());
+        Assert.Equal(0, monitor.CountNotes());
 
         silos.Cluster.Sink.FailurePercent = 0;
-        Assert.NotEqual(before.Base, (await watch.NextAsync()).Base);
+        Assert.NotEqual(before.Base, (await monitor.NextAsync()).Base);
         await silos.UntilCheckAsync(0, "raft-backup", HealthStatus.Healthy);
-        await watch.CompareAsync();
+        await monitor.CompareAsync();
     }
 
     [Scenario(Seeds = 1)]
@@ -207,9 +207,9 @@ internal static class IncrementScenarios
             orleans.AddRaft(static raft => raft.InitialSilos = Scene.Names(5));
             _ = hasMore ? orleans.UseRaftReminderService(static reminders => reminders.Groups = 1) : null;
         });
-        var (watch, cluster) = (new IncrementMonitor(silos.Cluster), silos.Cluster);
+        var (monitor, cluster) = (new IncrementMonitor(silos.Cluster), silos.Cluster);
         await silos.WriteAllAsync(0, 20, "first");
-        var link = await watch.NextAsync();
+        var link = await monitor.NextAsync();
 
         cluster.Sink.Damage(link.Name, "1-states.bak");
         await Assert.ThrowsAsync<InvalidDataException>(() =>
@@ -225,7 +225,7 @@ internal static class IncrementScenarios
 
         // The new provider's groups know themselves that they lack the chain's earlier rounds.
         await silos.UntilAsync(
-            () => Task.FromResult(watch.Chain.Lease?.Failure ?? ""),
+            () => Task.FromResult(monitor.Chain.Lease?.Failure ?? ""),
             static failure => failure.Contains("has not recorded all changes", StringComparison.Ordinal)
         );
         await RequireNewChainAsync();
@@ -235,11 +235,11 @@ internal static class IncrementScenarios
         var placement = cluster.Catalog!.PlacementOf(new RaftGroupId(SiloServices.Storage, 0))!;
         await new Operator(cluster).LoseAsync([.. placement.Replicas.Take(2).Select(one => cluster[one.Silo])]);
         await RequireNewChainAsync();
-        await watch.CompareAsync();
+        await monitor.CompareAsync();
 
         async Task RequireNewChainAsync()
         {
-            (var before, link) = (link, await watch.NextAsync());
+            (var before, link) = (link, await monitor.NextAsync());
             Assert.NotEqual(before.Base, link.Base);
         }
     }
@@ -248,8 +248,8 @@ internal static class IncrementScenarios
     public static async Task Increments_continue_during_a_full_backup_and_then_build_on_it(World world)
     {
         using var silos = await StartAsync(world, interval: Seconds(40));
-        var (watch, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
-        var first = await watch.NextAsync();
+        var (monitor, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
+        var first = await monitor.NextAsync();
 
         // The next full backup has its mark and its file, and is slow to write its manifest.
         var hold = new TaskCompletionSource();
@@ -260,14 +260,14 @@ internal static class IncrementScenarios
         for (var key = 0; key < 4; key++)
         {
             await silos.WriteAsync(0, key, "during the backup");
-            Assert.Equal(first.Base, (await watch.NextAsync()).Base);
+            Assert.Equal(first.Base, (await monitor.NextAsync()).Base);
         }
 
         hold.SetResult();
-        await silos.UntilAsync(() => watch.Chain.Last?.Base != first.Base);
-        var next = await watch.NextAsync();
+        await silos.UntilAsync(() => monitor.Chain.Last?.Base != first.Base);
+        var next = await monitor.NextAsync();
         Assert.Equal((second, 4), (next.Base, next.Records));
-        await watch.CompareAsync();
+        await monitor.CompareAsync();
 
         string? FindSecond() =>
             sink.Names.FirstOrDefault(name =>
@@ -281,9 +281,9 @@ internal static class IncrementScenarios
     )
     {
         using var silos = await StartAsync(world, groups: 1);
-        var (watch, cluster) = (new IncrementMonitor(silos.Cluster), silos.Cluster);
+        var (monitor, cluster) = (new IncrementMonitor(silos.Cluster), silos.Cluster);
         await silos.WriteAllAsync(0, 40, "first");
-        var before = await watch.NextAsync();
+        var before = await monitor.NextAsync();
 
         cluster.Sink.FailurePercent = 100;
         await silos.WriteAllAsync(0, 20, "second");
@@ -298,9 +298,9 @@ internal static class IncrementScenarios
         );
         await Task.WhenAll(Enumerable.Range(30, 10).Select(key => silos.WriteAsync(0, key, "third")));
         cluster.Sink.FailurePercent = 0;
-        Assert.Equal(before.Base, (await watch.NextAsync()).Base);
-        await watch.AwaitProgressAsync();
-        await watch.CompareAsync();
+        Assert.Equal(before.Base, (await monitor.NextAsync()).Base);
+        await monitor.AwaitProgressAsync();
+        await monitor.CompareAsync();
     }
 
     private static async Task<Scene> StartAsync(

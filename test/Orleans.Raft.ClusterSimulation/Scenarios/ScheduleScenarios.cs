@@ -12,20 +12,20 @@ internal static class ScheduleScenarios
     public static async Task The_schedule_continues_after_a_clock_was_corrected_during_a_lease(World world)
     {
         using var silos = await StartAsync(world, count: 1, increments: Seconds(4));
-        var (watch, clock) = (new IncrementMonitor(silos.Cluster), silos[0].Process.Clock);
-        await watch.NextAsync();
+        var (monitor, clock) = (new IncrementMonitor(silos.Cluster), silos[0].Process.Clock);
+        await monitor.NextAsync();
         await silos.UntilAsync(() =>
-            watch.Chain.Lease is { Ended: not null } && MetadataOf(silos).Lease is { Ended: not null }
+            monitor.Chain.Lease is { Ended: not null } && MetadataOf(silos).Lease is { Ended: not null }
         );
 
         var (hold, future) = (new TaskCompletionSource(), clock.GetUtcNow().AddHours(1));
         silos.Cluster.Sink.Delay = (_, _) => hold.Task;
         clock.Error = TimeSpan.FromDays(1);
-        await silos.UntilAsync(() => watch.Chain.Lease!.Period > future && MetadataOf(silos).Lease!.Period > future);
+        await silos.UntilAsync(() => monitor.Chain.Lease!.Period > future && MetadataOf(silos).Lease!.Period > future);
         clock.Error = default;
         hold.SetResult();
-        await silos.UntilAsync(() => watch.Chain.Lease!.Period < future && MetadataOf(silos).Lease!.Period < future);
-        await watch.NextAsync();
+        await silos.UntilAsync(() => monitor.Chain.Lease!.Period < future && MetadataOf(silos).Lease!.Period < future);
+        await monitor.NextAsync();
     }
 
     [Scenario(Seeds = 1)]
@@ -56,7 +56,7 @@ internal static class ScheduleScenarios
     public static async Task Notes_do_not_pile_up_while_only_full_backups_succeed(World world)
     {
         using var silos = await StartAsync(world, count: 1, increments: Seconds(10));
-        var watch = new IncrementMonitor(silos.Cluster);
+        var monitor = new IncrementMonitor(silos.Cluster);
         silos.Cluster.Sink.Hold = static (name, _) =>
             IncrementName.Parse(name) is null ? Task.CompletedTask : Task.FromException(new SinkException());
         for (var period = 0; period < 8; period++)
@@ -65,7 +65,7 @@ internal static class ScheduleScenarios
             await world.WaitAsync(Interval);
         }
 
-        Assert.InRange(watch.CountNotes(), 1, 3);
+        Assert.InRange(monitor.CountNotes(), 1, 3);
     }
 
     [Scenario(Seeds = 1)]
@@ -85,8 +85,8 @@ internal static class ScheduleScenarios
     )
     {
         using var silos = await StartAsync(world, count: 3, increments: Seconds(4), interval: TimeSpan.FromDays(1));
-        var (watch, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
-        await watch.NextAsync();
+        var (monitor, sink) = (new IncrementMonitor(silos.Cluster), silos.Cluster.Sink);
+        await monitor.NextAsync();
 
         // An increment fails, so the silo with the next claim looks for its remains. That listing is slow.
         var (listing, writing) = (new Halt(world), new Halt(world));
@@ -94,7 +94,7 @@ internal static class ScheduleScenarios
         sink.Delay = (access, _) => listing.PassAsync(access is SinkAccess.List);
         await silos.UntilAsync(() => listing.IsReached);
 
-        var (former, lost) = (silos.Cluster[listing.Process!.Name].Silo!, watch.Chain.Lease!.Run);
+        var (former, lost) = (silos.Cluster[listing.Process!.Name].Silo!, monitor.Chain.Lease!.Run);
         sink.Hold = (_, file) => writing.PassAsync(file == BackupManifest.Complete);
         await former.Process.CallAsync(() => TakeLeaseAwayAsync(former, world.Running.NewGuid()));
         await silos.UntilAsync(() => writing.IsReached);
@@ -106,7 +106,7 @@ internal static class ScheduleScenarios
         await silos.UntilAsync(() => !runs.ContainsKey(lost));
         Assert.True(sink.Has(begun, BackupManifest.Incomplete), $"{former.Name} has deleted {begun}");
         writing.Release();
-        await silos.UntilAsync(() => watch.Chain.Last!.Name == begun);
+        await silos.UntilAsync(() => monitor.Chain.Last!.Name == begun);
     }
 
     // Stands for a silo that is declared dead and does not learn of it: the others find that the claim is not being run.

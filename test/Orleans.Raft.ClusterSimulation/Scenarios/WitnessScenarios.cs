@@ -99,7 +99,10 @@ internal static class WitnessScenarios
         var log = silos[2].Local.Opened.Shared.Store;
         var durable = log.DurableSequence;
         await silos.UntilAsync(
-            () => Task.FromResult(witness.Channels.Witness.HighWaterMarks.Concat(seen.Channels.Witness.HighWaterMarks)),
+            () =>
+                Task.FromResult(
+                    witness.Channels.RestoredCopies.HighWaterMarks.Concat(seen.Channels.RestoredCopies.HighWaterMarks)
+                ),
             marks => marks.Count(mark => mark.Store == log.Identity && mark.Sequence >= durable) == 2
         );
     }

@@ -28,7 +28,7 @@ internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore, ISta
 
     bool IBackgroundRowReads.IsSlow => IsCold is not null;
 
-    public RowPrefixCache? Heads { get; set; }
+    public RowPrefixCache? Prefixes { get; set; }
 
     public int RowsPerRead { get; set; } = 1;
 

@@ -35,7 +35,7 @@ internal sealed partial class VoterAutopilot(
     private readonly Lock _gate = new();
     private (string Text, TimeSpan Since) _list = (settings.ReadList().ToString(), own.Clock.Now);
     private (GroupPlacement Placement, TimeSpan Since)? _placed;
-    private SiloUptimeTracker _timers = new();
+    private SiloUptimeTracker _uptimes = new();
     private volatile Round? _last;
     private volatile VoterSurvey? _survey;
 
@@ -121,7 +121,7 @@ internal sealed partial class VoterAutopilot(
             : await SurveyAsync().WaitAsync(stopping).ConfigureAwait(false);
         if (!silo.Control.IsLeader || !silo.Progress.IsSettled || silo.Catalog.Current is not { } catalog)
         {
-            _timers = new();
+            _uptimes = new();
             _placed = null;
             _last = null;
             return;
@@ -134,7 +134,7 @@ internal sealed partial class VoterAutopilot(
 
         // The leader's own answer stands for the majority that keeps it in office.
         var round = await AskAllAsync(catalog).WaitAsync(stopping).ConfigureAwait(false);
-        var seen = _timers.Add(catalog, new HashSet<string>(StringComparer.Ordinal) { own.Silo }, round, now);
+        var seen = _uptimes.Add(catalog, new HashSet<string>(StringComparer.Ordinal) { own.Silo }, round, now);
         var picture = new ObservedVoters(catalog, seen, one => _lagging.IsResting(one, now));
         var plan = VoterPlanner.Plan(picture, now - _placed.Value.Since);
         _last = new Round(picture, plan);

@@ -15,11 +15,11 @@ internal sealed class CacheMonitor(long cacheBytes)
     private long _misses;
     private long _dueAt;
     private RowPrefixCache? _table;
-    private volatile RowPrefixCache? _heads;
+    private volatile RowPrefixCache? _prefixes;
     private volatile float _hits = float.NaN;
 
-    /// <inheritdoc cref="IBackgroundRowReads.Heads"/>
-    public RowPrefixCache? Heads => _heads;
+    /// <inheritdoc cref="IBackgroundRowReads.Prefixes"/>
+    public RowPrefixCache? Prefixes => _prefixes;
 
     /// <inheritdoc cref="IBackgroundRowReads.CacheHits"/>
     public double? Hits => _hits is var hits && float.IsNaN(hits) ? null : hits;
@@ -55,7 +55,7 @@ internal sealed class CacheMonitor(long cacheBytes)
         _dueAt = Environment.TickCount64 + WindowMilliseconds;
 
         // The estimate changes with each compaction, and each change of the result leaves a cache with the wrong rows.
-        _heads = liveBytes() > (_heads is null ? cacheBytes : cacheBytes / 2) ? _table ??= CreateTable() : null;
+        _prefixes = liveBytes() > (_prefixes is null ? cacheBytes : cacheBytes / 2) ? _table ??= CreateTable() : null;
         var misses = Interlocked.Exchange(ref _misses, 0);
         var lookups = Interlocked.Exchange(ref _lookups, 0);
         _hits = lookups == 0 ? float.NaN : Math.Max(0, 1 - ((float)misses / lookups));

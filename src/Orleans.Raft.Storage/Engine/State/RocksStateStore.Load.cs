@@ -30,10 +30,10 @@ internal sealed partial class RocksStateStore : IStateStoreBacklog, IBackgroundR
     }
 
     /// <inheritdoc/>
-    public bool IsSlow => _speed.IsSlow;
+    public bool IsSlow => _slowReads.IsSlow;
 
     /// <inheritdoc/>
-    public RowPrefixCache? Heads => _cache.Heads;
+    public RowPrefixCache? Prefixes => _cache.Prefixes;
 
     /// <inheritdoc/>
     public double? CacheHits => _cache.Hits;
@@ -43,20 +43,20 @@ internal sealed partial class RocksStateStore : IStateStoreBacklog, IBackgroundR
 
     /// <inheritdoc/>
     /// <remarks>A batch saves changes of threads. But where the disk is slow, reads must overlap instead.</remarks>
-    public int RowsPerRead => _speed.IsMostlySlow ? 1 : QuickRowsPerRead;
+    public int RowsPerRead => _slowReads.IsMostlySlow ? 1 : QuickRowsPerRead;
 
     /// <inheritdoc/>
     public unsafe bool TryGetCached(long generation, ReadOnlySpan<byte> key, out byte[]? row)
     {
         if (_overlay.Find(generation) is { } pending && pending.TryGet(key, mayShare: true, out row))
         {
-            _speed.Add(TimeSpan.Zero);
+            _slowReads.Add(TimeSpan.Zero);
             return true;
         }
 
         // The attempt costs almost as much as a read from the cache, which is wasted where most rows are not there.
         row = null;
-        if (_speed.IsMostlySlow)
+        if (_slowReads.IsMostlySlow)
         {
             return false;
         }
@@ -81,7 +81,7 @@ internal sealed partial class RocksStateStore : IStateStoreBacklog, IBackgroundR
             }
         }
 
-        _speed.Add(TimeSpan.Zero);
+        _slowReads.Add(TimeSpan.Zero);
         _cache.OnLookup(hasReadFile: false);
         _reclaimer.OnRead();
         return true;

@@ -39,7 +39,7 @@ internal sealed partial class RocksStateStore
     private readonly RocksHandles _handles;
     private readonly RocksDb _database;
     private readonly DatabaseCloseGuard _gate;
-    private readonly FreeSpaceMonitor _room;
+    private readonly FreeSpaceMonitor _freeSpace;
     private readonly ReadOptions _persisted = new ReadOptions().SetReadTier(PersistedTier);
     private readonly WriteOptions _writeOptions = new WriteOptions().DisableWal(1);
     private readonly SemaphoreSlim _flushing = new(1);
@@ -51,7 +51,7 @@ internal sealed partial class RocksStateStore
 
     private readonly ReadOptions _cached = new ReadOptions().SetReadTier(CacheTier);
     private readonly RowReaderThreads _readers = new();
-    private readonly SlowReadDetector _speed = new(TimeProvider.System);
+    private readonly SlowReadDetector _slowReads = new(TimeProvider.System);
     private readonly CacheMonitor _cache;
     private readonly IngestionPlacement _placement;
     private volatile float _debt;
@@ -71,7 +71,7 @@ internal sealed partial class RocksStateStore
 
     private RocksStateStore(string path, RocksHandles handles, RocksDb database, RaftEngineOptions options)
     {
-        _room = new FreeSpaceMonitor(PhysicalFileSystem.Instance, path, options.ReserveBytes);
+        _freeSpace = new FreeSpaceMonitor(PhysicalFileSystem.Instance, path, options.ReserveBytes);
         _overlay = new StateOverlay { MaxBytes = options.StatePendingBytes };
         _path = path;
         _fileBytes = options.StateFileBytes;
@@ -401,7 +401,7 @@ internal sealed partial class RocksStateStore
             var began = Stopwatch.GetTimestamp();
             var blocks = CacheMonitor.CountBlockReads();
             var value = Read(whole, options);
-            _speed.OnRead(began);
+            _slowReads.OnRead(began);
             _cache.OnLookup(hasReadFile: CacheMonitor.CountBlockReads() != blocks);
             _reclaimer.OnRead();
             return value;
@@ -806,11 +806,11 @@ internal sealed partial class RocksStateStore
                 return;
             }
 
-            store._room.Look();
+            store._freeSpace.Look();
             var errors = store.CountBackgroundErrors();
             var cleared = store._handles.Quota.Cleared;
             var hasFailed = errors > _errors;
-            _badPeriods = hasFailed && cleared == _cleared && !store._room.IsShort ? _badPeriods + 1 : 0;
+            _badPeriods = hasFailed && cleared == _cleared && !store._freeSpace.IsShort ? _badPeriods + 1 : 0;
             if (_badPeriods == MaxBadPeriods || (hasFailed && store._overlay.IsClosed))
             {
                 throw new IOException(

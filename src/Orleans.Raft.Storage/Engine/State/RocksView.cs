@@ -132,7 +132,7 @@ internal sealed partial class RocksStateStore
                 {
                     var began = Stopwatch.GetTimestamp();
                     iterator.SeekToLast();
-                    store._speed.OnRead(began);
+                    store._slowReads.OnRead(began);
                     for (; iterator.Valid(); iterator.Prev())
                     {
                         store._reclaimer.OnRead();
@@ -165,7 +165,7 @@ internal sealed partial class RocksStateStore
                 var start = next;
                 var last = default(byte[]);
                 iterator.Seek(start);
-                store._speed.OnRead(began);
+                store._slowReads.OnRead(began);
                 for (next = null; iterator.Valid(); iterator.Next())
                 {
                     if (bytes >= limit || (bytes > 0 && Stopwatch.GetElapsedTime(began) >= IteratorAge))

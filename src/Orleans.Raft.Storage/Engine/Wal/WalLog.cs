@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.Engine;
 internal sealed class WalLog : IDisposable
 {
     private readonly SegmentStore _segments;
-    private readonly PayloadCacheBudget _recent;
+    private readonly PayloadCacheBudget _cacheBudget;
     private readonly BatchBuffer _buffer = new();
 
     // The groups of all planned operations of the sync batch, in order, with the range each had before.
@@ -44,7 +44,7 @@ internal sealed class WalLog : IDisposable
     {
         Identity = identity;
         _segments = segments;
-        _recent = new PayloadCacheBudget(cacheBytes);
+        _cacheBudget = new PayloadCacheBudget(cacheBytes);
         _mover = new SegmentMover(this, CommitMove);
         _storeTag = TagOf(identity.StoreId);
 
@@ -516,7 +516,7 @@ internal sealed class WalLog : IDisposable
         {
             case LogOperationKind.Append:
                 _mayHaveFreed |= group.Append(_segments.Active, offset, operation.Entries!);
-                _recent.Add(group, operation.Entries!);
+                _cacheBudget.Add(group, operation.Entries!);
                 break;
             case LogOperationKind.HardState:
                 group.SetHardState(operation.HardState);

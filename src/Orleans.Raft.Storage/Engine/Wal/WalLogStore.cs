@@ -17,7 +17,7 @@ internal sealed class WalLogStore : ILogStore
     private readonly Thread _writer;
     private readonly Thread _keeper;
     private readonly SegmentMover _mover;
-    private readonly FreeSpaceMonitor _room;
+    private readonly FreeSpaceMonitor _freeSpace;
     private readonly Ballast? _ballast;
     private readonly TimeProvider _time;
 
@@ -60,8 +60,8 @@ internal sealed class WalLogStore : ILogStore
         _cutTail = opener.CutTail;
         // Callers rely on what recovery found from now on, so a marker follows as after any write.
         _endsWithMarker = opener.EndsWithMarker;
-        _room = new FreeSpaceMonitor(files, settings.Directory, options.ReserveBytes);
-        _room.Look();
+        _freeSpace = new FreeSpaceMonitor(files, settings.Directory, options.ReserveBytes);
+        _freeSpace.Look();
         // A batch that doesn't fit wastes the rest of its segment, so batches are limited to a quarter segment.
         var maxBatch = (int)Math.Min(options.MaxBatchBytes, options.SegmentBytes / 4);
         _queue = new WriteQueue(options.MaxQueuedBytes, maxBatch, _log.Segments.ChunkBytes, time);
@@ -81,7 +81,7 @@ internal sealed class WalLogStore : ILogStore
 
     public IReadOnlyCollection<RaftGroupId> Groups => _log.Groups;
 
-    public bool IsFull => _queue.IsFull || _room.IsShort;
+    public bool IsFull => _queue.IsFull || _freeSpace.IsShort;
 
     /// <summary>How long closing waits for the disk.</summary>
     internal TimeSpan CloseTimeout { get; set; } = TimeSpan.FromSeconds(30);
@@ -140,7 +140,7 @@ internal sealed class WalLogStore : ILogStore
     public LogStoreStatus GetStatus()
     {
         var figures = _log.Segments.GetFigures();
-        var shortage = _room.Shortage;
+        var shortage = _freeSpace.Shortage;
         return new LogStoreStatus
         {
             Failure = Volatile.Read(ref _failure),
@@ -154,7 +154,7 @@ internal sealed class WalLogStore : ILogStore
             DamagedGroups = _log.DamagedGroups,
             Shortage = shortage?.Description,
             LacksFiles = shortage is { IsOfFiles: true },
-            RoomBytes = _room.Room,
+            RoomBytes = _freeSpace.Room,
         };
     }
 
@@ -282,8 +282,8 @@ internal sealed class WalLogStore : ILogStore
                 }
 
                 _ballast?.Adjust();
-                _room.Look();
-                _log.Segments.IsShrinking = IsQuiet() || _room.IsShort;
+                _freeSpace.Look();
+                _log.Segments.IsShrinking = IsQuiet() || _freeSpace.IsShort;
                 if ((!isAsked && !_log.Segments.IsShrinking) || !TryMaintain())
                 {
                     // Nothing to do, or no room; the next round checks again.
@@ -320,15 +320,15 @@ internal sealed class WalLogStore : ILogStore
             _log.Segments.Maintain();
             if (!_log.Segments.IsAwaited)
             {
-                _room.OnMade();
+                _freeSpace.OnMade();
             }
 
-            _room.Look();
+            _freeSpace.Look();
             return true;
         }
         catch (NoRoomException refusal)
         {
-            _room.OnRefused(refusal);
+            _freeSpace.OnRefused(refusal);
             return false;
         }
     }
@@ -339,7 +339,7 @@ internal sealed class WalLogStore : ILogStore
     /// </summary>
     private bool WaitForRoom(NoRoomException refusal)
     {
-        _room.OnRefused(refusal);
+        _freeSpace.OnRefused(refusal);
         if (_queue.IsClosed)
         {
             return false;

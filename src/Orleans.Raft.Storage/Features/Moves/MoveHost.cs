@@ -107,14 +107,14 @@ internal sealed class MoveHost
         if (question.Checks && Move.State is { Phase: RaftMovePhase.Moving or RaftMovePhase.Returning } moveState)
         {
             using var limit = new CancellationTokenSource(MovePeers.Timeout, Move.Time);
-            await Move.Watch.CheckAsync(moveState, limit.Token);
+            await Move.Monitor.CheckAsync(moveState, limit.Token);
         }
         else if (question.Checks)
         {
             await Move.Held.LoadAsync().WaitAsync(MovePeers.Timeout, Move.Time);
         }
 
-        RaftMoveProblem[] finding = Move.Watch.Finding is var (cause, _, advice)
+        RaftMoveProblem[] finding = Move.Monitor.Finding is var (cause, _, advice)
             ? [new(null, $"The move is stuck, because {cause}. {advice}")]
             : [];
         RaftMoveProblem[] failure = _driver.Failure is { } reason ? [new(null, reason)] : [];
@@ -131,7 +131,7 @@ internal sealed class MoveHost
     {
         var provider = $"'{Move.Provider}'";
         var other = $"'{Move.Other.Name}'";
-        if (Move.Watch.Finding is var (cause, failsCalls, _))
+        if (Move.Monitor.Finding is var (cause, failsCalls, _))
         {
             var text = $"The move of {provider} is stuck, because {cause}.";
             yield return failsCalls
@@ -183,7 +183,7 @@ internal sealed class MoveHost
                 Task.WhenAll(
                     host._driver.RunAsync(work.Stopping),
                     host._mirror.RunAsync(work.Stopping),
-                    host.Move.Watch.RunAsync(work.Stopping)
+                    host.Move.Monitor.RunAsync(work.Stopping)
                 )
             );
         }

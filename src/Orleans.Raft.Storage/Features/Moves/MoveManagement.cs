@@ -25,7 +25,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     private static readonly TimeSpan WriteTime = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan CatchUpLimit = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan HurryInterval = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan ConnectionStepTimeout = TimeSpan.FromMinutes(30);
+    private static readonly TimeSpan PhaseTimeout = TimeSpan.FromMinutes(30);
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
 
     /// <inheritdoc/>
@@ -500,7 +500,7 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     {
         var least = int.MaxValue;
         var deadline = default(Deadline);
-        var longest = Deadline.After(ConnectionStepTimeout, move.Time);
+        var longest = Deadline.After(PhaseTimeout, move.Time);
         do
         {
             await move.Other.RequireOfMoveAsync((ulong)moveState.FirstEpoch, cancellationToken);
@@ -574,11 +574,11 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
     {
         var moveState = move.State;
         return await Deadline
-            .After(ConnectionStepTimeout, move.Time)
+            .After(PhaseTimeout, move.Time)
             .UntilAsync(() => isSo(moveState = move.State), Interval, cancellationToken)
             ? moveState
             : throw new OutcomeUnknownException(
-                $"The move has not completed the phase {moveState.Phase} within {ConnectionStepTimeout}, and keeps trying. See "
+                $"The move has not completed the phase {moveState.Phase} within {PhaseTimeout}, and keeps trying. See "
                     + "'orleans-raft move status'."
             );
     }

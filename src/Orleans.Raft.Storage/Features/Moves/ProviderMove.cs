@@ -65,7 +65,7 @@ internal sealed class ProviderMove
         Classes = new(provider, Declared, services);
         Traces = new(provider);
         Inserts = new(this);
-        Watch = new(this);
+        Monitor = new(this);
         Held = new(this, services.GetService<IGrainContextAccessor>());
         Transfer = new(this, services.GetRequiredService<Serialization.Serializers.IActivatorProvider>());
     }
@@ -98,7 +98,7 @@ internal sealed class ProviderMove
 
     public MirrorInsertGate Inserts { get; }
 
-    public MoveMonitor Watch { get; }
+    public MoveMonitor Monitor { get; }
 
     public OutstandingETags Held { get; }
 

@@ -212,7 +212,7 @@ internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvide
             return StateMoveOutcome.Pending;
         }
 
-        move.Watch.OnMirrored();
+        move.Monitor.OnMirrored();
 
         // A storage from which the states came stores what it always has, and the way back must not depend on more.
         var copy = move.State.IsOutward ? await type.ReadAsync(move.Other, id, cancellationToken) : null;

@@ -31,9 +31,9 @@ internal sealed partial class SiloStreamAdapter
     private readonly Serializer _serializer;
     private readonly IRequestInterceptor? _interceptor;
     private readonly ILogger _logger;
-    private readonly SubscriptionMonitor _watch;
+    private readonly SubscriptionMonitor _monitor;
     private readonly ConcurrentDictionary<int, PullingAgentContext> _agents = new();
-    private readonly StaleProducerRemover _forgotten;
+    private readonly StaleProducerRemover _staleProducers;
     private readonly StrongBox<SummarizingLogger?> _agentLog = new();
     private readonly CancellationTokenSource _stopping = new();
     private volatile bool _isDisposed;
@@ -46,13 +46,13 @@ internal sealed partial class SiloStreamAdapter
         _interceptor = services.GetService<IRequestInterceptor>();
         _logger = services.GetSummarizedLog<SiloStreamAdapter>();
         var silo = services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
-        _forgotten = new StaleProducerRemover(
+        _staleProducers = new StaleProducerRemover(
             OrleansStreaming.PubSubOf(services, queues.Name),
             queues.Name,
             queues.Time,
             _logger
         );
-        _watch = new SubscriptionMonitor(queues.Name, silo, OnSubscriptionEvent);
+        _monitor = new SubscriptionMonitor(queues.Name, silo, OnSubscriptionEvent);
         services.GetRequiredService<StreamMetrics>().Add(queues);
         var abandoned = new DeadSiloProducerRemover(services, queues, _logger);
         var stopping = _stopping.Token;
@@ -107,7 +107,7 @@ internal sealed partial class SiloStreamAdapter
             EntriesPerBatch = filter is not null
                 ? 1
                 : _services.GetRequiredKeyedService<AgentSettings>(Name).EntriesPerBatch,
-            Pace = new QueueReadThrottle(_queues.Time),
+            Throttle = new QueueReadThrottle(_queues.Time),
             IsUpToDate = () => queue.Replica is { IsLeader: true },
         };
         var context = _services.GetRequiredService<IGrainContextAccessor>().GrainContext;
@@ -117,7 +117,7 @@ internal sealed partial class SiloStreamAdapter
             queue,
             cache,
             new FailingDeliveries(_queues, queue, _logger),
-            _forgotten,
+            _staleProducers,
             new AgentSubscriptions(
                 context,
                 OrleansStreaming.PubSubOf(_services, Name),
@@ -181,8 +181,8 @@ internal sealed partial class SiloStreamAdapter
 
         _stopping.Cancel();
         _stopping.Dispose();
-        _watch.Dispose();
-        _forgotten.Stop();
+        _monitor.Dispose();
+        _staleProducers.Stop();
         _agentLog.Value?.Dispose();
     }
 

@@ -11,10 +11,15 @@ internal sealed partial class BackedStateMachine
     {
         var (page, index) = place.Rows.AtOneMoment(now =>
         {
-            var facts = _machine.Facts.Of(now);
+            var constants = _machine.StoredConstants.Of(now);
             var layout = _machine.Layout;
-            var definition = IndexReads.Read(now, facts, layout, new IndexRead(IndexReadKind.Definition, read.Index));
-            return (IndexReads.Read(now, facts, layout, read), definition.Index);
+            var definition = IndexReads.Read(
+                now,
+                constants,
+                layout,
+                new IndexRead(IndexReadKind.Definition, read.Index)
+            );
+            return (IndexReads.Read(now, constants, layout, read), definition.Index);
         });
         if (page.Result is not IndexReadResult.Done || index is null)
         {

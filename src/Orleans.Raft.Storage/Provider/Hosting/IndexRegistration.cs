@@ -51,7 +51,7 @@ internal static class IndexRegistration
                 ClusterMetadataStore.Of(provider)
             )
             {
-                Watch = IsOfCluster(provider) ? Get<IndexMonitor>(provider) : null,
+                Monitor = IsOfCluster(provider) ? Get<IndexMonitor>(provider) : null,
                 Shortcut = Get<IIndexShortcut>(provider),
                 CheckSelectors = IsOfCluster(provider) ? Get<Releases.SelectorCheck>(provider).AdmitAsync : null,
                 Builder = HasBuilder(provider, name) ? Get<IndexBuilder>(provider) : null,
@@ -108,14 +108,14 @@ internal static class IndexRegistration
         : ILifecycleParticipant<ISiloLifecycle>,
             IHealthFindings
     {
-        private IndexMonitor? Watch =>
+        private IndexMonitor? Monitor =>
             field ??= IsOfCluster(services) ? services.GetRequiredKeyedService<IndexMonitor>(name) : null;
 
-        public IEnumerable<Finding> Find() => Watch?.Find() ?? [];
+        public IEnumerable<Finding> Find() => Monitor?.Find() ?? [];
 
         public void Participate(ISiloLifecycle observer)
         {
-            Watch?.Participate(observer);
+            Monitor?.Participate(observer);
             if (IsOfCluster(services))
             {
                 services

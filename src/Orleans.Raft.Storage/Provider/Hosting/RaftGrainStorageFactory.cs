@@ -29,7 +29,7 @@ internal static class RaftGrainStorageFactory
         var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
         return new GroupRouter(serviceId, name, services.GetRequiredService<IRaftGroupFactory>())
         {
-            Busy = services.GetService<HotStateTracker>(),
+            HotStates = services.GetService<HotStateTracker>(),
             Packing = options.BackingStorageName is null ? options.Packing : RaftStatePacking.None,
         };
     }

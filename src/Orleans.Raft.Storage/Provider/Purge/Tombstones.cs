@@ -24,7 +24,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// decides only when tombstones are purged, and not whether that is safe.
 /// </para>
 /// </remarks>
-internal sealed class Tombstones(StoredGroupConstants constants, IRowLayout layout)
+internal sealed class Tombstones(StoredGroupConstants storedConstants, IRowLayout layout)
     : IMessageHandler,
         IWriteCheck,
         IWriteEffect
@@ -71,23 +71,23 @@ internal sealed class Tombstones(StoredGroupConstants constants, IRowLayout layo
 
     /// <summary>The command that is due; empty if there is none.</summary>
     public byte[] Query(GenerationRows rows, ReadOnlyMemory<byte> query) =>
-        rows.AtOneMoment(now => FindStep(now, constants.Of(now), query));
+        rows.AtOneMoment(now => FindStep(now, storedConstants.Of(now), query));
 
     /// <summary>Applies a step, unless it is late or repeated. The answer is empty once a new pass has begun.</summary>
     public byte[] Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
     {
-        var facts = constants.Of(rows);
+        var constants = storedConstants.Of(rows);
         var step = Decode(PurgeStep.Parser, command);
         var gate = MoveGate.Decode(rows.Get([StoredTags.StateRows.MoveGate]));
         var pass = PassOf(rows.Get(PassKey), gate);
-        if (!MayPurge(facts, gate) || !Equals(pass, step.Pass))
+        if (!MayPurge(constants, gate) || !Equals(pass, step.Pass))
         {
             return [Tag];
         }
 
         foreach (var key in step.Keys)
         {
-            Purge(rows, facts, pass?.Cutoff ?? 0, key.Span);
+            Purge(rows, constants, pass?.Cutoff ?? 0, key.Span);
         }
 
         var next =
@@ -113,12 +113,12 @@ internal sealed class Tombstones(StoredGroupConstants constants, IRowLayout layo
         }
     }
 
-    private static byte[] FindStep(IStateReader rows, GroupConstants facts, ReadOnlyMemory<byte> bytes)
+    private static byte[] FindStep(IStateReader rows, GroupConstants constants, ReadOnlyMemory<byte> bytes)
     {
         var query = Decode(PurgeQuery.Parser, bytes);
         var gate = MoveGate.Decode(rows.Get([StoredTags.StateRows.MoveGate]));
         var pass = PassOf(rows.Get(PassKey), gate);
-        if (!MayPurge(facts, gate) || (pass is not null && Math.Abs(query.Now - pass.CutoffTime) < query.Retention))
+        if (!MayPurge(constants, gate) || (pass is not null && Math.Abs(query.Now - pass.CutoffTime) < query.Retention))
         {
             return [];
         }
@@ -168,8 +168,8 @@ internal sealed class Tombstones(StoredGroupConstants constants, IRowLayout layo
     }
 
     // During a move, and among kept copies, a tombstone says that the other storage's version must not be used.
-    private static bool MayPurge(GroupConstants facts, MoveGate gate) =>
-        !facts.Slots.IsEmpty && gate.Stage is MoveStage.Open;
+    private static bool MayPurge(GroupConstants constants, MoveGate gate) =>
+        !constants.Slots.IsEmpty && gate.Stage is MoveStage.Open;
 
     // A move copies tombstones without purge rows, so a first pass follows it.
     private static PurgePass? PassOf(byte[]? row, MoveGate gate) =>
@@ -191,25 +191,25 @@ internal sealed class Tombstones(StoredGroupConstants constants, IRowLayout layo
         PrefixedMessages.TryRead(Tag, parser, bytes)
         ?? throw new NotSupportedException("A purge of cleared states is of a later release. Upgrade this silo.");
 
-    private void Purge(IScannedRows rows, GroupConstants facts, long cutoff, ReadOnlySpan<byte> key)
+    private void Purge(IScannedRows rows, GroupConstants constants, long cutoff, ReadOnlySpan<byte> key)
     {
         var rowKey = RecordRow.KeyOf(key);
         if (
             layout.SlotOf(rowKey) is var slot and >= 0
-            && facts.Owns((ushort)slot)
+            && constants.Owns((ushort)slot)
             && rows.Get(rowKey) is { } row
             && RecordRow.Decode(row) is { Exists: false } record
         )
         {
             // A record of another incarnation came with a split, and so before any cutoff of this group.
-            if (record.Version.Incarnation == facts.Incarnation && record.Version.Index >= cutoff)
+            if (record.Version.Incarnation == constants.Incarnation && record.Version.Index >= cutoff)
             {
                 OnCleared(rows, key, record.Version.Index);
                 return;
             }
 
             rows.Delete(rowKey, row.Length);
-            var fence = facts.Incarnation ^ (ulong)cutoff;
+            var fence = constants.Incarnation ^ (ulong)cutoff;
             if (FenceOf(rows, key) != fence)
             {
                 rows.Put(FenceKeyOf(RecordKey.KindOf(key)), BytesOf(fence));

@@ -28,7 +28,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     public PurgeFenceCache Fences { get; } = new();
 
     /// <summary>Counts the calls of grains; null if nothing does.</summary>
-    public HotStateTracker? Busy { get; init; }
+    public HotStateTracker? HotStates { get; init; }
 
     /// <summary>How writes are packed.</summary>
     public RaftStatePacking Packing { get; init; }
@@ -67,7 +67,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     /// <summary>Records a grain's request. Returns a failed task if it would be rejected for overload; else null.</summary>
     public Task? RejectEarly(GrainId grainId, string stateName, bool isRead)
     {
-        Busy?.Record(new(providerName, grainId, stateName), isRead);
+        HotStates?.Record(new(providerName, grainId, stateName), isRead);
         if (!isRead)
         {
             _followed?.OnWrite(grainId);

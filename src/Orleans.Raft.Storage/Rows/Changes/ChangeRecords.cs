@@ -52,15 +52,15 @@ internal sealed class ChangeRecords(ISlotMachine machine)
         }
 
         // The target of a split gets these rows from its source, until it owns its slots.
-        var facts = machine.Facts.Of(rows);
-        if (facts.Slots.IsEmpty)
+        var constants = machine.StoredConstants.Of(rows);
+        if (constants.Slots.IsEmpty)
         {
             return ChangeCodec.Encode(new ChangeAnswer { Rounds = ChangeRounds.Never });
         }
 
         _applied.Rounds = rounds = rounds.RaisedTo(decoded.Rounds);
         rows.Put(ChangeKeys.Rounds, rounds.ToByteArray());
-        var hasMore = decoded.Sweeps && Sweep(rows, facts, ChangeKeys.ChangeRecordOf(rounds.Kept, []));
+        var hasMore = decoded.Sweeps && Sweep(rows, constants, ChangeKeys.ChangeRecordOf(rounds.Kept, []));
         return ChangeCodec.Encode(new ChangeAnswer { Rounds = rounds, HasStaleChangeRecords = hasMore });
     }
 
@@ -81,8 +81,10 @@ internal sealed class ChangeRecords(ISlotMachine machine)
         var answer = new ChangeAnswer { Rounds = Decode(view.Get(ChangeKeys.Rounds)) };
         if (query.PageBytes > 0 && answer.Rounds.Cover(query.Since))
         {
-            var facts = machine.Facts.Of(view);
-            answer.Page = ChangePages.Read(view, query, answer.Rounds.Round, machine.Layout, key => Owns(facts, key));
+            var constants = machine.StoredConstants.Of(view);
+            answer.Page = ChangePages.Read(view, query, answer.Rounds.Round, machine.Layout, key =>
+                Owns(constants, key)
+            );
         }
 
         return answer;
@@ -93,7 +95,7 @@ internal sealed class ChangeRecords(ISlotMachine machine)
 
     private ChangeAnswer StatusOf(GenerationRows rows, uint needed)
     {
-        if (machine.Facts.Of(rows).Slots.IsEmpty)
+        if (machine.StoredConstants.Of(rows).Slots.IsEmpty)
         {
             return new() { Rounds = ChangeRounds.Never };
         }
@@ -110,7 +112,7 @@ internal sealed class ChangeRecords(ISlotMachine machine)
 
     // A sweep continues where the last one has ended, since stepping over deleted rows takes as long as reading them.
     // Returns whether more may be left.
-    private bool Sweep(IScannedRows rows, GroupConstants facts, byte[] end)
+    private bool Sweep(IScannedRows rows, GroupConstants constants, byte[] end)
     {
         var from = rows.Get(ChangeKeys.Swept) ?? ChangeKeys.ChangeRecordOf(0, []);
         var changeRecords =
@@ -119,7 +121,7 @@ internal sealed class ChangeRecords(ISlotMachine machine)
         // The change records of slots that the group has given up may not have reached the target yet. The split
         // deletes them.
         foreach (
-            var changeRecord in changeRecords.Where(changeRecord => Owns(facts, ChangeKeys.RowOf(changeRecord.Key)))
+            var changeRecord in changeRecords.Where(changeRecord => Owns(constants, ChangeKeys.RowOf(changeRecord.Key)))
         )
         {
             rows.Delete(changeRecord);
@@ -129,9 +131,9 @@ internal sealed class ChangeRecords(ISlotMachine machine)
         return changeRecords.Count == SweptChangeRecords;
     }
 
-    private bool Owns(GroupConstants facts, ReadOnlySpan<byte> key) =>
-        !machine.Facts.IsSplit(facts)
-        || machine.Layout.SlotOf(key) is var slot && (slot < 0 || facts.Owns((ushort)slot));
+    private bool Owns(GroupConstants constants, ReadOnlySpan<byte> key) =>
+        !machine.StoredConstants.IsSplit(constants)
+        || machine.Layout.SlotOf(key) is var slot && (slot < 0 || constants.Owns((ushort)slot));
 
     private ChangeRounds RoundsOf(IScannedRows rows)
     {

@@ -30,7 +30,7 @@ internal sealed class SlotListing<T>(
 {
     private const int Parallelism = 64;
 
-    private static readonly Comparer<ReadOnlyMemory<byte>> ArenaKeySorter = Comparer<ReadOnlyMemory<byte>>.Create(
+    private static readonly Comparer<ReadOnlyMemory<byte>> KeyOrder = Comparer<ReadOnlyMemory<byte>>.Create(
         static (left, right) => left.Span.SequenceCompareTo(right.Span)
     );
 
@@ -47,7 +47,7 @@ internal sealed class SlotListing<T>(
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        var heads = new PriorityQueue<Cursor, ReadOnlyMemory<byte>>(ArenaKeySorter);
+        var heads = new PriorityQueue<Cursor, ReadOnlyMemory<byte>>(KeyOrder);
         var unread = new Queue<Cursor>(CursorsOf(slots, after));
         while (true)
         {

@@ -17,7 +17,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
     private readonly bool _hasSlots = origin.SlotRule is not SlotRule.State;
 
     /// <inheritdoc/>
-    public StoredGroupConstants Facts { get; } = new(origin);
+    public StoredGroupConstants StoredConstants { get; } = new(origin);
 
     /// <inheritdoc/>
     public IRowLayout Layout => RowKeyLayout.Instance;
@@ -100,13 +100,13 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
                 return RowAnswer.Of(RowResult.Malformed);
             }
 
-            var facts = Facts.Of(rows);
-            if (!facts.Owns(slot))
+            var constants = StoredConstants.Of(rows);
+            if (!constants.Owns(slot))
             {
                 return RowAnswer.Of(RowResult.NotOwned);
             }
 
-            incarnation = facts.Incarnation;
+            incarnation = constants.Incarnation;
         }
 
         var own = new SlotRows(rows, command.Key, new RecordVersion(incarnation, position.Index, position.Offset))
@@ -119,15 +119,15 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
     private RowAnswer FindWork(GenerationRows rows, ReadOnlySpan<byte> time)
     {
         var now = new DateTimeOffset(BinaryPrimitives.ReadInt64LittleEndian(time), TimeSpan.Zero);
-        var facts = Facts.Of(rows);
+        var constants = StoredConstants.Of(rows);
         var commands = machine
             .FindWork(rows, now)
-            .Where(one => !_hasSlots || (RowKey.TryGetSlot(one.Key.Span, out var slot) && facts.Owns(slot)))
+            .Where(one => !_hasSlots || (RowKey.TryGetSlot(one.Key.Span, out var slot) && constants.Owns(slot)))
             .Take(MaxWork);
         return new RowAnswer(RowResult.Done, [.. commands.Select(static one => new Row(default, one.Encode()))]);
     }
 
-    private static bool OwnsAll(GroupConstants facts, KeyRange[] ranges)
+    private static bool OwnsAll(GroupConstants constants, KeyRange[] ranges)
     {
         foreach (var range in ranges)
         {
@@ -138,7 +138,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
 
             for (var slot = slots.First; slot <= slots.Last; slot++)
             {
-                if (!facts.Owns(slot))
+                if (!constants.Owns(slot))
                 {
                     return false;
                 }
@@ -153,7 +153,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
     {
         if (query.View == Guid.Empty && !query.IsExport)
         {
-            var owned = new OwnedSlotRows(Facts, Layout, rows);
+            var owned = new OwnedSlotRows(StoredConstants, Layout, rows);
             if (!MayRead(owned, query))
             {
                 return RowAnswer.Of(RowResult.NotOwned).Encode();
@@ -183,7 +183,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
         using var scope = rows.Views.BeginPage(view);
 
         // A new view may be of a later moment than the rows that were checked before.
-        var owned = new OwnedSlotRows(Facts, Layout, view);
+        var owned = new OwnedSlotRows(StoredConstants, Layout, view);
         if (!MayRead(owned, query))
         {
             return RowAnswer.Of(RowResult.NotOwned).Encode();
@@ -205,7 +205,7 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
         query.IsExport || Array.Exists(query.Ranges, static range => range.IsOfNames);
 
     private bool MayRead(OwnedSlotRows owned, in RowQuery query) =>
-        query.IsExport || !_hasSlots || OwnsAll(owned.Facts, query.Ranges);
+        query.IsExport || !_hasSlots || OwnsAll(owned.Constants, query.Ranges);
 
     private static byte[] Encode(in RowAnswer answer, OwnedSlotRows owned, in RowQuery query) =>
         IsListing(query) ? owned.Label(answer.Encode()) : answer.Encode();

@@ -14,8 +14,8 @@ namespace Orleans.Raft.Storage.Rows;
 internal sealed class StoredGroupConstants(GroupOrigin origin)
 {
     // Written by commands only, and by queries only. The first takes precedence.
-    private volatile KnownFacts? _applied;
-    private volatile KnownFacts? _loaded;
+    private volatile KnownConstants? _applied;
+    private volatile KnownConstants? _loaded;
 
     /// <summary>The facts with which the group was created.</summary>
     public GroupConstants First { get; } = GroupConstants.Initial(origin);
@@ -26,7 +26,7 @@ internal sealed class StoredGroupConstants(GroupOrigin origin)
         var generation = rows.Generation;
         if (_applied is { } known && known.Generation == generation)
         {
-            return known.Facts;
+            return known.Constants;
         }
 
         return rows.Get(GroupConstants.Key) is { } row
@@ -35,10 +35,10 @@ internal sealed class StoredGroupConstants(GroupOrigin origin)
     }
 
     /// <summary>Stores facts.</summary>
-    public GroupConstants Set(IScannedRows rows, GroupConstants facts)
+    public GroupConstants Set(IScannedRows rows, GroupConstants constants)
     {
-        rows.Put(GroupConstants.Key, facts.Encode());
-        return Learn(rows.Generation, facts);
+        rows.Put(GroupConstants.Key, constants.Encode());
+        return Learn(rows.Generation, constants);
     }
 
     /// <summary>The facts for a query.</summary>
@@ -56,17 +56,17 @@ internal sealed class StoredGroupConstants(GroupOrigin origin)
 
         // A group never has the same slots twice, so equal slots mean that the command's batch is visible.
         var known = Known(own.Generation);
-        var facts = Decode(rows.Get(GroupConstants.Key));
+        var constants = Decode(rows.Get(GroupConstants.Key));
         if (known is null)
         {
-            _loaded = new KnownFacts(own.Generation, facts) { IsVisible = true };
+            _loaded = new KnownConstants(own.Generation, constants) { IsVisible = true };
         }
-        else if (known.Facts.Slots.SequenceEqual(facts.Slots))
+        else if (known.Constants.Slots.SequenceEqual(constants.Slots))
         {
             known.IsVisible = true;
         }
 
-        return facts;
+        return constants;
     }
 
     /// <summary>The facts as of a view.</summary>
@@ -77,30 +77,31 @@ internal sealed class StoredGroupConstants(GroupOrigin origin)
     /// changes them.
     /// </summary>
     public GroupConstants? Cached(GenerationRows rows) =>
-        rows.IsLive && Known(rows.Generation) is { IsVisible: true } known ? known.Facts : null;
+        rows.IsLive && Known(rows.Generation) is { IsVisible: true } known ? known.Constants : null;
 
     /// <summary>Whether a group with these facts has given slots away, or was made by a split.</summary>
-    public bool IsSplit(GroupConstants facts) => origin.Taken is not null || !facts.Slots.SequenceEqual(First.Slots);
+    public bool IsSplit(GroupConstants constants) =>
+        origin.Taken is not null || !constants.Slots.SequenceEqual(First.Slots);
 
     private GroupConstants Decode(byte[]? row) => row is null ? First : GroupConstants.Decode(row);
 
-    private KnownFacts? Known(long generation) =>
+    private KnownConstants? Known(long generation) =>
         _applied is { } applied && applied.Generation == generation ? applied
         : _loaded is { } loaded && loaded.Generation == generation ? loaded
         : null;
 
-    private GroupConstants Learn(long generation, GroupConstants facts)
+    private GroupConstants Learn(long generation, GroupConstants constants)
     {
-        _applied = new KnownFacts(generation, facts);
-        return facts;
+        _applied = new KnownConstants(generation, constants);
+        return constants;
     }
 
-    private sealed class KnownFacts(long generation, GroupConstants facts)
+    private sealed class KnownConstants(long generation, GroupConstants constants)
     {
         public volatile bool IsVisible;
 
         public long Generation => generation;
 
-        public GroupConstants Facts => facts;
+        public GroupConstants Constants => constants;
     }
 }

@@ -10,7 +10,7 @@ internal interface ISlotMachine
         IZeroCopyStateMachine
 {
     /// <summary>The facts by which it refuses slots.</summary>
-    StoredGroupConstants Facts { get; }
+    StoredGroupConstants StoredConstants { get; }
 
     /// <summary>Where its rows belong.</summary>
     IRowLayout Layout { get; }

@@ -11,27 +11,32 @@ internal sealed class OwnedSlotRows
 {
     private readonly RowPage.RowScan _scan;
     private readonly IRowLayout _layout;
-    private readonly GroupConstants _facts;
+    private readonly GroupConstants _constants;
     private readonly bool _isSplit;
 
     /// <summary>The rows of a query.</summary>
-    public OwnedSlotRows(StoredGroupConstants constants, IRowLayout layout, GenerationRows rows)
-        : this(constants, layout, constants.Of(rows), ScanOf(rows)) { }
+    public OwnedSlotRows(StoredGroupConstants storedConstants, IRowLayout layout, GenerationRows rows)
+        : this(storedConstants, layout, storedConstants.Of(rows), ScanOf(rows)) { }
 
     /// <summary>The rows of a view.</summary>
-    public OwnedSlotRows(StoredGroupConstants constants, IRowLayout layout, QueryView view)
-        : this(constants, layout, constants.Of(view), view.Scan) { }
+    public OwnedSlotRows(StoredGroupConstants storedConstants, IRowLayout layout, QueryView view)
+        : this(storedConstants, layout, storedConstants.Of(view), view.Scan) { }
 
-    private OwnedSlotRows(StoredGroupConstants constants, IRowLayout layout, GroupConstants facts, RowPage.RowScan scan)
+    private OwnedSlotRows(
+        StoredGroupConstants storedConstants,
+        IRowLayout layout,
+        GroupConstants constants,
+        RowPage.RowScan scan
+    )
     {
         _scan = scan;
         _layout = layout;
-        _facts = facts;
-        _isSplit = constants.IsSplit(facts);
+        _constants = constants;
+        _isSplit = storedConstants.IsSplit(constants);
     }
 
     /// <summary>The facts as of the same moment as the rows.</summary>
-    public GroupConstants Facts => _facts;
+    public GroupConstants Constants => _constants;
 
     /// <summary>Scans rows, whatever their slots.</summary>
     public static RowPage.RowScan ScanOf(IStateReader rows) =>
@@ -80,7 +85,7 @@ internal sealed class OwnedSlotRows
         {
             _scan(from, to, wantsMore);
         }
-        else if (_facts.Slots is [var slots])
+        else if (_constants.Slots is [var slots])
         {
             Scan(_scan, _layout, slots, new(from, to), (row, slot) =>
                 (slot >= 0 && !slots.Contains(slot)) || wantsMore(row)
@@ -90,5 +95,5 @@ internal sealed class OwnedSlotRows
 
     /// <summary>An encoded page of these rows, with their slots if they are not the group's first ones.</summary>
     public byte[] Label(byte[] page) =>
-        _isSplit ? SplitCodec.Label(_facts.Slots is [var slots] ? slots : null, page) : page;
+        _isSplit ? SplitCodec.Label(_constants.Slots is [var slots] ? slots : null, page) : page;
 }

@@ -58,7 +58,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
             _applied.Progress = next;
         }
 
-        var answer = AnswerOf(next ?? progress, machine.Facts.Of(rows));
+        var answer = AnswerOf(next ?? progress, machine.StoredConstants.Of(rows));
         answer.IsDone = next is not null;
         return SplitCodec.Encode(answer);
     }
@@ -83,10 +83,10 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         }
 
         // The facts and the rows must be of one moment. That needs no view as long as the facts stay the same.
-        if (machine.Facts.Cached(rows) is { } facts)
+        if (machine.StoredConstants.Cached(rows) is { } constants)
         {
             var answer = machine.Query(rows, query);
-            if (ReferenceEquals(facts, machine.Facts.Cached(rows)))
+            if (ReferenceEquals(constants, machine.StoredConstants.Cached(rows)))
             {
                 return answer;
             }
@@ -141,13 +141,13 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
 
     private static ulong TokenOf(SplitProgress progress) => XxHash64.HashToUInt64(progress.ToByteArray());
 
-    private static SplitAnswer AnswerOf(SplitProgress progress, GroupConstants facts) =>
+    private static SplitAnswer AnswerOf(SplitProgress progress, GroupConstants constants) =>
         new()
         {
             Progress = progress,
             Token = TokenOf(progress),
-            First = facts.Slots is [var first] ? first.First : 0,
-            Count = facts.Slots is [var only] ? only.Count : 0,
+            First = constants.Slots is [var first] ? first.First : 0,
+            Count = constants.Slots is [var only] ? only.Count : 0,
         };
 
     private static SplitProgress With(SplitProgress progress, SplitStage stage, ByteString? cursor = null) =>
@@ -166,14 +166,14 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     // The progress after a command; null if it is refused, and has changed nothing.
     private SplitProgress? Advance(IScannedRows rows, SplitProgress progress, SplitCommand command)
     {
-        var facts = machine.Facts.Of(rows);
+        var constants = machine.StoredConstants.Of(rows);
         var isOwn = progress.Target == command.Target;
         switch (command.Kind, progress.Stage)
         {
             // The catalog has ended any earlier split, also if a recovery has taken the group back into it.
             case (Kind.Begin, _)
                 when command.Target > progress.Target
-                    && facts.Slots is [var owned]
+                    && constants.Slots is [var owned]
                     && owned.Last == command.Last
                     && owned.First < command.First:
                 return Start(SplitStage.Sending, command);
@@ -188,12 +188,12 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
                 machine.ForgetSharedRows(rows);
                 return new SplitProgress { Stage = SplitStage.Clearing, History = command.History };
             case (Kind.Reclaim, SplitStage.Clearing) when command.Page is { } page:
-                Reclaim(rows, facts, page);
+                Reclaim(rows, constants, page);
                 return page.IsLast
                     ? With(progress, SplitStage.Receiving)
                     : With(progress, SplitStage.Clearing, page.Next);
             case (Kind.Reclaim, SplitStage.Sealed or SplitStage.Reclaiming) when isOwn && command.Page is { } page:
-                Reclaim(rows, facts, page);
+                Reclaim(rows, constants, page);
                 return page.IsLast ? new SplitProgress() : With(progress, SplitStage.Reclaiming, page.Next);
             default:
                 return null;
@@ -224,13 +224,13 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     }
 
     // Slots never return to a group that has given them up, so this is safe whatever the page has.
-    private void Reclaim(IScannedRows rows, GroupConstants facts, SplitPage page)
+    private void Reclaim(IScannedRows rows, GroupConstants constants, SplitPage page)
     {
         foreach (var row in page.Rows)
         {
             if (
                 SplitPages.IsChangeRecord(row.Key.Span)
-                || (_layout.SlotOf(row.Key.Span) is var slot and >= 0 && !facts.Owns((ushort)slot))
+                || (_layout.SlotOf(row.Key.Span) is var slot and >= 0 && !constants.Owns((ushort)slot))
             )
             {
                 rows.Delete(row.Key.Span, row.Size);
@@ -241,7 +241,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     // The survivor of a recovery may be at any earlier point of the group's splits (docs/safety/splits.md#split-recovery).
     private SplitProgress? Recover(IScannedRows rows, SplitProgress progress, SplitCommand command)
     {
-        if (machine.Facts.Of(rows).Slots.IsEmpty)
+        if (machine.StoredConstants.Of(rows).Slots.IsEmpty)
         {
             if (!command.Owns)
             {
@@ -255,7 +255,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         // The target may own the slots already, or have a copy of writes that are lost now.
         var isOwn = command.Target != 0 && progress.Target == command.Target;
         var mustSeal =
-            (command.Target != 0 && machine.Facts.Of(rows).Owns((ushort)command.First))
+            (command.Target != 0 && machine.StoredConstants.Of(rows).Owns((ushort)command.First))
             || (isOwn && progress.Stage is SplitStage.Sealed);
         KeepUpTo(rows, command.KeptLast);
         return mustSeal ? Start(SplitStage.Sealed, command)
@@ -264,13 +264,13 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     }
 
     private void TakeOver(IScannedRows rows) =>
-        machine.Facts.Set(rows, machine.Facts.Of(rows) with { Slots = [origin.Taken!.Value] });
+        machine.StoredConstants.Set(rows, machine.StoredConstants.Of(rows) with { Slots = [origin.Taken!.Value] });
 
     private void KeepUpTo(IScannedRows rows, int last)
     {
-        if (machine.Facts.Of(rows) is { Slots: [var owned] } facts && owned.Last > last)
+        if (machine.StoredConstants.Of(rows) is { Slots: [var owned] } constants && owned.Last > last)
         {
-            machine.Facts.Set(rows, facts with { Slots = [SlotRange.Of(owned.First, last)] });
+            machine.StoredConstants.Set(rows, constants with { Slots = [SlotRange.Of(owned.First, last)] });
         }
     }
 
@@ -288,13 +288,13 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         }
 
         var view = rows.Views.Find(new Guid(query.View.Span));
-        return SplitCodec.Encode(AnswerOf(Decode(view.Get(ProgressKey)), machine.Facts.Of(view)));
+        return SplitCodec.Encode(AnswerOf(Decode(view.Get(ProgressKey)), machine.StoredConstants.Of(view)));
     }
 
     private SplitAnswer Answer(GenerationRows rows, SplitQuery query)
     {
         var progress = Decode(rows.Get(ProgressKey));
-        var answer = AnswerOf(progress, machine.Facts.Of(rows));
+        var answer = AnswerOf(progress, machine.StoredConstants.Of(rows));
         var pages = new SplitPages(rows, _layout, query.PageBytes);
         answer.Page = (query.Kind, progress.Stage) switch
         {

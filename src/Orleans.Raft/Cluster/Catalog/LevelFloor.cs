@@ -37,7 +37,7 @@ internal sealed partial class LevelFloor(
     // A new cluster has level 0 until all its founders have introduced themselves, which takes them a moment.
     private static readonly TimeSpan IntroductionsTime = TimeSpan.FromSeconds(3);
 
-    private readonly StartLogPolicy _lines = new();
+    private readonly StartLogPolicy _logPolicy = new();
     private Deadline? _introductions;
 
     /// <summary>Whether the cluster is known to have left the older releases behind.</summary>
@@ -95,7 +95,7 @@ internal sealed partial class LevelFloor(
         progress.OlderSilos = DescribeOlder(silos) ?? DescribeUnable(current, silos) ?? DescribeSilent(silos);
         if (progress.OlderSilos is { } reason)
         {
-            if (_lines.HasNews(reason, isLasting: false, settings.Clock.Now, out var isWarning))
+            if (_logPolicy.HasNews(reason, isLasting: false, settings.Clock.Now, out var isWarning))
             {
                 LogWaits(settings.Logger, isWarning ? LogLevel.Warning : LogLevel.Information, settings.Silo, reason);
             }

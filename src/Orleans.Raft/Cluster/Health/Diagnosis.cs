@@ -16,26 +16,24 @@ namespace Orleans.Raft.Cluster;
 internal static class Diagnosis
 {
     /// <summary>All that is wrong, the worst first. Among equals, what callers can't do comes before its causes.</summary>
-    public static Finding[] Of(HealthInput situation)
+    public static Finding[] Of(HealthInput input)
     {
-        var copies = situation.Copies;
+        var copies = input.Copies;
 
         // Other remedies restart silos, which would destroy the last copy.
         var urgent = copies.Reported.Where(IsUrgent).ToArray();
         Finding[] findings =
         [
             .. urgent,
-            .. situation.IsShutOut ? [] : OfMajorities(situation),
-            .. situation.Rejections.Count > 0
-                ? [OfRejections(situation.Rejections, situation.IsShutOut)]
-                : Array.Empty<Finding>(),
+            .. input.IsShutOut ? [] : OfMajorities(input),
+            .. input.Rejections.Count > 0 ? [OfRejections(input.Rejections, input.IsShutOut)] : Array.Empty<Finding>(),
             .. copies.Reported.Except(urgent),
             .. OfDamage(copies).Where(one => urgent is [] || one.Kind != Remedies.DirectoryDamaged("").Kind),
-            .. situation.Silos.Select(silo => OfSilo(silo, situation)).OfType<Finding>(),
-            .. OfGroups(situation),
-            .. situation.Others,
+            .. input.Silos.Select(silo => OfSilo(silo, input)).OfType<Finding>(),
+            .. OfGroups(input),
+            .. input.Others,
             .. copies.NonHolders.Intersect(copies.Answering).Select(silo => OfNonHolder(silo, copies)),
-            .. situation.Precondition is null ? situation.FewCopies.Where(one => !IsToldAbsent(one, situation)) : [],
+            .. input.Precondition is null ? input.FewCopies.Where(one => !IsToldAbsent(one, input)) : [],
         ];
 
         // Many faults silence a link, so that is shown only if it is the only one.
@@ -109,17 +107,17 @@ internal static class Diagnosis
         Remedies.Rejected(MessageText.List(rejections.Select(static one => one.Silo)));
 
     // An absent silo with replicas or a vote has a finding of its own, whose remedy may need more steps.
-    private static bool IsToldAbsent(Finding finding, HealthInput situation) =>
+    private static bool IsToldAbsent(Finding finding, HealthInput input) =>
         finding.Kind == Remedies.SiloDown("").Kind
-        && situation.Silos.Any(silo => silo.Name == finding.Silo && OfSilo(silo, situation) is not null);
+        && input.Silos.Any(silo => silo.Name == finding.Silo && OfSilo(silo, input) is not null);
 
-    private static IEnumerable<Finding> OfMajorities(HealthInput situation)
+    private static IEnumerable<Finding> OfMajorities(HealthInput input)
     {
-        var copies = situation.Copies;
-        var precondition = situation.Precondition;
+        var copies = input.Copies;
+        var precondition = input.Precondition;
         var thrown = precondition is null ? copies.Thrown : [];
-        var lost = situation.Lost.Except(thrown.Select(static command => command.Group)).ToArray();
-        if (lost.Length > 0 && situation.Isolation is { } isolation)
+        var lost = input.Lost.Except(thrown.Select(static command => command.Group)).ToArray();
+        if (lost.Length > 0 && input.Isolation is { } isolation)
         {
             yield return Finding.Unavailable(
                 $"{Describe("Reads and writes through this silo fail in", lost)} It reaches no majority of their replicas.",
@@ -140,14 +138,13 @@ internal static class Diagnosis
             );
         }
 
-        if (situation.IsTableSilent)
+        if (input.IsTableSilent)
         {
             const string Effect = "so no silo can join, leave or be declared dead.";
-            yield return situation.IsTableLost
+            yield return input.IsTableLost
                 ? Finding.Unavailable(
-                    situation.Voters is { IsFirstStart: true }
-                            ? $"The membership table has not been created yet, {Effect}"
-                        : Outages.OfUnreached(copies, situation.Voters) is not null
+                    input.Voters is { IsFirstStart: true } ? $"The membership table has not been created yet, {Effect}"
+                        : Outages.OfUnreached(copies, input.Voters) is not null
                             ? "This silo reaches no majority of the voters, so it can't use the membership table."
                         : $"The membership table has no majority, {Effect}",
                     precondition!
@@ -164,19 +161,19 @@ internal static class Diagnosis
         }
     }
 
-    private static IEnumerable<Finding> OfGroups(HealthInput situation)
+    private static IEnumerable<Finding> OfGroups(HealthInput input)
     {
-        if (situation.Copies.Leaderless is [_, ..] leaderless)
+        if (input.Copies.Leaderless is [_, ..] leaderless)
         {
             yield return Finding.Degraded(Describe("There is no leader in", leaderless), Remedies.Electing());
         }
 
-        if (situation.Lacking.Count > 0)
+        if (input.Lacking.Count > 0)
         {
             // Silos that are down have findings of their own.
-            var causes = situation.Copies.Silos.IntersectBy(situation.Copies.Answering, static one => one.Key).Take(1);
+            var causes = input.Copies.Silos.IntersectBy(input.Copies.Answering, static one => one.Key).Take(1);
             yield return Finding.Degraded(
-                Describe("A working copy is missing in", situation.Lacking)
+                Describe("A working copy is missing in", input.Lacking)
                     + string.Concat(
                         causes.Select(static cause => $" The silo {cause.Key} {cause.Value.TrimEnd('.')}.")
                     ),
@@ -236,13 +233,13 @@ internal static class Diagnosis
             ? Finding.Degraded($"The silo {silo} is being drained, and still has replicas.", Remedies.Draining(silo))
         : Finding.Degraded($"The silo {silo} has replicas and is not a holder.", Remedies.NotHolder(silo));
 
-    private static Finding? OfSilo(SiloHealthInput silo, HealthInput situation)
+    private static Finding? OfSilo(SiloHealthInput silo, HealthInput input)
     {
         // The cluster does not depend on a silo without replicas and without a vote. One
         // that rejects this silo runs, and has a finding of its own.
         if (
             silo is { HasReplicas: false, IsVoter: false }
-            || situation.Rejections.Any(one => one.Silo.Equals(silo.Name, StringComparison.OrdinalIgnoreCase))
+            || input.Rejections.Any(one => one.Silo.Equals(silo.Name, StringComparison.OrdinalIgnoreCase))
         )
         {
             return null;
@@ -250,15 +247,15 @@ internal static class Diagnosis
 
         // Neither an empty directory nor a removal helps while a majority is missing.
         var name = silo.Name;
-        var copies = situation.Copies;
-        var isIrreplaceable = situation.Precondition is not null || situation.Lost.Count > 0;
+        var copies = input.Copies;
+        var isIrreplaceable = input.Precondition is not null || input.Lost.Count > 0;
         var isEmpty =
-            situation.Voters?.Find(name) is { IsEmpty: true }
+            input.Voters?.Find(name) is { IsEmpty: true }
             || (copies.Answering.Contains(name) && !copies.Survivors.Any(one => one.Silo == name));
         return silo.State switch
         {
             SiloState.Live
-            or SiloState.Joining when isEmpty && isIrreplaceable && situation.Voters is not { IsFirstStart: true } =>
+            or SiloState.Joining when isEmpty && isIrreplaceable && input.Voters is not { IsFirstStart: true } =>
                 Finding.Degraded($"The silo {name} runs with an empty data directory.", Remedies.DirectoryLost(name)),
             SiloState.Live when silo.Waits.Length == 0 => null,
             SiloState.Live => Finding.Degraded($"The silo {name} is not ready: {silo.Waits}", Remedies.NotReady(name)),
@@ -271,7 +268,7 @@ internal static class Diagnosis
             _ => Finding.Degraded(
                 $"The silo {name} {(silo.State is SiloState.Dead ? "is down" : "does not answer")}.",
                 isIrreplaceable ? Remedies.StartAgain(name)
-                    : silo.IsVoter && copies.Voters.LacksSpare ? AdviseSpare(name, situation.Silos)
+                    : silo.IsVoter && copies.Voters.LacksSpare ? AdviseSpare(name, input.Silos)
                     : Remedies.SiloDown(name)
             ),
         };

@@ -51,7 +51,7 @@ internal sealed class ReplicaSurvey(
 
     private readonly ConcurrentDictionary<string, PeerAnswer> _answers = new(StringComparer.Ordinal);
     private readonly Lock _gate = new();
-    private readonly SiloUptimeTracker _timers = new();
+    private readonly SiloUptimeTracker _uptimes = new();
     private volatile Observations _seen = Observations.None;
     private Task _round = Task.CompletedTask;
     private TimeSpan? _roundBegan;
@@ -281,7 +281,7 @@ internal sealed class ReplicaSurvey(
             silo => new SiloObservation(_answers.GetValueOrDefault(silo)?.Report, IsGone: !asked.Contains(silo)),
             StringComparer.Ordinal
         );
-        _seen = _timers.Add(known, occupied, new Observations(found), began, _last?.Rest?.Length ?? default);
+        _seen = _uptimes.Add(known, occupied, new Observations(found), began, _last?.Rest?.Length ?? default);
         _firstAsked = CatalogGroups
             .All(known)
             .ToDictionary(static group => group, group => _firstAsked.GetValueOrDefault(group, began));

@@ -43,7 +43,7 @@ internal sealed class HighWaterMarkKeeper(
             .Select(channel => channel.Key)
             .ToHashSet();
         var saved = record.Value.Copies.HighWaterMarks.ToLookup(mark => mark.Store.StoreId);
-        var marks = channels.Witness.HighWaterMarks;
+        var marks = channels.RestoredCopies.HighWaterMarks;
         if (!marks.Any(IsDue))
         {
             return;
@@ -53,11 +53,16 @@ internal sealed class HighWaterMarkKeeper(
         // lacks later sets its high-water mark again with its next batch.
         foreach (var mark in marks.Where(mark => progress.IsSettled && !silos.Contains(mark.Store.StoreId)))
         {
-            channels.Witness.Forget(mark.Store.StoreId);
+            channels.RestoredCopies.Forget(mark.Store.StoreId);
         }
 
         _savedAt = settings.Time.GetTimestamp();
-        await record.TryWriteAsync(record.Value.Copies with { HighWaterMarks = channels.Witness.HighWaterMarks });
+        await record.TryWriteAsync(
+            record.Value.Copies with
+            {
+                HighWaterMarks = channels.RestoredCopies.HighWaterMarks,
+            }
+        );
 
         bool IsDue(HighWaterMark mark)
         {

@@ -12,7 +12,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="groups">Its groups.</param>
 /// <param name="channels">Knows which silos stop.</param>
 /// <param name="progress">Holds what this silo waits for.</param>
-/// <param name="gauge">Knows this silo's condition, and its replicas' sizes.</param>
+/// <param name="reporter">Knows this silo's condition, and its replicas' sizes.</param>
 /// <param name="audit">Knows what is damaged, and what was checked.</param>
 /// <param name="findings">Knows what else is wrong here.</param>
 internal sealed class ReplicaRequests(
@@ -20,7 +20,7 @@ internal sealed class ReplicaRequests(
     GroupRegistry groups,
     ChannelHub channels,
     SiloJoinProgress progress,
-    SiloReporter gauge,
+    SiloReporter reporter,
     SiloAudit audit,
     SiloFindings findings
 )
@@ -68,14 +68,14 @@ internal sealed class ReplicaRequests(
             asked.Select(async replica =>
             {
                 var report = isBrief ? replica.ReportBriefly() : await ReportAsync(replica);
-                report.Bytes = gauge.BytesOf(replica);
-                gauge.Rows.Complete(report, replica);
-                gauge.Loads.Complete(report, replica);
+                report.Bytes = reporter.BytesOf(replica);
+                reporter.Rows.Complete(report, replica);
+                reporter.Loads.Complete(report, replica);
                 audit.Evidence.Complete(report, replica);
                 return report;
             })
         );
-        var facts = gauge.Read();
+        var facts = reporter.Read();
         audit.Scrubs.Complete(request, facts);
         var whole = new SiloReport
         {

@@ -31,7 +31,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     public event Action<string>? Dropped;
 
     /// <summary>Remembers how far the other silos' logs were durable.</summary>
-    public RestoredCopyDetector Witness { get; } = new();
+    public RestoredCopyDetector RestoredCopies { get; } = new();
 
     /// <summary>The sending halves, for ticks and figures.</summary>
     public IEnumerable<KeyValuePair<string, ChannelSender>> Senders => _senders;
@@ -39,7 +39,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     /// <inheritdoc/>
     public NetworkDelay NetworkDelay => new(new TimeSpan(Volatile.Read(ref _roundTripTicks)));
 
-    private HeartbeatThrottle Pace => field ??= new HeartbeatThrottle(() => _open!.Settings.Neighbors());
+    private HeartbeatThrottle Throttle => field ??= new HeartbeatThrottle(() => _open!.Settings.Neighbors());
 
     /// <summary>How far this silo's shutdown has come; each batch carries it, and one leaves now.</summary>
     public SiloShutdownPhase Phase
@@ -171,7 +171,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
             _receivers.Add(header.FromSilo, receiver);
         }
 
-        var shortOf = Witness.Observe(header);
+        var shortOf = RestoredCopies.Observe(header);
         if (!receiver.Admits(header, isCopy: shortOf > 0))
         {
             return;
@@ -221,7 +221,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
         _answering.Clear();
         foreach (var (peer, sender) in _senders)
         {
-            sender.OnTick(_phase == SiloShutdownPhase.Running ? Pace.StretchOf(peer) : 1);
+            sender.OnTick(_phase == SiloShutdownPhase.Running ? Throttle.StretchOf(peer) : 1);
             if (sender.NetworkDelay is { } distance)
             {
                 _roundTrips.Add(distance.RoundTrip.Ticks);
@@ -229,7 +229,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
             }
         }
 
-        Pace.Update(_answering, clock.Now);
+        Throttle.Update(_answering, clock.Now);
         _roundTrips.Sort();
         Volatile.Write(ref _roundTripTicks, _roundTrips.Count == 0 ? 0 : _roundTrips[_roundTrips.Count / 2]);
     }

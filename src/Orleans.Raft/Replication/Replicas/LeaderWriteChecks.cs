@@ -56,7 +56,7 @@ internal sealed class LeaderWriteChecks(
             if (hints.Machine.RowOf(commands[i].Payload) is { } key)
             {
                 var check = reading.Checks[i] = new RowCheck(StateKeys.OfUser(key), commands[i].Payload, hints);
-                if (hints.AreTrusted && IsUnchangedSince(check.Key, reading.Index) && !check.TryHead(state.Heads))
+                if (hints.AreTrusted && IsUnchangedSince(check.Key, reading.Index) && !check.TryHead(state.Prefixes))
                 {
                     wanted.Add(check);
                 }
@@ -157,9 +157,9 @@ internal sealed class LeaderWriteChecks(
         public override void OnRead(byte[]? row) => Hint = hints.For(command, row);
 
         /// <summary>Checks without the row, if its head is kept.</summary>
-        public bool TryHead(ReplicaRowPrefixCache? heads)
+        public bool TryHead(ReplicaRowPrefixCache? prefixes)
         {
-            if (heads?.Find(Key) is not var (head, rowBytes))
+            if (prefixes?.Find(Key) is not var (head, rowBytes))
             {
                 return false;
             }

@@ -27,10 +27,10 @@ internal sealed class GenerationRows(
     public PrefetchedRow? Known { get; init; }
 
     /// <summary>Values that hold for these rows; null if there are none.</summary>
-    public StableRowCache? Steady { get; private init; }
+    public StableRowCache? StableRows { get; private init; }
 
-    private StableRowCache? LatestSteady =>
-        state.Steady is { } steady && steady.Generation == generation ? steady : null;
+    private StableRowCache? LatestStableRows =>
+        state.StableRows is { } stableRows && stableRows.Generation == generation ? stableRows : null;
 
     /// <summary>Runs a query on rows that are of one moment.</summary>
     public T AtOneMoment<T>(Func<GenerationRows, T> query)
@@ -42,7 +42,7 @@ internal sealed class GenerationRows(
     /// <summary>Runs a query on the rows of several replicas in one store, each of which are of one moment.</summary>
     public static T AtOneMoment<T>(GenerationRows[] all, Func<GenerationRows[], T> query)
     {
-        var steady = Array.ConvertAll(all, static rows => rows.LatestSteady);
+        var steady = Array.ConvertAll(all, static rows => rows.LatestStableRows);
         var views = IMultiViewStore.Open(all[0].Store, Array.ConvertAll(all, static rows => rows.Generation));
         try
         {
@@ -90,7 +90,7 @@ internal sealed class GenerationRows(
     }
 
     private GenerationRows In(IStateView now, StableRowCache? before = null) =>
-        new(store, generation, state, now) { Steady = before == LatestSteady ? before : null };
+        new(store, generation, state, now) { StableRows = before == LatestStableRows ? before : null };
 
     private IEnumerable<StateRow> ScanNow(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
     {

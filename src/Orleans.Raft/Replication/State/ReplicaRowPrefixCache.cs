@@ -25,7 +25,7 @@ internal sealed class ReplicaRowPrefixCache(IKeyedStateMachine machine, IBackgro
     /// <summary>The head of a row, by its key in the store, and the length of the whole row; null if it is not kept.</summary>
     public (byte[] Head, int RowBytes)? Find(ReadOnlySpan<byte> key)
     {
-        var table = store.Heads;
+        var table = store.Prefixes;
         if (table != _kept?.Table)
         {
             _kept = table is null ? null : (table, table.NewOwner());

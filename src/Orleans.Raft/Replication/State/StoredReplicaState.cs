@@ -23,7 +23,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     private readonly ReplicaStoreId _home;
     private readonly ColdRowPrefetcher? _cold;
     private volatile ReplicaRowsLocation _place;
-    private volatile StableRowCache? _steady;
+    private volatile StableRowCache? _stableRows;
     private volatile bool _isStopped;
     private OpenViews? _views;
     private PrefetchedRowHandoff? _loaded;
@@ -53,13 +53,13 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
                 ? new ColdRowPrefetcher(keyed, store, disk)
                 : null;
         WriteHints = machine is IKeyedStateMachine { TakesHints: true } hinted ? new WriteHints(hinted) : null;
-        Heads =
+        Prefixes =
             WriteHints is not null && store is IBackgroundRowReads cached
                 ? new ReplicaRowPrefixCache(WriteHints.Machine, cached)
                 : null;
         _home = home;
         _place = PlaceOf(generation);
-        _steady = new StableRowCache(generation);
+        _stableRows = new StableRowCache(generation);
     }
 
     /// <summary>
@@ -86,14 +86,14 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     public IKeyedStateMachine? Keyed { get; }
 
     /// <summary>Null while a change of a steady row is not visible yet. From any thread.</summary>
-    public StableRowCache? Steady => _steady;
+    public StableRowCache? StableRows => _stableRows;
 
     /// <summary>The heads of the rows that it has written lately; null if its commands take no hints.</summary>
-    public ReplicaRowPrefixCache? Heads { get; }
+    public ReplicaRowPrefixCache? Prefixes { get; }
 
     /// <summary>Whether its rows compete for a cache that is smaller than the silo's data. From any thread.</summary>
     public bool ExceedsCache =>
-        _cold is not null && _projected is null && Store is IBackgroundRowReads { Heads: not null };
+        _cold is not null && _projected is null && Store is IBackgroundRowReads { Prefixes: not null };
 
     /// <summary>Completes when further commands have become visible in <see cref="Rows"/>; from any thread.</summary>
     public Task NextChange
@@ -218,7 +218,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     /// <summary>What was committed last is visible now.</summary>
     public void OnVisible()
     {
-        _steady ??= new StableRowCache(Generation);
+        _stableRows ??= new StableRowCache(Generation);
         if (_change is not null)
         {
             Interlocked.Exchange(ref _change, null)?.TrySetResult();
@@ -369,8 +369,8 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     {
         _batch = null;
         _loaded = null;
-        _steady = new StableRowCache(Generation);
-        Heads?.Forget();
+        _stableRows = new StableRowCache(Generation);
+        Prefixes?.Forget();
         _place = PlaceOf(Generation);
         _projected?.Attach(_place);
     }
@@ -429,10 +429,10 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     private void OnChanged(ReadOnlySpan<byte> full, byte[]? row)
     {
         _loaded?.OnChanged(full);
-        Heads?.OnChanged(full, row);
+        Prefixes?.OnChanged(full, row);
         if (Keyed?.IsSteady(full[1..]) is true)
         {
-            _steady = null;
+            _stableRows = null;
         }
     }
 

@@ -16,7 +16,7 @@ internal sealed class ModelVoters
     public const int SettleTime = 10;
 
     private readonly Dictionary<string, Silo> _silos = [];
-    private readonly SiloUptimeTracker _timers = new();
+    private readonly SiloUptimeTracker _uptimes = new();
     private readonly LaggingSpares _lagging = new();
     private HashSet<long> _voting;
     private Catalog _catalog;
@@ -108,7 +108,7 @@ internal sealed class ModelVoters
                 static one => one.Key,
                 one => VoterPlanner.Observe(Report(one.Key, running[0]))
             );
-            var seen = _timers.Add(
+            var seen = _uptimes.Add(
                 _catalog,
                 new HashSet<string> { running[0].Silo },
                 new(round),

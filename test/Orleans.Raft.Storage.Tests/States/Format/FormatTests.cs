@@ -170,10 +170,10 @@ public sealed class FormatTests
         );
         var tombstone = record with { Exists = false, Payload = default };
         Assert.Equal("0100", Convert.ToHexString(RecordRow.Encode(tombstone, withPayload: false).AsSpan(0, 2)));
-        var facts = GroupConstants.Initial(LocalGroup.BirthOf(2, 3));
-        Assert.Equal("01" + "82583D7968EFC8D6" + "0300" + "0100" + "AB0AFF0F", Convert.ToHexString(facts.Encode()));
-        Assert.Equal(facts.Encode(), GroupConstants.Decode(facts.Encode()).Encode());
-        var byGrain = facts with { Rule = SlotRule.Grain };
+        var constants = GroupConstants.Initial(LocalGroup.BirthOf(2, 3));
+        Assert.Equal("01" + "82583D7968EFC8D6" + "0300" + "0100" + "AB0AFF0F", Convert.ToHexString(constants.Encode()));
+        Assert.Equal(constants.Encode(), GroupConstants.Decode(constants.Encode()).Encode());
+        var byGrain = constants with { Rule = SlotRule.Grain };
         Assert.Equal(
             "02" + "82583D7968EFC8D6" + "0300" + "0100" + "AB0AFF0F" + "01",
             Convert.ToHexString(byGrain.Encode())

@@ -46,7 +46,7 @@ public sealed class HintTests
     [Fact]
     public void A_leader_whose_data_exceeds_its_cache_reads_a_row_only_for_its_first_write()
     {
-        _cluster.LateStates[_leader].Heads = new RowPrefixCache(capacity: 64);
+        _cluster.LateStates[_leader].Prefixes = new RowPrefixCache(capacity: 64);
         for (byte version = 0; version < 5; version++)
         {
             Assert.True(_cluster.Finish(WriteAsync(Follower, Row, version)));
@@ -60,7 +60,7 @@ public sealed class HintTests
     [Fact]
     public void The_head_of_a_deleted_row_gives_no_hint()
     {
-        _cluster.LateStates[_leader].Heads = new RowPrefixCache(capacity: 64);
+        _cluster.LateStates[_leader].Prefixes = new RowPrefixCache(capacity: 64);
         Assert.True(_cluster.Finish(WriteAsync(_leader, Row, 0)));
         Assert.True(_cluster.Finish(WriteAsync(_leader, Reset, 0)));
 

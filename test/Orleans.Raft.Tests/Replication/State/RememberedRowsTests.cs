@@ -10,7 +10,10 @@ public sealed class RememberedRowsTests
     private const byte Steady = 1;
     private const byte Busy = 2;
 
-    private readonly LateStateStore _store = new(new MemoryStateStore()) { Heads = new RowPrefixCache(capacity: 64) };
+    private readonly LateStateStore _store = new(new MemoryStateStore())
+    {
+        Prefixes = new RowPrefixCache(capacity: 64),
+    };
     private readonly StoredReplicaState _state;
     private long _index;
 
@@ -47,10 +50,10 @@ public sealed class RememberedRowsTests
     public async Task A_snapshot_ends_all_that_was_remembered()
     {
         var (key, before) = (StateKeys.OfUser([Steady]), _state.Rows!);
-        Assert.Null(_state.Heads!.Find(key));
+        Assert.Null(_state.Prefixes!.Find(key));
         await WriteAsync(Steady, 1);
         Assert.Equal((1, false), ReadSteady());
-        Assert.Equal((1, 2), _state.Heads.Find(key) is var (head, bytes) ? (head.Single(), bytes) : (0, 0));
+        Assert.Equal((1, 2), _state.Prefixes.Find(key) is var (head, bytes) ? (head.Single(), bytes) : (0, 0));
 
         var batch = new StateBatch(_store, generation: 2);
         batch.Put(key, [2, 0]);
@@ -60,7 +63,7 @@ public sealed class RememberedRowsTests
         // A query that is still reading the former rows must not leave their values behind.
         Assert.Equal((1, false), ReadSteady(before));
         Assert.Equal((2, false), ReadSteady());
-        Assert.Null(_state.Heads.Find(key));
+        Assert.Null(_state.Prefixes.Find(key));
     }
 
     [Theory]
@@ -101,13 +104,13 @@ public sealed class RememberedRowsTests
     private (int Value, bool WasKept) ReadSteady(GenerationRows? rows = null) =>
         GenerationRows.AtOneMoment([rows ?? _state.Rows!], static now =>
         {
-            if (now[0].Steady?.Find(Steady) is int kept)
+            if (now[0].StableRows?.Find(Steady) is int kept)
             {
                 return (kept, true);
             }
 
             int value = now[0].Get([Steady])![0];
-            now[0].Steady?.Keep(Steady, value);
+            now[0].StableRows?.Keep(Steady, value);
             return (value, false);
         });
 

@@ -26,7 +26,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     private readonly ConcurrentDictionary<ulong, Deadline> _waits = new();
 
     /// <summary>Is told how queries end; null where there is no cluster.</summary>
-    public IndexMonitor? Watch { get; init; }
+    public IndexMonitor? Monitor { get; init; }
 
     /// <summary>Fails a query if other selectors may have filled its index; null where there is no cluster.</summary>
     public Func<LocalIndex, CancellationToken, ValueTask>? CheckSelectors { get; init; }
@@ -288,7 +288,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                 // A restore may have begun during the query.
                 metadataStore?.RequireOpen();
                 _waits.TryRemove(index.Id, out _);
-                Watch?.OnDone(index);
+                Monitor?.OnDone(index);
                 return result;
             }
             catch (IndexIncompleteException incomplete)
@@ -297,11 +297,11 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             }
             catch (RaftIndexNotReadyException)
             {
-                Watch?.OnNotReady(index);
+                Monitor?.OnNotReady(index);
                 throw;
             }
 
-            Watch?.OnNotReady(index);
+            Monitor?.OnNotReady(index);
             var (timeout, time) = groups.Budget;
             deadline ??= _waits.GetOrAdd(index.Id, Deadline.After(timeout < BuildLimit ? timeout : BuildLimit, time));
             if (!await deadline.Value.TryPauseAsync(Pauses.After(pauses), cancellationToken))

@@ -16,7 +16,8 @@ namespace Orleans.Raft.Storage.Indexes;
 /// and read from a replica that lags. No command here changes a state's version.
 /// </para>
 /// </remarks>
-internal sealed class IndexBuild(StoredGroupConstants constants, IRowLayout layout, IndexRows indexes) : IMessageHandler
+internal sealed class IndexBuild(StoredGroupConstants storedConstants, IRowLayout layout, IndexRows indexes)
+    : IMessageHandler
 {
     /// <summary>The most states that one command walks through. Replicas must agree on it, so it must never change.</summary>
     public static int MaxWalked => Platform.Current.Limit(512);
@@ -28,9 +29,9 @@ internal sealed class IndexBuild(StoredGroupConstants constants, IRowLayout layo
     public bool AffectsBackups => false;
 
     public byte[] Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
-        Apply(rows, constants.Of(rows), command).Encode();
+        Apply(rows, storedConstants.Of(rows), command).Encode();
 
-    private IndexPage Apply(IScannedRows rows, GroupConstants facts, ReadOnlyMemory<byte> bytes)
+    private IndexPage Apply(IScannedRows rows, GroupConstants constants, ReadOnlyMemory<byte> bytes)
     {
         if (IndexCommand.TryDecode(bytes) is not { } command)
         {
@@ -45,12 +46,12 @@ internal sealed class IndexBuild(StoredGroupConstants constants, IRowLayout layo
             );
         }
 
-        if (facts.Slots is not [var owned])
+        if (constants.Slots is not [var owned])
         {
             return new IndexPage(IndexReadResult.NotOwned);
         }
 
-        var index = indexes.Find(rows, facts, command.Index);
+        var index = indexes.Find(rows, constants, command.Index);
         if (command.Kind is IndexCommandKind.Define or IndexCommandKind.Drop)
         {
             if (StoredIndex.TryDecode(command.Body) is not { } defined || defined.Id != command.Index)
@@ -69,7 +70,7 @@ internal sealed class IndexBuild(StoredGroupConstants constants, IRowLayout layo
 
         return new IndexPage(IndexReadResult.Done, owned)
         {
-            Indexes = indexes.Find(rows, facts, command.Index) is { } now ? [now] : [],
+            Indexes = indexes.Find(rows, constants, command.Index) is { } now ? [now] : [],
         };
     }
 

@@ -5,7 +5,7 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>Answers an <see cref="IndexRead"/> for one group, and says which slots the answer covers.</summary>
-internal sealed class IndexReadHandler(StoredGroupConstants constants, IRowLayout layout) : IMessageHandler
+internal sealed class IndexReadHandler(StoredGroupConstants storedConstants, IRowLayout layout) : IMessageHandler
 {
     public byte[]? Query(GenerationRows rows, ReadOnlyMemory<byte> query)
     {
@@ -15,12 +15,12 @@ internal sealed class IndexReadHandler(StoredGroupConstants constants, IRowLayou
         }
 
         // Usually from the cache. If the facts change before the answer is complete, SplitMachine repeats the query.
-        var owned = new OwnedSlotRows(constants, layout, rows);
+        var owned = new OwnedSlotRows(storedConstants, layout, rows);
 
         // Builders ask for a definition all the time, and one row needs no view.
         return read.Kind is IndexReadKind.Definition ? Labeled(rows) : rows.AtOneMoment(Labeled);
 
-        byte[] Labeled(GenerationRows now) => owned.Label(IndexReads.Read(now, owned.Facts, layout, read).Encode());
+        byte[] Labeled(GenerationRows now) => owned.Label(IndexReads.Read(now, owned.Constants, layout, read).Encode());
     }
 
     public QueryScope ReachOf(ReadOnlyMemory<byte> query) =>

@@ -32,9 +32,9 @@ internal sealed class IndexReads
         : QueryScope.Page;
 
     /// <summary>Reads a page. Payloads that are kept elsewhere are filled in afterwards.</summary>
-    public static IndexPage Read(GenerationRows rows, GroupConstants facts, IRowLayout layout, IndexRead read)
+    public static IndexPage Read(GenerationRows rows, GroupConstants constants, IRowLayout layout, IndexRead read)
     {
-        if (read.Kind is IndexReadKind.Definitions && facts.Slots is [var owned])
+        if (read.Kind is IndexReadKind.Definitions && constants.Slots is [var owned])
         {
             var all = rows.Scan(IndexRowKeys.Definitions.From, IndexRowKeys.Definitions.To);
             return new(IndexReadResult.Done, owned)
@@ -43,7 +43,7 @@ internal sealed class IndexReads
             };
         }
 
-        var (reads, page) = Open(rows, facts, read);
+        var (reads, page) = Open(rows, constants, read);
         return reads is null
             ? page
             : read.Kind switch
@@ -68,7 +68,7 @@ internal sealed class IndexReads
         foreach (var (at, rows) in groups.Index())
         {
             (var reads, pages[at]) =
-                rows.Steady?.Find(read.Index) is (SlotRange owned, StoredIndex index)
+                rows.StableRows?.Find(read.Index) is (SlotRange owned, StoredIndex index)
                     ? Open(new(rows, owned, index), read)
                 : rows.Get(GroupConstants.Key) is { } facts ? Open(rows, GroupConstants.Decode(facts), read)
                 : default;
@@ -87,9 +87,13 @@ internal sealed class IndexReads
     }
 
     // Returns the index with a page of the pending states that the query needs, or else null and the refusal.
-    private static (IndexReads? Reads, IndexPage Page) Open(GenerationRows rows, GroupConstants facts, IndexRead read)
+    private static (IndexReads? Reads, IndexPage Page) Open(
+        GenerationRows rows,
+        GroupConstants constants,
+        IndexRead read
+    )
     {
-        if (facts.Slots is not [var owned])
+        if (constants.Slots is not [var owned])
         {
             return (null, new IndexPage(IndexReadResult.NotOwned));
         }
@@ -100,7 +104,7 @@ internal sealed class IndexReads
         }
 
         var index = StoredIndex.Decode(definition, owned);
-        rows.Steady?.Keep(read.Index, (owned, index));
+        rows.StableRows?.Keep(read.Index, (owned, index));
         return Open(new IndexReads(rows, owned, index), read);
     }
 

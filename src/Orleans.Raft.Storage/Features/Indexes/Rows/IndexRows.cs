@@ -30,7 +30,7 @@ internal sealed class IndexRows : IWriteEffect
 
     // The definitions as of the commands so far. A snapshot or a split replaces rows without this class, and then also
     // the generation or the facts.
-    private (long Generation, GroupConstants? Facts) _loadedFor;
+    private (long Generation, GroupConstants? Constants) _loadedFor;
     private StoredIndex[] _indexes = [];
 
     /// <summary>All rows of a range, read in parts.</summary>
@@ -49,16 +49,16 @@ internal sealed class IndexRows : IWriteEffect
     }
 
     public void Commit(ref StateWrite write) =>
-        write.IndexKeys = Apply(write.Rows, write.Facts, write.Command, write.FormerIndexKeys);
+        write.IndexKeys = Apply(write.Rows, write.Constants, write.Command, write.FormerIndexKeys);
 
     /// <summary>Changes the entries for a write or clear that is accepted, and returns the index keys of its record.</summary>
     /// <param name="rows">The group's rows.</param>
-    /// <param name="facts">The group's facts, by which it owns the command's slot.</param>
+    /// <param name="constants">The group's facts, by which it owns the command's slot.</param>
     /// <param name="command">The command.</param>
     /// <param name="before">The index keys of the record that it replaces.</param>
     public ReadOnlyMemory<byte> Apply(
         IScannedRows rows,
-        GroupConstants facts,
+        GroupConstants constants,
         in GrainCommand command,
         ReadOnlyMemory<byte> before
     )
@@ -69,7 +69,7 @@ internal sealed class IndexRows : IWriteEffect
             : command.KeepsIndexKeys ? before
             : command.IndexKeys;
         var isCovered = false;
-        foreach (var index in Of(rows, facts))
+        foreach (var index in Of(rows, constants))
         {
             if (!index.IsMaintained || !index.Covers(command.Key.Span))
             {
@@ -144,8 +144,8 @@ internal sealed class IndexRows : IWriteEffect
     }
 
     /// <summary>A definition as of the commands so far; null if the group has none.</summary>
-    public StoredIndex? Find(IScannedRows rows, GroupConstants facts, ulong id) =>
-        Array.Find(Of(rows, facts), index => index.Id == id);
+    public StoredIndex? Find(IScannedRows rows, GroupConstants constants, ulong id) =>
+        Array.Find(Of(rows, constants), index => index.Id == id);
 
     /// <summary>Stores a definition. The definitions must have been loaded by this command.</summary>
     public void Store(IScannedRows rows, StoredIndex index)
@@ -165,12 +165,12 @@ internal sealed class IndexRows : IWriteEffect
     /// All definitions as of the commands so far. They are in the order of their ids on every replica, because
     /// the order of a record's index keys follows from it.
     /// </summary>
-    public StoredIndex[] Of(IScannedRows rows, GroupConstants facts)
+    public StoredIndex[] Of(IScannedRows rows, GroupConstants constants)
     {
-        if (_loadedFor.Generation != rows.Generation || !ReferenceEquals(_loadedFor.Facts, facts))
+        if (_loadedFor.Generation != rows.Generation || !ReferenceEquals(_loadedFor.Constants, constants))
         {
-            _indexes = Load(rows, facts.Slots[0]);
-            _loadedFor = (rows.Generation, facts);
+            _indexes = Load(rows, constants.Slots[0]);
+            _loadedFor = (rows.Generation, constants);
         }
 
         return _indexes;

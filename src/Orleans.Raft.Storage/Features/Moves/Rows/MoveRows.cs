@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Moves;
 /// because the other storage lacks their last change; the version that was <b>mirrored</b> there last; and the states
 /// that were copied for a grain and are still <b>unlisted</b>.
 /// </summary>
-internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout, IndexRows indexes)
+internal sealed class MoveRows(StoredGroupConstants storedConstants, IRowLayout layout, IndexRows indexes)
     : IMessageHandler,
         IStateGate,
         IWriteEffect
@@ -57,10 +57,10 @@ internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout
     }
 
     public byte[] Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
-        Apply(rows, position, constants.Of(rows), MoveMessage.Decode(command)).Encode();
+        Apply(rows, position, storedConstants.Of(rows), MoveMessage.Decode(command)).Encode();
 
     public byte[] Query(GenerationRows rows, ReadOnlyMemory<byte> query) =>
-        rows.AtOneMoment(now => Query(now, constants.Of(now), MoveMessage.Decode(query))).Encode();
+        rows.AtOneMoment(now => Query(now, storedConstants.Of(now), MoveMessage.Decode(query))).Encode();
 
     public QueryScope ReachOf(ReadOnlyMemory<byte> query) =>
         MoveMessage.Decode(query).Kind is MoveMessageKind.Read ? QueryScope.Ranges : QueryScope.Page;
@@ -92,7 +92,12 @@ internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout
             : FindAtOneMoment(rows, key);
     }
 
-    private MoveAnswer Apply(IScannedRows rows, CommandPosition position, GroupConstants facts, in MoveMessage message)
+    private MoveAnswer Apply(
+        IScannedRows rows,
+        CommandPosition position,
+        GroupConstants constants,
+        in MoveMessage message
+    )
     {
         if (!Enum.IsDefined(message.Kind) || message.Kind is MoveMessageKind.Read or MoveMessageKind.Keys)
         {
@@ -101,7 +106,7 @@ internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout
             );
         }
 
-        if (!facts.Owns(message.Slot))
+        if (!constants.Owns(message.Slot))
         {
             return MoveAnswer.NotOwned;
         }
@@ -118,14 +123,14 @@ internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout
                 && IsCurrent(rows, message),
             _ => gate.Stage is MoveStage.Copying && gate.FirstEpoch == message.Gate.FirstEpoch,
         };
-        var next = isAllowed ? Change(rows, position, facts, message) : default;
+        var next = isAllowed ? Change(rows, position, constants, message) : default;
         var result = isAllowed ? GrainResult.Written : GrainResult.Moved;
-        return new(result, facts.Slots[^1].Last, GateOf(rows), [next]);
+        return new(result, constants.Slots[^1].Last, GateOf(rows), [next]);
     }
 
-    private MoveAnswer Query(GenerationRows rows, GroupConstants facts, in MoveMessage message)
+    private MoveAnswer Query(GenerationRows rows, GroupConstants constants, in MoveMessage message)
     {
-        if (message.Slot == MoveMessage.AnySlot ? facts.Slots.IsEmpty : !facts.Owns(message.Slot))
+        if (message.Slot == MoveMessage.AnySlot ? constants.Slots.IsEmpty : !constants.Owns(message.Slot))
         {
             return MoveAnswer.NotOwned;
         }
@@ -154,14 +159,14 @@ internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout
                 }
 
                 bytes += row.Key.Length + row.Value.Length;
-                if (IsMoved(facts, row.Key))
+                if (IsMoved(constants, row.Key))
                 {
                     parts.Add(row.Key.AsMemory(1));
                 }
             }
         }
 
-        return new(GrainResult.Read, facts.Slots[^1].Last, MoveGate.Decode(rows.Get(GateKey)), parts);
+        return new(GrainResult.Read, constants.Slots[^1].Last, MoveGate.Decode(rows.Get(GateKey)), parts);
     }
 
     private static byte[] EndOfTable(ReadOnlyMemory<byte> key) => [(byte)(key.Span[0] + 1)];
@@ -239,8 +244,8 @@ internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout
         }
     }
 
-    private bool IsMoved(GroupConstants facts, byte[] rowKey) =>
-        IsState(rowKey.AsSpan(1)) && facts.Owns((ushort)layout.SlotOf(rowKey));
+    private bool IsMoved(GroupConstants constants, byte[] rowKey) =>
+        IsState(rowKey.AsSpan(1)) && constants.Owns((ushort)layout.SlotOf(rowKey));
 
     private MoveGate GateOf(IScannedRows rows)
     {
@@ -256,7 +261,7 @@ internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout
     private ReadOnlyMemory<byte> Change(
         IScannedRows rows,
         CommandPosition position,
-        GroupConstants facts,
+        GroupConstants constants,
         in MoveMessage message
     )
     {
@@ -283,16 +288,16 @@ internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout
                 return default;
             case MoveMessageKind.Sweep:
                 var page = rows.Scan(message.Body, EndOfTable(message.Body), PageRows, PageBytes);
-                foreach (var row in page.Where(row => IsMoved(facts, row.Key)))
+                foreach (var row in page.Where(row => IsMoved(constants, row.Key)))
                 {
-                    Sweep(rows, facts, message.Gate.Stage, row);
+                    Sweep(rows, constants, message.Gate.Stage, row);
                 }
 
                 return page.Count == 0 ? default : (byte[])[.. page[^1].Key, 0];
             default:
                 if (GrainCommand.TryDecode(message.Body, out var command))
                 {
-                    Copy(rows, position, facts, command, message.Kind is MoveMessageKind.CopyListed);
+                    Copy(rows, position, constants, command, message.Kind is MoveMessageKind.CopyListed);
                 }
 
                 return default;
@@ -302,7 +307,7 @@ internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout
     private void Copy(
         IScannedRows rows,
         CommandPosition position,
-        GroupConstants facts,
+        GroupConstants constants,
         in GrainCommand command,
         bool isListed
     )
@@ -318,11 +323,11 @@ internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout
             return;
         }
 
-        var version = new RecordVersion(facts.Incarnation, position.Index, position.Offset);
+        var version = new RecordVersion(constants.Incarnation, position.Index, position.Offset);
         var exists = command.Kind is GrainCommandKind.Write;
         var record = new GrainRecord(version, command.Operation, exists, command.Checksum, command.Payload)
         {
-            IndexKeys = indexes.Apply(rows, facts, command, default),
+            IndexKeys = indexes.Apply(rows, constants, command, default),
         };
         rows.Put(key, RecordRow.Encode(record));
         if (exists && !isListed)
@@ -331,7 +336,7 @@ internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout
         }
     }
 
-    private void Sweep(IScannedRows rows, GroupConstants facts, MoveStage stage, StateRow row)
+    private void Sweep(IScannedRows rows, GroupConstants constants, MoveStage stage, StateRow row)
     {
         var key = row.Key.AsMemory(1);
         switch (stage, row.Key[0])
@@ -342,7 +347,7 @@ internal sealed class MoveRows(StoredGroupConstants constants, IRowLayout layout
             case (MoveStage.Discarding, Records):
                 var slot = (ushort)layout.SlotOf(row.Key);
                 var delete = new GrainCommand(GrainCommandKind.Delete, slot, 0, default, default, key, 0, default);
-                indexes.Apply(rows, facts, delete, RecordRow.Decode(row.Value).IndexKeys);
+                indexes.Apply(rows, constants, delete, RecordRow.Decode(row.Value).IndexKeys);
                 BaseRow.Apply(rows, delete, RecordRow.Decode(row.Value));
                 rows.Delete(row);
                 break;

@@ -27,10 +27,10 @@ namespace Orleans.Raft.Storage.Outbox;
 /// and count their own events again when they first use it.
 /// </para>
 /// </remarks>
-/// <param name="facts">The group's facts.</param>
+/// <param name="storedConstants">The group's facts.</param>
 /// <param name="writes">Decides the write that brings events.</param>
 /// <param name="onAdded">Told on each replica that a lane has a new event. It must neither block nor throw.</param>
-internal sealed class OutboxRows(StoredGroupConstants facts, WriteDecider writes, Action<OutboxLane> onAdded)
+internal sealed class OutboxRows(StoredGroupConstants storedConstants, WriteDecider writes, Action<OutboxLane> onAdded)
     : IMessageHandler
 {
     private const int CountedRows = 1024;
@@ -67,7 +67,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, WriteDecider writes
                 $"The command at {position} is for the outbox, and only a later release knows it. Upgrade this silo."
             ),
         };
-        return new GrainAnswer(result, facts.First.Groups, null).Encode();
+        return new GrainAnswer(result, storedConstants.First.Groups, null).Encode();
     }
 
     public byte[]? Query(GenerationRows rows, ReadOnlyMemory<byte> query) =>
@@ -81,7 +81,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, WriteDecider writes
             return GrainResult.Malformed;
         }
 
-        if (facts.Of(rows).Slots is not [var owned])
+        if (storedConstants.Of(rows).Slots is not [var owned])
         {
             return GrainResult.NotOwned;
         }
@@ -113,7 +113,10 @@ internal sealed class OutboxRows(StoredGroupConstants facts, WriteDecider writes
             return GrainResult.Malformed;
         }
 
-        if (facts.Of(rows).Slots is not [var owned] || !owned.Contains(OutboxId.Decode(command.Key.Span).Slot))
+        if (
+            storedConstants.Of(rows).Slots is not [var owned]
+            || !owned.Contains(OutboxId.Decode(command.Key.Span).Slot)
+        )
         {
             return GrainResult.NotOwned;
         }
@@ -137,7 +140,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, WriteDecider writes
             return GrainResult.Malformed;
         }
 
-        if (facts.Of(rows).Slots is not [var owned])
+        if (storedConstants.Of(rows).Slots is not [var owned])
         {
             return GrainResult.NotOwned;
         }
@@ -196,7 +199,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, WriteDecider writes
 
     private OutboxPage ReadLanes(GenerationRows rows)
     {
-        if (facts.Of(rows).Slots is not [var owned])
+        if (storedConstants.Of(rows).Slots is not [var owned])
         {
             return OutboxPage.Empty;
         }
@@ -211,7 +214,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, WriteDecider writes
 
     private OutboxPage ReadEvents(GenerationRows rows, OutboxLane lane)
     {
-        if (facts.Of(rows).Slots is not [var owned])
+        if (storedConstants.Of(rows).Slots is not [var owned])
         {
             return OutboxPage.Empty;
         }
@@ -227,7 +230,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, WriteDecider writes
         using var scope = rows.Views.BeginPage(view);
         var range = query.Key.IsEmpty ? OutboxKeys.Events : new((byte[])[.. query.Key.Span, 0], OutboxKeys.Events.To);
         return scope.Complete(
-            facts.Of(view).Slots is [var owned] ? OutboxPage.Read(view.Scan, range, owned) : OutboxPage.Empty
+            storedConstants.Of(view).Slots is [var owned] ? OutboxPage.Read(view.Scan, range, owned) : OutboxPage.Empty
         );
     }
 
@@ -250,7 +253,7 @@ internal sealed class OutboxRows(StoredGroupConstants facts, WriteDecider writes
             _added = sent.Lost.FirstOrDefault(lost => lost.Operation == writer).Events;
             foreach (var lane in sent.Events.Skip(_added).Select(static one => one.Lane).Distinct())
             {
-                _heads[lane] = HeadOf(write.Rows, lane, write.Facts.Slots[0]);
+                _heads[lane] = HeadOf(write.Rows, lane, write.Constants.Slots[0]);
             }
 
             if (_heads.Values.All(head => head.CountedBytes < sent.MaxBytes))

@@ -25,7 +25,7 @@ namespace Orleans.Raft.Storage.Streams;
 /// (<see cref="SubscriberBindings.SubscriberOf"/>).
 /// </para>
 /// </remarks>
-internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch, IServiceProvider services)
+internal sealed class AgentCallFilter(TimeProvider time, CallMonitor monitor, IServiceProvider services)
     : IOutgoingGrainCallFilter
 {
     /// <summary>An idle client reconnects when it next refreshes its list of gateways, by default within a minute.</summary>
@@ -64,7 +64,7 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch, ISer
         var stream = ((QualifiedStreamId)call.Request.GetArgument(0)!).StreamId;
         return agent.Registrations.FollowAsync(stream, async () =>
         {
-            await agent.Forgotten.KeepAsync(agent.Id, stream).WaitAsync(agent.Cache.Stopping.Token);
+            await agent.StaleProducers.KeepAsync(agent.Id, stream).WaitAsync(agent.Cache.Stopping.Token);
             await call.Invoke();
         });
     }
@@ -150,7 +150,7 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor watch, ISer
                 batch.FirstNumber,
                 agent.Cache.Stopping.Token
             );
-            var attempt = new DeliveryAttempt(call, agent, watch).RunAsync(send);
+            var attempt = new DeliveryAttempt(call, agent, monitor).RunAsync(send);
             turns?.EndAfterAsync(attempt).Ignore();
             call.Result = await attempt;
             agent.Cache.Answers.Add(call.Result, subscription, isOfDelivery: true);

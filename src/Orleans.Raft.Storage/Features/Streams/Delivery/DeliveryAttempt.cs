@@ -19,7 +19,7 @@ namespace Orleans.Raft.Storage.Streams;
 /// (<see cref="LongTimeoutRequest"/>, <see cref="CallMonitor"/>).
 /// </para>
 /// </remarks>
-internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAgentContext agent, CallMonitor watch)
+internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAgentContext agent, CallMonitor monitor)
 {
     private const ConfigureAwaitOptions Quietly =
         ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing;
@@ -155,7 +155,7 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
 
         call.Request.SetArgument(2, sent);
         call.Request.SetArgument(3, (History is { HasSkipped: true } history ? history.Handshake : _handshake)!);
-        OrleansStreaming.Replace(call, new LongTimeoutRequest(call.Request, watch.LongestCall));
+        OrleansStreaming.Replace(call, new LongTimeoutRequest(call.Request, monitor.LongestCall));
         var sending = send();
         var stopping = agent.Cache.Stopping.Token;
         sending.Ignore();
@@ -191,14 +191,14 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
             );
         }
 
-        if (waited >= watch.ResponseTimeout || waited >= agent.Provider.Options.StuckAfter)
+        if (waited >= monitor.ResponseTimeout || waited >= agent.Provider.Options.StuckAfter)
         {
             agent.Failures.Confirm(FailureSoFar() with { Error = Unanswered, UnreadableType = "" });
         }
 
         var isDue =
             probe is null or { IsCompleted: true, Result: TimeoutException }
-            && waited >= watch.WaitBeforeProbe(call.TargetId, History?.Lost ?? 0);
+            && waited >= monitor.WaitBeforeProbe(call.TargetId, History?.Lost ?? 0);
         return isDue ? CallMonitor.ProbeAsync(call.Grain, _subscription) : probe;
     }
 
@@ -279,7 +279,7 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
     }
 
     private async Task<bool> IsRejectionAsync(Exception error) =>
-        !watch.IsOutage(error, Time.GetElapsedTime(_began))
+        !monitor.IsOutage(error, Time.GetElapsedTime(_began))
         && await CallMonitor.ProbeAsync(call.Grain, _subscription).WaitAsync(agent.Cache.Stopping.Token) is null;
 
     private void Narrow(StreamBatch sent, DeliveryFailure failure, int unit)

@@ -47,7 +47,7 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
     private static readonly TimeSpan StoreInterval = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<(StreamId Stream, Guid Subscription), DeliveryRetryState> _histories = [];
-    private readonly RetryLimiter _turns = new(provider.Time);
+    private readonly RetryLimiter _retries = new(provider.Time);
     private bool _hasBegun;
     private long _storedAt;
 
@@ -67,7 +67,7 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
     {
         if (_histories.Remove((stream, subscription), out var history))
         {
-            _turns.Exempt(history.Ticket);
+            _retries.Exempt(history.Ticket);
         }
     }
 
@@ -89,12 +89,12 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
 
         // No attempt can confirm the failure meanwhile, so the wait does not count against its validity.
         var left = history.ValidUntil - Now.UtcTicks;
-        history.Ticket = _turns.Request(failure);
+        history.Ticket = _retries.Request(failure);
         history.ValidUntil = long.MaxValue;
         var hasTurn = await history.Ticket.HasTurn.Task.WaitAsync(cancellationToken);
         history.Ticket = null;
         history.ValidUntil = Now.UtcTicks + left;
-        return hasTurn ? _turns : null;
+        return hasTurn ? _retries : null;
     }
 
     /// <summary>An attempt has failed, or is still unanswered.</summary>
@@ -151,7 +151,7 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
         foreach (var failure in failures.OrderBy(static one => one.Since).Take(MaxSkipReads).Where(IsSkipped))
         {
             skipped.Add(failure.Id);
-            _turns.Exempt(_histories[(failure.Stream, failure.Id.Subscription)].Ticket);
+            _retries.Exempt(_histories[(failure.Stream, failure.Id.Subscription)].Ticket);
         }
 
         failures.RemoveAll(one => skipped.Contains(one.Id));

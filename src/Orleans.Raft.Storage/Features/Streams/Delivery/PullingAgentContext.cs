@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Streams;
 /// <param name="Queue">Its queue.</param>
 /// <param name="Cache">Follows its cursors.</param>
 /// <param name="Failures">Follows its failing deliveries.</param>
-/// <param name="Forgotten">Removes its registrations.</param>
+/// <param name="StaleProducers">Removes its registrations.</param>
 /// <param name="Subscriptions">Adds the implicit subscribers that Orleans does not find.</param>
 internal sealed record PullingAgentContext(
     GrainId Id,
@@ -14,7 +14,7 @@ internal sealed record PullingAgentContext(
     StreamQueue Queue,
     QueueCache Cache,
     FailingDeliveries Failures,
-    StaleProducerRemover Forgotten,
+    StaleProducerRemover StaleProducers,
     AgentSubscriptions Subscriptions
 )
 {
@@ -28,7 +28,7 @@ internal sealed record PullingAgentContext(
         Remove(stream, subscription);
         if (Cache.OnLeft(stream, subscription))
         {
-            Forgotten.Add(Id, stream);
+            StaleProducers.Add(Id, stream);
         }
     }
 
@@ -37,7 +37,7 @@ internal sealed record PullingAgentContext(
     {
         Registrations.Remove(stream);
         Cache.OnForgotten(stream).ForEach(subscription => Remove(stream, subscription));
-        Forgotten.Add(Id, stream);
+        StaleProducers.Add(Id, stream);
     }
 
     private void Remove(StreamId stream, Guid subscription)

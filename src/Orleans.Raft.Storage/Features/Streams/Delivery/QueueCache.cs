@@ -80,7 +80,7 @@ internal sealed class QueueCache(
     public Func<bool> IsUpToDate { get; init; } = static () => true;
 
     /// <summary>Decides how long entries gather between two reads.</summary>
-    public QueueReadThrottle Pace { get; init; } = new(TimeProvider.System);
+    public QueueReadThrottle Throttle { get; init; } = new(TimeProvider.System);
 
     /// <summary>What had been delivered at the last checkpoint.</summary>
     public DeliveryProgress Progress => field ??= new(rows);
@@ -305,7 +305,7 @@ internal sealed class QueueCache(
     /// <summary>The agent asks for this at the beginning of each read.</summary>
     public int GetMaxAddCount()
     {
-        Pace.BeginWalk();
+        Throttle.BeginWalk();
         return MaxRead;
     }
 

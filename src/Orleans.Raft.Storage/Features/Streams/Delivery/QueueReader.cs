@@ -64,7 +64,7 @@ internal sealed partial class QueueReader(
     public async Task<IList<IBatchContainer>> GetQueueMessagesAsync(int maxCount, CancellationToken cancellationToken)
     {
         // Yields even without a pause, so that deliveries go on while a backlog is read.
-        await Task.Delay(cache.Pace.EndWalk(), Time, cancellationToken)
+        await Task.Delay(cache.Throttle.EndWalk(), Time, cancellationToken)
             .ConfigureAwait(Quietly | ConfigureAwaitOptions.ForceYielding);
         for (var began = Time.GetTimestamp(); !cancellationToken.IsCancellationRequested; )
         {
@@ -74,7 +74,7 @@ internal sealed partial class QueueReader(
             {
                 if (await IsReadyAsync(cancellationToken) && Read() is { Count: > 0 } notices)
                 {
-                    cache.Pace.OnRead(notices.Count);
+                    cache.Throttle.OnRead(notices.Count);
                     return notices;
                 }
             }

@@ -18,7 +18,7 @@ internal sealed class UniqueCheck(IndexRows indexes) : IWriteCheck, IWriteEffect
             return null;
         }
 
-        var all = indexes.Of(write.Rows, write.Facts);
+        var all = indexes.Of(write.Rows, write.Constants);
         foreach (var index in all)
         {
             if (Guards(index, command) && !reserved.Names(index.Id) && CheckUnnamed(write, all, index) is { } refusal)
@@ -42,7 +42,7 @@ internal sealed class UniqueCheck(IndexRows indexes) : IWriteCheck, IWriteEffect
     /// <summary>Asks for a review of each value that the state drops. It follows the effect of the indexes.</summary>
     public void Commit(ref StateWrite write)
     {
-        foreach (var index in indexes.Of(write.Rows, write.Facts))
+        foreach (var index in indexes.Of(write.Rows, write.Constants))
         {
             if (!Guards(index, write.Command))
             {

@@ -34,7 +34,7 @@ namespace Orleans.Raft.Storage.Unique;
 /// row, for which <see cref="ReservationSweep"/> later asks the same question, and deletes what is unused.
 /// </para>
 /// </remarks>
-internal sealed class UniqueRows(StoredGroupConstants constants, IndexRows indexes) : IMessageHandler
+internal sealed class UniqueRows(StoredGroupConstants storedConstants, IndexRows indexes) : IMessageHandler
 {
     private const byte Tag = StoredTags.StateMessageTags.Unique;
 
@@ -88,18 +88,18 @@ internal sealed class UniqueRows(StoredGroupConstants constants, IndexRows index
             return null;
         }
 
-        var facts = constants.Of(rows);
-        var version = BytesOf(new(facts.Incarnation, position.Index, position.Offset));
-        var answer = AnswerOf(facts.Slots.IsEmpty ? [] : indexes.Of(rows, facts), request.Index);
-        if (request.Kind is Kind.Advance && !facts.Slots.IsEmpty)
+        var constants = storedConstants.Of(rows);
+        var version = BytesOf(new(constants.Incarnation, position.Index, position.Offset));
+        var answer = AnswerOf(constants.Slots.IsEmpty ? [] : indexes.Of(rows, constants), request.Index);
+        if (request.Kind is Kind.Advance && !constants.Slots.IsEmpty)
         {
-            Advance(rows, facts, request);
+            Advance(rows, constants, request);
         }
 
         foreach (var item in request.Items)
         {
             answer.Results.Add(
-                facts.Owns(SlotOf(request.Kind, request.Index, item)) ? Apply(rows, request, item, version) : new()
+                constants.Owns(SlotOf(request.Kind, request.Index, item)) ? Apply(rows, request, item, version) : new()
             );
         }
 
@@ -108,7 +108,7 @@ internal sealed class UniqueRows(StoredGroupConstants constants, IndexRows index
 
     public byte[]? Query(GenerationRows rows, ReadOnlyMemory<byte> query) =>
         Decode(query) is { Kind: Kind.Find or Kind.Inspect or Kind.Reviews } request
-            ? Encode(rows.AtOneMoment(now => Query(now, constants.Of(now), request)))
+            ? Encode(rows.AtOneMoment(now => Query(now, storedConstants.Of(now), request)))
             : null;
 
     private static UniqueRequest? Decode(ReadOnlyMemory<byte> bytes) =>
@@ -213,23 +213,23 @@ internal sealed class UniqueRows(StoredGroupConstants constants, IndexRows index
         };
     }
 
-    private static UniqueAnswer Query(GenerationRows rows, GroupConstants facts, UniqueRequest request)
+    private static UniqueAnswer Query(GenerationRows rows, GroupConstants constants, UniqueRequest request)
     {
         if (request.Kind is Kind.Reviews)
         {
-            return ListReviews(rows, facts, request);
+            return ListReviews(rows, constants, request);
         }
 
         var (from, to) = IndexRowKeys.Definitions;
         var answer =
-            request.Kind is Kind.Find && facts.Slots is [var owned]
+            request.Kind is Kind.Find && constants.Slots is [var owned]
                 ? AnswerOf([.. rows.Scan(from, to).Select(row => StoredIndex.Decode(row.Value, owned))], request.Index)
                 : new();
         foreach (var item in request.Items)
         {
             var result = new UniqueResult();
             answer.Results.Add(result);
-            if (!facts.Owns(SlotOf(request.Kind, request.Index, item)))
+            if (!constants.Owns(SlotOf(request.Kind, request.Index, item)))
             {
                 continue;
             }
@@ -248,7 +248,7 @@ internal sealed class UniqueRows(StoredGroupConstants constants, IndexRows index
         return answer;
     }
 
-    private static UniqueAnswer ListReviews(GenerationRows rows, GroupConstants facts, UniqueRequest request)
+    private static UniqueAnswer ListReviews(GenerationRows rows, GroupConstants constants, UniqueRequest request)
     {
         var answer = new UniqueAnswer();
         var (from, to) = UniqueKeys.ReviewsOf(request.Index);
@@ -262,7 +262,7 @@ internal sealed class UniqueRows(StoredGroupConstants constants, IndexRows index
             }
 
             var slot = (ushort)IndexRowKeys.SlotOf(row.Key);
-            if (facts.Owns(slot))
+            if (constants.Owns(slot))
             {
                 var review = new Reservation
                 {
@@ -277,10 +277,10 @@ internal sealed class UniqueRows(StoredGroupConstants constants, IndexRows index
         return answer;
     }
 
-    private void Advance(IScannedRows rows, GroupConstants facts, UniqueRequest request)
+    private void Advance(IScannedRows rows, GroupConstants constants, UniqueRequest request)
     {
         if (
-            indexes.Find(rows, facts, request.Index) is { Stage: IndexStage.Ready } index
+            indexes.Find(rows, constants, request.Index) is { Stage: IndexStage.Ready } index
             && Equals(index.Unique, request.Expected)
         )
         {

@@ -17,7 +17,7 @@ internal sealed class GrainStateMachine(StateHandler states, Dictionary<byte, IM
     public StateHandler States => states;
 
     /// <inheritdoc/>
-    public StoredGroupConstants Facts => states.Facts;
+    public StoredGroupConstants StoredConstants => states.StoredConstants;
 
     /// <inheritdoc/>
     public IRowLayout Layout => states.Layout;

@@ -5,17 +5,17 @@ namespace Orleans.Raft.Storage.States;
 
 /// <summary>Handles a plain <see cref="GrainCommand"/>, and each <see cref="GrainQuery"/>.</summary>
 internal sealed class StateHandler(
-    StoredGroupConstants constants,
+    StoredGroupConstants storedConstants,
     GrainRowLayout layout,
     IStateGate gate,
     WriteDecider writes
 ) : IMessageHandler
 {
-    public StoredGroupConstants Facts => constants;
+    public StoredGroupConstants StoredConstants => storedConstants;
 
     public GrainRowLayout Layout => layout;
 
-    public GrainAnswer Malformed => new(GrainResult.Malformed, constants.First.Groups, null);
+    public GrainAnswer Malformed => new(GrainResult.Malformed, storedConstants.First.Groups, null);
 
     public bool KeepsToItsRow => true;
 
@@ -64,10 +64,11 @@ internal sealed class StateHandler(
 
     private GrainAnswer Find(GenerationRows rows, in GrainQuery query)
     {
-        var facts = constants.Of(rows);
-        return !facts.Owns(query.Slot) ? new GrainAnswer(GrainResult.NotOwned, facts.Groups, null)
-            : gate.TryFind(rows, query.Key, out var record) ? new GrainAnswer(GrainResult.Read, facts.Groups, record)
-            : new GrainAnswer(GrainResult.Moved, facts.Groups, null);
+        var constants = storedConstants.Of(rows);
+        return !constants.Owns(query.Slot) ? new GrainAnswer(GrainResult.NotOwned, constants.Groups, null)
+            : gate.TryFind(rows, query.Key, out var record)
+                ? new GrainAnswer(GrainResult.Read, constants.Groups, record)
+            : new GrainAnswer(GrainResult.Moved, constants.Groups, null);
     }
 
     private byte[] Export(GenerationRows rows, in GrainQuery query)
@@ -80,7 +81,7 @@ internal sealed class StateHandler(
 
         var view = query.View == Guid.Empty ? rows.HoldView() : rows.Views.Find(query.View);
         using var scope = rows.Views.BeginPage(view);
-        var owned = new OwnedSlotRows(constants, layout, view);
+        var owned = new OwnedSlotRows(storedConstants, layout, view);
         return owned.Label(scope.Complete(ExportPage.Read(view, query, owned.Scan)).Encode());
     }
 
@@ -88,7 +89,7 @@ internal sealed class StateHandler(
 
     private byte[] ListPage(GenerationRows rows, in GrainQuery query)
     {
-        var owned = new OwnedSlotRows(constants, layout, rows);
+        var owned = new OwnedSlotRows(storedConstants, layout, rows);
         var builder = new PageBuilder(query.PageBytes, rows.Get);
         var after = query.Key;
         GrainPage? full = null;

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.States;
 internal ref struct StateWrite(
     IScannedRows rows,
     CommandPosition position,
-    GroupConstants facts,
+    GroupConstants constants,
     in GrainCommand command,
     in GrainRecord? stored
 )
@@ -21,10 +21,10 @@ internal ref struct StateWrite(
 
     public readonly CommandPosition Position => position;
 
-    public readonly GroupConstants Facts => facts;
+    public readonly GroupConstants Constants => constants;
 
     /// <summary>The version that the record gets.</summary>
-    public readonly RecordVersion Version => new(facts.Incarnation, position.Index, position.Offset);
+    public readonly RecordVersion Version => new(constants.Incarnation, position.Index, position.Offset);
 
     /// <summary>Whether the <see cref="IStateGate"/> watches the state.</summary>
     public bool IsMoving { get; init; }

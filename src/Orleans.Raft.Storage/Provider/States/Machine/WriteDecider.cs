@@ -13,7 +13,7 @@ namespace Orleans.Raft.Storage.States;
 /// </para>
 /// </summary>
 internal sealed class WriteDecider(
-    StoredGroupConstants constants,
+    StoredGroupConstants storedConstants,
     IStateGate gate,
     IWriteCheck[] checks,
     IWriteEffect[] effects
@@ -27,12 +27,12 @@ internal sealed class WriteDecider(
         IWriteExtension? extension = null
     )
     {
-        var facts = constants.Of(rows);
+        var constants = storedConstants.Of(rows);
 
         // Format 1 carries the number of groups. Its results must never change, because old logs are replayed.
-        if (!facts.Owns(command.Slot) || (command.Groups != 0 && command.Groups != facts.Groups))
+        if (!constants.Owns(command.Slot) || (command.Groups != 0 && command.Groups != constants.Groups))
         {
-            return new GrainAnswer(GrainResult.NotOwned, facts.Groups, null);
+            return new GrainAnswer(GrainResult.NotOwned, constants.Groups, null);
         }
 
         // A hint says that the ETag matches, so the record is read only if a feature needs it.
@@ -41,7 +41,7 @@ internal sealed class WriteDecider(
         var hint = isMoving || extension is { NeedsRecord: true } ? default : rows.HintFor(key);
         var row = hint.IsNone ? rows.Get(key) : null;
         GrainRecord? stored = row is null ? null : RecordRow.Decode(row);
-        var write = new StateWrite(rows, position, facts, in command, in stored)
+        var write = new StateWrite(rows, position, constants, in command, in stored)
         {
             IsMoving = isMoving,
             HasRecord = row is not null || hint.HasRow,
@@ -49,7 +49,7 @@ internal sealed class WriteDecider(
         };
         if (Check(write, isHinted: !hint.IsNone, extension) is var (result, fence))
         {
-            return new(result, facts.Groups, result is GrainResult.Conflict ? stored : null) { Fence = fence };
+            return new(result, constants.Groups, result is GrainResult.Conflict ? stored : null) { Fence = fence };
         }
 
         return Commit(ref write, key, row?.Length ?? hint.RowBytes, extension);
@@ -96,7 +96,7 @@ internal sealed class WriteDecider(
         if (!write.LeavesRecord)
         {
             write.Rows.Delete(key, formerBytes);
-            return new GrainAnswer(GrainResult.Cleared, write.Facts.Groups, null);
+            return new GrainAnswer(GrainResult.Cleared, write.Constants.Groups, null);
         }
 
         var record = new GrainRecord(
@@ -112,6 +112,10 @@ internal sealed class WriteDecider(
             BaseBytes = command.Base?.Bytes ?? 0,
         };
         write.Rows.Put(key, RecordRow.Encode(record));
-        return new GrainAnswer(record.Exists ? GrainResult.Written : GrainResult.Cleared, write.Facts.Groups, record);
+        return new GrainAnswer(
+            record.Exists ? GrainResult.Written : GrainResult.Cleared,
+            write.Constants.Groups,
+            record
+        );
     }
 }

@@ -46,6 +46,6 @@ public sealed class CacheMonitorTests : IDisposable
         // A question for the debt starts the measurement.
         Assert.True(SpinWait.SpinUntil(() => store is { Debt: >= 0, CacheHits: not null }, TimeSpan.FromMinutes(1)));
         Assert.InRange(store.CacheHits!.Value, leastHits, mostHits);
-        Assert.Equal(exceeds, store.Heads is not null);
+        Assert.Equal(exceeds, store.Prefixes is not null);
     }
 }
