@@ -24,7 +24,8 @@ namespace ClusteringSilo;
 /// Behind these may stand <c>initial=name,…</c>, where the groups' founders are not the voters, <c>groups=N</c>,
 /// <c>budget=SECONDS</c> for a request, <c>settle=SECONDS</c>, and <c>reminders=N</c> for reminders in N groups, see
 /// <see cref="ReminderCaller"/>. With <c>index=true</c>, <c>ID query TAG TOKEN -</c> reads <see cref="NoteQueries"/>.
-/// <c>unique=true</c> makes the texts of the states named <c>name</c> unique.
+/// <c>unique=true</c> makes the texts of the states named <c>name</c> unique, and <c>bank=true</c> adds
+/// <see cref="TransferBank"/>.
 /// <c>chains=true</c> adds <see cref="MovingChains"/>. An option that begins with <c>Orleans:</c> is a key of the
 /// silo's configuration, and <c>evict=soon</c> applies <see cref="SiloHost.EvictSoon"/>.
 /// </summary>
@@ -98,6 +99,7 @@ internal static class ProviderHost
                     words[2],
                     words[4]
                 ),
+                "transfer" or "balances" or "receipts" or "stall" => TransferBank.AnswerAsync(host.Services, words),
                 _ => null,
             });
 
@@ -134,6 +136,11 @@ internal static class ProviderHost
         {
             var names = RaftIndex.For<Note>(GrainType.Create("note"), "name").On("by-name", static note => note.Text);
             orleans.AddRaftGrainStorage("raft", options => options.Indexes.Add(names.Unique()));
+        }
+
+        if (more.ContainsKey("bank"))
+        {
+            TransferBank.AddTo(orleans);
         }
 
         if (more.ContainsKey("chains"))
