@@ -76,6 +76,37 @@ public sealed partial class StateKindTests
             Assert.Equal(TransactionalStatus.BrokenLock, await ManageAsync(writer, writing, writer.Self));
         });
 
+    [Fact]
+    public async Task A_manager_that_deactivates_aborts_instead_of_waiting_for_a_vote_that_cannot_reach_it()
+    {
+        var manager = Joint(Bare, "a");
+        var transactions = Test.Services.GetRequiredService<ITransactionClient>();
+        await transactions.RunTransaction(TransactionOption.Create, async () =>
+        {
+            await manager.AddJointlyAsync(1, null);
+            var info = TransactionContext.GetRequiredTransactionInfo();
+            info.ReconcilePending();
+            var (self, accesses) = info.Participants.Single();
+            var commit = manager
+                .AsReference<ITransactionManagerExtension>()
+                .PrepareAndCommit(
+                    self.Name,
+                    info.TransactionId,
+                    accesses,
+                    info.TimeStamp,
+                    [self],
+                    totalParticipants: 2
+                );
+            await Test
+                .Services.GetRequiredService<ITransactionSettler>()
+                .SettleAsync(new(manager.GetGrainId(), self.Name), None);
+            await Test.DeactivateAsync(manager);
+            _sent.Writer.TryWrite($"{await commit}");
+            return false;
+        });
+        Assert.Equal(nameof(TransactionalStatus.BrokenLock), await _sent.Reader.ReadAsync());
+    }
+
     // Orleans' own participant leaves such a record: the aborted change has the higher number, and the earlier time.
     [Fact]
     public async Task An_aborted_change_does_not_take_a_later_committed_one_along()

@@ -25,9 +25,8 @@ internal sealed class ConditionWaits(TimeProvider time)
     /// <summary>Call it whenever a condition may have come true.</summary>
     public void Check() => _waits.RemoveAll(static one => one.Condition() && one.Done.TrySetResult(true));
 
-    public void EndOverdue() => _waits.RemoveAll(static one => one.Limit.HasPassed && one.Done.TrySetResult(false));
-
-    public void EndAll() => _waits.RemoveAll(static one => one.Done.TrySetResult(false));
+    /// <summary>Ends the waits whose time is up, or all.</summary>
+    public void End(bool all) => _waits.RemoveAll(one => (all || one.Limit.HasPassed) && one.Done.TrySetResult(false));
 
     private readonly record struct Wait(Func<bool> Condition, Deadline Limit, TaskCompletionSource<bool> Done);
 }

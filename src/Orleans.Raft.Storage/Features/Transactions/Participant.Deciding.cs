@@ -311,23 +311,25 @@ internal sealed partial class Participant<T>
 
     private void OnTick()
     {
+        // The calls that wait for a message would keep the activation from ending, and the next one from beginning.
+        var isLeaving = IsLeaving?.Invoke() is true;
         if (_waits.Count > 0)
         {
             _lock.Break(static holder => holder.Limit.HasPassed);
         }
 
         if (
-            _queue.Find(static one => one is { IsManagedHere: true, Stage: TransactionStage.Queued }) is
-            { Limit.HasPassed: true } late
+            _queue.Find(static one => one is { IsManagedHere: true, Stage: TransactionStage.Queued }) is { } first
+            && (isLeaving || first.Limit.HasPassed)
         )
         {
-            AbortFrom(late, new(TransactionalStatus.PrepareTimeout));
+            AbortFrom(first, new(isLeaving ? TransactionalStatus.BrokenLock : TransactionalStatus.PrepareTimeout));
         }
 
         Remind();
         _isDirty |= _collection is { HasPassed: true };
         Advance();
-        _waits.EndOverdue();
+        _waits.End(all: isLeaving);
     }
 
     private void Remind()

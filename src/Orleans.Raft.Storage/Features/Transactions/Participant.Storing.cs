@@ -67,7 +67,7 @@ internal sealed partial class Participant<T>
         Advance();
         await _waits.UntilAsync(() => !_isWorking, Tick).CompletesWithinAsync(Tick, time, cancellationToken);
         _isStopped = true;
-        _waits.EndAll();
+        _waits.End(all: true);
         _nextRound?.TrySetResult(false);
     }
 

@@ -60,6 +60,9 @@ internal sealed partial class Participant<T>(
 
     public ParticipantId Self => self;
 
+    /// <summary>Whether the activation gets no further messages.</summary>
+    public Func<bool>? IsLeaving { get; init; }
+
     /// <summary>The entries of a value in the state's unique indexes; null if it has no such index.</summary>
     public Func<T, string[]>? UniqueValuesOf { get; init; }
 
@@ -150,6 +153,7 @@ internal sealed partial class Participant<T>(
 
     private string Obstacle =>
         _failure is not null ? $"Its last write or read has failed: {_failure.Message}"
+        : IsLeaving?.Invoke() is true ? "Its grain is being deactivated."
         : _queue is [{ IsManagedHere: false } head, ..]
             ? $"It waits for the outcome of transaction {head.Id} from {head.Manager.Reference?.GrainId}."
         : "Other transactions keep it locked. Let all transactions use their grains in the same order.";

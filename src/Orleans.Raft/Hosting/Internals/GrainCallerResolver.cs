@@ -6,12 +6,14 @@ using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Hosting;
 
-/// <summary>Finds out for whom the running grain works, when its request has to wait in line (docs/monitoring.md#overload).</summary>
+/// <summary>
+/// Finds out for whom the running grain works, when its request has to wait in line (docs/monitoring.md#overload).
+/// </summary>
 /// <remarks>
-/// Nothing repeats a grain's work while it deactivates, in a timer, or when Orleans calls it for a reminder, a stream or
-/// a durable job. Calls of clients and of other grains can keep arriving without limit, so an overload must shed them.
-/// No public API shows an activation's calls, and a call filter would run only after the activation has read its state.
-/// So this class looks at the messages of Orleans' activation.
+/// Nothing repeats a grain's work while it deactivates, in a timer, or when Orleans calls it for a reminder, a stream
+/// or a durable job. Calls of clients and of other grains can keep arriving without limit, so an overload must shed
+/// them. No public API shows an activation's calls, and a call filter would run only after the activation has read its
+/// state. So this class looks at the messages of Orleans' activation.
 /// </remarks>
 internal static class GrainCallerResolver
 {
@@ -58,6 +60,12 @@ internal static class GrainCallerResolver
         var running = new Lazy<IGrainContextAccessor?>(services.GetService<IGrainContextAccessor>);
         return () => Of(running.Value?.GrainContext);
     }
+
+    /// <summary>
+    /// Whether a grain gets no further calls, and deactivates when those that are running have ended.
+    /// </summary>
+    public static bool IsDeactivating(IGrainContext grain) =>
+        IsSupported && grain.GetType() == Activation && Deactivating!.Equals(State!.GetValue(grain));
 
     /// <summary>The caller of a grain; an unknown one outside of grains.</summary>
     public static Caller Of(IGrainContext? grain)

@@ -82,6 +82,7 @@ internal sealed class TransactionalStates(IGrainContextAccessor contexts) : ITra
                 services.GetRequiredService<ITransactionDataCopier<TState>>().DeepCopy
             )
             {
+                IsLeaving = () => GrainCallerResolver.IsDeactivating(activation),
                 UniqueValuesOf = unique is [] ? null : value => UniqueValuesOf(unique, value),
             };
             TransactionEndpoint.Add(contexts, config.StateName, participant);
