@@ -64,7 +64,8 @@ public static class TransferBank
         catch (Exception exception)
         {
             // The test judges the outcome.
-            return $"{(exception is OrleansTransactionAbortedException ? "failed" : "unknown")} - {exception.GetType().Name}";
+            var outcome = exception is OrleansTransactionAbortedException ? "failed" : "unknown";
+            return $"{outcome} - {exception.GetType().Name}";
         }
     }
 
