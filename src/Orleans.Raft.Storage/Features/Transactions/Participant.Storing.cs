@@ -183,7 +183,7 @@ internal sealed partial class Participant<T>
             if (exception is InconsistentStateException or OutcomeUnknownException)
             {
                 Forget(exception as OutcomeUnknownException);
-                return true;
+                return _failures++ == 0;
             }
 
             OnRefused(changes, exception, isAlone);
