@@ -211,7 +211,8 @@ public sealed partial class StateKindTests(StateKindTests.Shared shared)
     [MemberData(nameof(WrappedKinds))]
     public async Task A_state_is_imported_as_the_class_that_its_grain_declares(string kind)
     {
-        var grain = GrainOf(Test, kind);
+        // Other tests clear the usual grain, and an import leaves a cleared state out.
+        var grain = Test.Client.GetGrain<ITallyGrain>(GrainId.Create(kind, "imported"));
         object state = kind is "log" ? new List<Counted> { new(1) } : new Tally { Numbers = [1] };
         var counts = await Catalog.ImportAsync(NameOf(kind), AsyncEnumerable.Repeat((grain.GetGrainId(), state), 1));
         Assert.Equal(1, counts.Written);

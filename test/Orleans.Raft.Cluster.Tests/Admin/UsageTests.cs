@@ -65,15 +65,21 @@ public sealed class UsageTests
     }
 
     [Fact]
-    public async Task A_transactional_state_is_shown_with_its_committed_value()
+    public async Task Transactional_and_event_sourced_states_are_shown_with_their_values()
     {
         await using var scene = new AdminScene(1, 1, groups: 1, static (orleans, _) =>
-            orleans.UseTransactions().AddRaftGrainStorage("deleting")
+            orleans
+                .UseTransactions()
+                .AddRaftGrainStorage("deleting")
+                .AddRaftGrainStorageAsDefault()
+                .AddStateStorageBasedLogConsistencyProvider()
         );
         await scene.StartAsync(0);
         await scene.Grains.GetGrain<Provider.IAccountGrain>("alice").Add(4711);
         var shown = await scene.ExpectAsync("state get account alice", text: "CommittedState");
         Assert.Contains("4711", shown.Output, StringComparison.Ordinal);
+        await scene.Grains.GetGrain<Provider.ISumGrain>("total").Add(815);
+        await scene.ExpectAsync("state get sum total", text: "\"Sum\": 815");
     }
 
     [Fact]

@@ -97,7 +97,7 @@ internal sealed class RestoredIndexes(IndexGroups groups, LocalIndexes indexes, 
             "",
             serializers
         );
-        var isOneType = Array.TrueForAll(own, index => TypeOf(index) == TypeOf(first));
+        var isOneType = own.Length > 1 && Array.TrueForAll(own, index => TypeOf(index) == TypeOf(first));
         return LocalIndexes.Compute(own, record.GrainId, isOneType ? first.Declared.StateOf(record) : record);
 
         static Type TypeOf(LocalIndex index) => index.Declared.Declaration.Target.StateType;
