@@ -68,7 +68,8 @@ public sealed partial class ConsoleTests
         // The page Streams stays open, and must lose its error by itself.
         using var http = new HttpClient { BaseAddress = new Uri(url) };
         var starting = http.PutAsync(new Uri("/stopped", UriKind.Relative), null);
-        while (!starting.IsCompleted)
+        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(300));
+        while (await pace.WaitForNextTickAsync() && !starting.IsCompleted)
         {
             var status = await http.GetStringAsync(new Uri("/admin/api/v1/status", UriKind.Relative));
             Assert.DoesNotMatch("Exception|   at ", status);
@@ -82,7 +83,6 @@ public sealed partial class ConsoleTests
                     Assert.DoesNotContain(one.Text("name"), $"{now["headline"]?["step"]}", StringComparison.Ordinal);
                 }
             );
-            await Task.WhenAny(starting, Task.Delay(TimeSpan.FromMilliseconds(300)));
         }
 
         (await starting).EnsureSuccessStatusCode();

@@ -406,12 +406,12 @@ internal sealed partial class LayoutComparison
                 new(at, text, remedy) { Concerns = value => Written.HasValue(written, value) };
 
             // Even an initial value is misread by a member that begins with another.
-            Change Moved(string text, string remedy, MemberLayout other, bool mayBeRollback = false) =>
+            Change Moved(string text, string remedy, MemberLayout other, bool mayGoBack = false) =>
                 new(at, text, remedy)
                 {
                     Concerns = value => Written.HasValue(written, value) || other.Initial != written.Initial,
-                    IsOfNewValues = mayBeRollback,
-                    IsGuess = mayBeRollback,
+                    IsOfNewValues = mayGoBack,
+                    IsGuess = mayGoBack,
                 };
         }
     }
