@@ -27,7 +27,7 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
             acknowledged = await PutUntilKilledAsync(sample, records);
         }
 
-        Assert.InRange(acknowledged.Count, records.Count / 3, records.Count - 1);
+        Assert.InRange(acknowledged.Count, records.Count / 10, records.Count - 1);
         foreach (var directory in Directories("n1", "n2", "n3"))
         {
             // What the inspector says of a killed silo's directory: whole but for what was never acknowledged, and not
@@ -411,7 +411,7 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
             .Select(line => line.Split('\t'))
             .ToDictionary(parts => parts[0], parts => parts[1], StringComparer.Ordinal);
 
-    /// <summary>Writes many records at once, and kills the process when a third of them are acknowledged.</summary>
+    /// <summary>Writes many records at once, and kills the process when a tenth of them are acknowledged.</summary>
     private static async Task<HashSet<string>> PutUntilKilledAsync(
         SampleProcess sample,
         Dictionary<string, string> records
@@ -429,7 +429,7 @@ public sealed class KeyValueStoreTests(SharedSample shared) : IDisposable
                 );
                 acknowledged.Enqueue(record.Key);
                 await (
-                    Interlocked.Increment(ref count) == records.Count / 3
+                    Interlocked.Increment(ref count) == records.Count / 10
                         ? sample.Process.KillAsync()
                         : Task.CompletedTask
                 );
