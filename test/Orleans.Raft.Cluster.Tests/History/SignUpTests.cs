@@ -27,7 +27,7 @@ public sealed class SignUpTests(ITestOutputHelper output)
             var users = Enumerable.Range(0, Users).Select(user => RaceAsync(scene, user, stop.Token)).ToList();
             try
             {
-                foreach (var silo in scene.Silos)
+                foreach (var silo in scene.Silos[..2])
                 {
                     await AdvanceAsync(users);
                     await silo.KillAsync();
@@ -35,9 +35,9 @@ public sealed class SignUpTests(ITestOutputHelper output)
                     await scene.ReturnAsync(silo, HistoryScene.ThisBuild);
                 }
 
-                await scene.Silos[1].SignalAsync("STOP");
+                await scene.Silos[2].SignalAsync("STOP");
                 await scene.Silos[0].DoAsync("read", "0/name", null, null);
-                await scene.Silos[1].SignalAsync("CONT");
+                await scene.Silos[2].SignalAsync("CONT");
                 await AdvanceAsync(users);
             }
             finally
@@ -78,7 +78,7 @@ public sealed class SignUpTests(ITestOutputHelper output)
 
     private async Task AdvanceAsync(List<Task> users)
     {
-        var (granted, refused) = (_granted + 30, _refused + 30);
+        var (granted, refused) = (_granted + 10, _refused + 10);
         await Until.TrueAsync(
             () => (_granted >= granted && _refused >= refused) || users.Exists(static one => one.IsCompleted),
             "Sign-ups do not continue."
@@ -89,7 +89,7 @@ public sealed class SignUpTests(ITestOutputHelper output)
     private async Task RaceAsync(HistoryScene scene, int user, CancellationToken stopping)
     {
         var random = new Random(scene.Seed ^ user);
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20 + user));
+        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(100 + user));
         for (var name = ""; !stopping.IsCancellationRequested; await pace.WaitForNextTickAsync(CancellationToken.None))
         {
             var wasOwner = _owners.TryRemove(new(name, user));

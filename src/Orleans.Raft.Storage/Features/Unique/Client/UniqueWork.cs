@@ -24,7 +24,7 @@ internal sealed class UniqueWork(
     private static readonly TimeSpan Backlog = TimeSpan.FromMinutes(1);
 
     // Reviews that have gathered share their commands.
-    private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(15);
 
     private readonly ReservationGroups _groups = groups;
     private readonly UniqueBuild[] _builds =
