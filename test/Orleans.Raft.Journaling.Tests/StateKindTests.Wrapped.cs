@@ -250,6 +250,9 @@ public sealed partial class StateKindTests
             new()
             {
                 CommittedState = new() { Numbers = [committed] },
+
+                // The silo settles an old one by itself, at once.
+                Metadata = new() { TimeStamp = committed is Overdue ? DateTime.UnixEpoch : DateTime.UtcNow },
                 PendingStates =
                 [
                     new()
