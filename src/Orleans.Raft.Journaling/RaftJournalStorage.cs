@@ -91,6 +91,19 @@ internal sealed class RaftJournalStorage(
             ));
 
     /// <inheritdoc/>
+    public IAsyncEnumerable<GrainItem> ReadItemsAsync(CancellationToken cancellationToken)
+    {
+        var grainOf = GrainItem.ParserOf(services);
+        return HeadsAsync(null, null, null, cancellationToken)
+            .Where(static one => !JobShards.Contains(one.Id))
+            .Select(one => new GrainItem(grainOf(one.Id), async token =>
+            {
+                await new RaftJournal(this, one.Id).DeleteAsync(token);
+                return true;
+            }));
+    }
+
+    /// <inheritdoc/>
     public async Task<bool> TryDeleteAllAsync(CancellationToken cancellationToken)
     {
         var ids = await HeadsAsync(null, null, null, cancellationToken)

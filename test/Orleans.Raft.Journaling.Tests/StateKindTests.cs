@@ -222,6 +222,34 @@ public sealed partial class StateKindTests(StateKindTests.Shared shared)
     }
 
     [Fact]
+    public async Task Active_grains_of_every_kind_are_erased_and_the_feed_tells_so()
+    {
+        var grains = Array.ConvertAll(All, kind => Test.Client.GetGrain<ITallyGrain>(GrainId.Create(kind, "tenant/a")));
+        await Task.WhenAll(grains.Select(static grain => grain.AddAsync(1)));
+        await AddToAllAsync(Test, 1);
+        var before = await Catalog.ChangesAsync(cursor: null);
+
+        var receipt = await Test
+            .Services.GetRequiredService<IRaftErasures>()
+            .EraseAsync(RaftErasure.OfKeyPrefix("tenant/"))
+            .WaitAsync(TimeSpan.FromSeconds(60));
+
+        Assert.Equal(
+            All.Order(),
+            receipt.Deleted.Where(static one => one.Kind != "events").Select(static one => one.Owner).Order()
+        );
+        var after = await Catalog.ChangesAsync(before.Cursor);
+        Assert.Equal(
+            All.Length - 1,
+            after.Changes.Where(static one => one.Record is null).DistinctBy(static one => one.GrainId).Count()
+        );
+        Assert.All(await Task.WhenAll(grains.Select(static grain => grain.ListAsync())), Assert.Empty);
+        Assert.All(await Task.WhenAll(All.Select(kind => GrainOf(Test, kind).ListAsync())), numbers =>
+            Assert.Single(numbers)
+        );
+    }
+
+    [Fact]
     public async Task The_test_cluster_resets_every_kind_and_seeds_and_reads_only_stored_states()
     {
         await AddToAllAsync(Test, 1);

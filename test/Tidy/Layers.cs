@@ -94,11 +94,18 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         // Other storages have stored the full name of MoveMarker.
         new("Moves", $"{Storage}/Features/Moves", $"{Storage}.Moves {Storage}.Provider", $"{OnRows} States Indexes"),
         new("Releases", $"{Storage}/Features/Releases", $"{Storage}.Releases", $"{OnRows} States Indexes Moves"),
+        new("Feed", $"{Storage}/Features/Feed", $"{Storage}.Feed", $"{OnRows} States Moves"),
+        new(
+            "Erasure",
+            $"{Storage}/Features/Erasure",
+            $"{Storage}.Erasure",
+            $"{OnRows} Engine.Api States Indexes Streams Outbox Moves Unique"
+        ),
         new(
             "Provider",
             $"{Storage}/Provider",
             $"{Storage}.Provider",
-            $"{OnRows} EngineHosting States Indexes Unique Outbox Expiry Transactions Moves Releases"
+            $"{OnRows} EngineHosting States Indexes Unique Outbox Expiry Transactions Moves Releases Erasure Feed"
         ),
         new(
             "StreamHosting",
@@ -137,7 +144,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Orleans.Raft.Admin",
             "Abstractions Wire Replication Cluster Hosting Client Metadata Records Backup Rows Reminders "
                 + "Streams States Indexes Expiry "
-                + $"Internals Moves Provider Clustering Engine.Api SingleActivation.Api {Hosts}"
+                + $"Internals Moves Provider Clustering Engine.Api Erasure.Api Feed.Api SingleActivation.Api {Hosts}"
         ),
         new(
             "Testing",

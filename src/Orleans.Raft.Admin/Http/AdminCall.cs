@@ -70,6 +70,9 @@ internal sealed class AdminCall(HttpContext context, Caller caller, AdminSilo si
     public string[] Words(string name) =>
         body[name] is JsonArray array ? [.. array.Select(item => $"{item}")] : Optional(name)?.Split(',') ?? [];
 
+    /// <summary>An optional argument that is a JSON array, or a text with one item on each line.</summary>
+    public string[] Lines(string name) => body[name] is JsonArray ? Words(name) : Optional(name)?.Split('\n') ?? [];
+
     /// <summary>A whole number from <paramref name="least"/> to <paramref name="most"/>.</summary>
     public long Number(string name, long least, long most, long? fallback = null) =>
         Optional(name) is null && fallback is { } given ? given

@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Admin;
@@ -20,6 +21,7 @@ internal sealed class StateRoutes : IAdminRoutes
             new("GET", "state-types", AdminRights.States, ListKindsAsync),
             new("GET", "states", AdminRights.States, ListAsync),
             new("GET", "states/export", AdminRights.States, ExportAsync),
+            new("POST", "states/changes", AdminRights.States | AdminRights.Change, ReadChangesAsync),
             new("GET", "state", AdminRights.States, GetAsync),
             new("POST", "state/clear", AdminRights.States | AdminRights.Change, ClearAsync),
             new("POST", "state/rewrite", AdminRights.States | AdminRights.Change, RewriteAsync),
@@ -91,6 +93,43 @@ internal sealed class StateRoutes : IAdminRoutes
         }
 
         return new { States = states, Next = (string?)null };
+    }
+
+    // A cursor may be too long for a URL.
+    private static async Task<object?> ReadChangesAsync(AdminCall call)
+    {
+        var providers = StateStore
+            .Select(call.Silo.Services, call.Optional("provider"))
+            .Select(static one => one.Provider)
+            .ToList();
+        var provider =
+            providers.Count == 1 ? providers[0]
+            : providers.FindAll(static one => one != "PubSubStore") is [var only] ? only
+            : throw new AdminException(
+                400,
+                $"Each provider has a feed of its own. Name one of: {MessageText.List(providers)}."
+            );
+        var catalog = call.Silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(provider);
+        var page = await catalog.ChangesAsync(call.Optional("cursor"), call.Aborted);
+        var keys = new GrainKeys(call.Silo.Services);
+        var changes = page.Changes.ToLookup(static one => one.Record is not null);
+        return new
+        {
+            page.IsReset,
+            States = changes[true]
+                .Select(one => StateValueView.Of(ViewOf(one), one.Record!, keys, isBrief: true))
+                .ToList(),
+            Cleared = changes[false].Select(ViewOf).ToList(),
+            page.Cursor,
+            page.HasMore,
+        };
+
+        StateView ViewOf(RaftChangedState change) =>
+            StateView.Of(new StateId(provider, RecordKey.Create(change.GrainId, change.StateName)), keys) with
+            {
+                Etag = change.Record?.ETag,
+                Bytes = change.Record?.Payload.Length ?? 0,
+            };
     }
 
     // The states that match a listing's arguments, from its cursor on.

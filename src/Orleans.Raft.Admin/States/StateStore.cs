@@ -175,7 +175,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
             {
                 RecordKey.TryParse(found.Item.Key.Span, out var grain, out var name);
                 var etag = found.Item.Record.Version.ToString();
-                return new GrainItem(grain.Type, _ => TryClearAsync(grain, name, etag));
+                return new GrainItem(grain, _ => TryClearAsync(grain, name, etag));
             });
 
     private Task ClearAsync(GrainId grain, string name, string? etag) =>

@@ -37,7 +37,7 @@ internal sealed class JobOrphans(IServiceProvider services, IOptions<DurableJobs
             {
                 foreach (var job in Replay(await new RaftJournal(storage, shard.Id).PeekAsync(cancellationToken)))
                 {
-                    yield return new(job.TargetGrainId.Type, token => manager.CancelAsync(job, token));
+                    yield return new(job.TargetGrainId, token => manager.CancelAsync(job, token));
                 }
             }
         }

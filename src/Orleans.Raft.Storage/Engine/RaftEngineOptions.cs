@@ -140,11 +140,12 @@ public sealed class RaftEngineOptions
     /// <summary>
     /// Bytes per second that the state store's compactions may read, and so about what they write. The limit leaves the
     /// disk time for the log's fsyncs, for which every write waits. Set it to half of the volume's throughput. If
-    /// compactions fall behind, callers are slowed down. If it is set, rows leave the cache when they are flushed, because
-    /// compactions would read cached rows beyond the limit.
+    /// compactions fall behind, callers are slowed down. If it is set, rows leave the cache when they are flushed,
+    /// because compactions would read cached rows beyond the limit.
     /// </summary>
     /// <value>
-    /// Defaults to null: 64 MiB for each processor, up to 256 MiB, which all silos of the process share. At least 64 KiB.
+    /// Defaults to null: 64 MiB for each processor, up to 256 MiB, which all silos of the process share. At least 64
+    /// KiB.
     /// </value>
     public long? StateCompactionBytesPerSecond { get; set; }
 
@@ -155,6 +156,13 @@ public sealed class RaftEngineOptions
     /// </summary>
     /// <value>Defaults to 128 MiB, and is never more than a tenth of the volume. 0 keeps nothing free.</value>
     public long ReserveBytes { get; set; } = DefaultReserveBytes;
+
+    /// <summary>
+    /// For how long the silo's files may keep content that was cleared or overwritten. To drop it, the silo rewrites
+    /// all its files after half to three quarters of this time.
+    /// </summary>
+    /// <value>Defaults to one day. 10 seconds to 3,650 days.</value>
+    public TimeSpan DeletedDataRetention { get; set; } = TimeSpan.FromDays(1);
 
     /// <summary>
     /// Opens a data directory also where its file system has no locks, as some network file systems. Nothing then keeps
@@ -175,6 +183,12 @@ public sealed class RaftEngineOptions
         Check(nameof(StateMemoryBytes), StateMemoryBytes, 4 << 20, long.MaxValue);
         Check(nameof(StateWriteBufferBytes), StateWriteBufferBytes, 64 << 10, StateMemoryBytes);
         Check(nameof(StateCompactionBytesPerSecond), StateCompactionBytesPerSecond ?? 64 << 10, 64 << 10, 1L << 40);
+        Check(
+            nameof(DeletedDataRetention),
+            DeletedDataRetention.Ticks,
+            10 * TimeSpan.TicksPerSecond,
+            3650 * TimeSpan.TicksPerDay
+        );
         Check(nameof(IdleMark), IdleMark.Ticks, TimeSpan.TicksPerMillisecond, TimeSpan.TicksPerHour);
     }
 

@@ -17,7 +17,9 @@ internal sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory, IDat
         _time = time ?? TimeProvider.System;
     }
 
-    /// <summary>Whether directories get a <see cref="Ballast"/>: those of silos do, those that tools open don't.</summary>
+    /// <summary>
+    /// Whether directories get a <see cref="Ballast"/>: those of silos do, those that tools open don't.
+    /// </summary>
     internal bool KeepsBallast { get; init; }
 
     /// <inheritdoc/>
@@ -60,7 +62,10 @@ internal sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory, IDat
 
     /// <inheritdoc/>
     IDataDirectory IDataDirectories.At(LogStoreSettings settings) =>
-        new EngineDirectory(new WalPaths(settings.Directory), _options.AcceptMissingLocks, _time);
+        new EngineDirectory(new WalPaths(settings.Directory), _options.AcceptMissingLocks, _time)
+        {
+            DeletedDataRetention = _options.DeletedDataRetention,
+        };
 
     private RaftEngineOptions OptionsFor(LogStoreSettings settings)
     {

@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using Orleans.Raft.Storage.Feed;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
@@ -21,6 +22,7 @@ internal static class StateMachineFactory
         OutboxKeys.RowKinds,
         MoveRows.RowKinds,
         Tombstones.RowKinds,
+        FeedRows.RowKinds,
     }
         .SelectMany(static kinds => kinds)
         .ToDictionary(static kind => kind.Tag)
@@ -38,11 +40,12 @@ internal static class StateMachineFactory
         var moves = new MoveRows(storedConstants, layout, indexes);
         var tombstones = new Tombstones(storedConstants, layout);
         var unique = new UniqueCheck(indexes);
+        var feed = new FeedRows(storedConstants, origin.Id.Index);
         var writes = new WriteDecider(
             storedConstants,
             gate: moves,
             checks: [tombstones, unique],
-            effects: [indexes, moves, tombstones, unique]
+            effects: [indexes, moves, tombstones, unique, feed]
         );
         var states = new StateHandler(storedConstants, layout, gate: moves, writes);
         return new GrainStateMachine(
@@ -61,6 +64,7 @@ internal static class StateMachineFactory
                 [Tags.Unique] = new UniqueRows(storedConstants, indexes),
                 [Tags.Move] = moves,
                 [Tags.Purge] = tombstones,
+                [Tags.Feed] = feed,
                 [Tags.Batch] = new StateBatchCommand(writes),
                 [Tags.ImportBatch] = new StateBatchCommand(writes),
             }

@@ -9,9 +9,12 @@ internal interface IJournalList
     /// <summary>The journals whose ids have a prefix, from one id on, in ordinal order.</summary>
     IAsyncEnumerable<JournalSummary> SummarizeAsync(string? prefix, string? first, CancellationToken cancellationToken);
 
+    /// <summary>The journals of grains. This reads the heads of all journals.</summary>
+    IAsyncEnumerable<GrainItem> ReadItemsAsync(CancellationToken cancellationToken);
+
     /// <summary>
-    /// Deletes all journals, which no grain may have open, except those of durable jobs: Orleans keeps them open. False,
-    /// and nothing is deleted, if there are jobs of which no <see cref="IJobObserver"/> could hear.
+    /// Deletes all journals, which no grain may have open, except those of durable jobs: Orleans keeps them open.
+    /// False, and nothing is deleted, if there are jobs of which no <see cref="IJobObserver"/> could hear.
     /// </summary>
     Task<bool> TryDeleteAllAsync(CancellationToken cancellationToken);
 }

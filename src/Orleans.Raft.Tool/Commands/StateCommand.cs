@@ -59,6 +59,18 @@ internal sealed class StateCommand : IRemoteCommand
     public static Option<ushort> LimitOption() =>
         new("--limit") { Description = "The most rows to print; 0 for all.", DefaultValueFactory = _ => 100 };
 
+    /// <summary>A state as one flat object, which tools for tables can take.</summary>
+    public static JsonObject LineOf(JsonNode found) =>
+        new(
+            found["state"]!
+                .AsObject()
+                .Concat(found.AsObject().Where(field => field.Key != "state"))
+                .Where(field =>
+                    field.Key is not ("grain" or "group") && (field.Value is not null || field.Key == "value")
+                )
+                .Select(field => KeyValuePair.Create(field.Key, field.Value?.DeepClone()))
+        );
+
     public Command Create(RemoteCommands commands)
     {
         Symbol[] one = [_type, _key, _programKey, _name, _provider, _id];
@@ -75,6 +87,7 @@ internal sealed class StateCommand : IRemoteCommand
                 HistoryAsync
             ),
             commands.Make("export", "Prints states with their values, as JSON Lines.", [.. many, _to], ExportAsync),
+            new StateChangesCommand().Create(commands),
             new StateImportCommand().Create(commands),
             commands.Make("put", "Writes a state from JSON.", [.. one, _etag, _file, commands.Yes], session =>
                 PutAsync(session, commands)
@@ -389,18 +402,6 @@ internal sealed class StateCommand : IRemoteCommand
             } while (next is not null);
         }
     }
-
-    // One flat object, which tools for tables can take.
-    private static JsonObject LineOf(JsonNode found) =>
-        new(
-            found["state"]!
-                .AsObject()
-                .Concat(found.AsObject().Where(field => field.Key != "state"))
-                .Where(field =>
-                    field.Key is not ("grain" or "group") && (field.Value is not null || field.Key == "value")
-                )
-                .Select(field => KeyValuePair.Create(field.Key, field.Value?.DeepClone()))
-        );
 
     private async Task<int> AcceptLossAsync(Session session)
     {

@@ -23,7 +23,8 @@ internal interface IDataDirectory
 
     /// <summary>Reads the files of the open stores and checks their checksums. Returns the damage, or null.</summary>
     /// <param name="log">The open log.</param>
-    /// <param name="pace">Is told of the bytes that were read, and delays the next read. Throws to end the scrub.</param>
+    /// <param name="pace">Is told of the bytes that were read, and delays the next read. Throws to end the
+    /// scrub.</param>
     Task<string?> ScrubAsync(ILogStore log, Func<long, Task> pace);
 
     /// <summary>Empties the directory of the closed stores, and keeps a bounded part. Returns where that is.</summary>
@@ -40,6 +41,23 @@ internal interface IDataDirectory
 
     /// <summary>Saves a report, and deletes the oldest ones if there are too many. Returns its path.</summary>
     string SaveEvidence(string subject, string report);
+}
+
+/// <summary>A data directory whose files can be replaced, so that they lose what was deleted.</summary>
+internal interface IRewritableDirectory
+{
+    /// <summary>For how long its files may keep what was deleted.</summary>
+    TimeSpan DeletedDataRetention { get; }
+
+    /// <summary>When the last complete rewrite began; null if there was none.</summary>
+    DateTimeOffset? ReadRewriteTime();
+
+    /// <summary>Copies what the open stores still need to new files, and deletes all older ones.</summary>
+    /// <exception cref="IOException">There is no room, or a reader still needs the old files.</exception>
+    Task RewriteAsync(ILogStore log, IStateStore state, DateTimeOffset began, CancellationToken cancellationToken);
+
+    /// <summary>Deletes the files that <see cref="IDataDirectory.SetAside"/> has kept for at least some time.</summary>
+    void DeleteSetAsideStores(TimeSpan age);
 }
 
 /// <summary>A state store that remembers damage that a read, a write or a compaction has met.</summary>

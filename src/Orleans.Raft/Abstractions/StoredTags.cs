@@ -51,6 +51,7 @@ internal static class StoredTags
         public const byte Purge = 110;
         public const byte Batch = 120;
         public const byte ImportBatch = 121;
+        public const byte Feed = 130;
     }
 
     /// <summary>The same in a group of reminders, streams or journals.</summary>
@@ -84,6 +85,7 @@ internal static class StoredTags
         public const byte Republish = 18;
         public const byte DeleteLetter = 19;
         public const byte ChangeCheckpoint = 20;
+        public const byte Erase = 21;
         public const byte Relay = 80;
     }
 
@@ -132,6 +134,9 @@ internal static class StoredTags
         public const byte PurgePass = 110;
         public const byte PurgeState = 111;
         public const byte PurgeFence = 112;
+        public const byte FeedHead = 130;
+        public const byte FeedChange = 131;
+        public const byte FeedTail = 132;
     }
 
     /// <summary>The byte after the id in a row of <see cref="StateRows.IndexEntry"/>. Entries have 0 to 2.</summary>

@@ -34,6 +34,9 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
     // Ticker only: the least size of the logs since it last made a round due.
     private long _leastLiveBytes;
 
+    /// <summary>Cuts whole logs, so that the files can lose what was deleted.</summary>
+    public FileRewriter Files { get; } = new(settings, shared, groups);
+
     /// <summary>Runs rounds until the silo stops.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {

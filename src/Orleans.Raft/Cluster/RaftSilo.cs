@@ -314,6 +314,7 @@ internal sealed partial class RaftSilo
         _background = Task.WhenAll(
             FollowAsync(),
             _settings.Compacts ? Compactor.RunAsync(_stopping.Token) : Task.CompletedTask,
+            _settings.Compacts ? Compactor.Files.RunAsync(_stopping.Token) : Task.CompletedTask,
             _placement.RunAsync(_stopping.Token),
             Audit.RunAsync(_stopping.Token),
             Links.RunAsync(() => Survey.Unanswered, _stopping.Token),
@@ -325,8 +326,8 @@ internal sealed partial class RaftSilo
     }
 
     /// <summary>
-    /// Waits until this silo runs no replica that a recovery has removed while it was away. Returns null, or why the silo
-    /// must not serve grains.
+    /// Waits until this silo runs no replica that a recovery has removed while it was away. Returns null, or why the
+    /// silo must not serve grains.
     /// </summary>
     public Task<string?> AwaitRecoveriesAsync(CancellationToken cancellationToken) =>
         _keeper.AwaitRecoveriesAsync(cancellationToken);

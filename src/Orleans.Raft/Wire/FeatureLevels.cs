@@ -71,6 +71,12 @@ internal static class FeatureLevels
     /// <summary>Groups of grain states take batches whose answer says why a state was not written.</summary>
     public const int ImportBatches = 17;
 
+    /// <summary>Groups of grain states record their changes for the feed that consumers pull.</summary>
+    public const int Feeds = 17;
+
+    /// <summary>Silos carry out the erasures in the catalog, and queues erase the events of an entry.</summary>
+    public const int Erasures = 17;
+
     /// <summary>The control group takes <see cref="CatalogStep.RaiseLevel"/>, at any level of its catalog.</summary>
     public const int RaisedLevels = 17;
 

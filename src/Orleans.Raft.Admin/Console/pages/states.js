@@ -95,7 +95,8 @@ async function load({ parameters: { id, history: shown, type, prefix, programKey
 
 const renderList = ({ types, states, next }, view) => [
   heading('States', 'The stored states of grains. Reading one here does not activate its grain.', h('button', { type: 'button', onclick: view.refresh }, 'Refresh'),
-    action(view, 'Find in backups…', () => findHistory(view))),
+    action(view, 'Find in backups…', () => findHistory(view)),
+    action(view, 'Erase…', () => erase(view), 'risky')),
   card(null, [
     h('div.filters',
       select('Grain type', view.parameters.type, [['', 'All types'], ...[...new Set(types.map(kind => kind.type))].map(type => [type, visible(type)])],
@@ -127,6 +128,35 @@ const clear = (view, state) => confirm(view, {
   then: () => view.go({ id: null, type: state.type }),
 });
 
+// The first step only counts, and the second asks with these counts.
+function erase(view, state) {
+  let choice, plan;
+  confirm(view, {
+    title: state ? 'Erase this grain?' : 'Erase the grains with a key prefix?',
+    text: 'The next step shows what would be deleted, and asks before it erases.',
+    fields: [
+      ...state ? [] : [{ name: 'prefix', label: 'Key starts with', placeholder: 'tenant-7/' }],
+      { name: 'streams', label: 'A stream to erase too (optional)', placeholder: 'PROVIDER/NAMESPACE/KEY' },
+    ],
+    verb: 'Search',
+    onlyReads: true,
+    run: async values => {
+      choice = { id: state?.id, ...values };
+      plan = await post('erasures/plan', choice);
+      return { message: 'Nothing has been erased yet.' };
+    },
+    then: () => confirm(view, {
+      title: 'Erase for good?',
+      text: [visible(plan.description), 'It can’t be canceled. Each silo rewrites its files, and the job’s result is the receipt.'],
+      phrase: plan.confirmation,
+      verb: 'Erase',
+      isDangerous: true,
+      run: () => post('erasures', { ...choice, confirmation: plan.confirmation }),
+      then: () => view.go({ id: null }),
+    }),
+  });
+}
+
 // Colours the names and the strings of a JSON text, unless it is so long that this would be slow.
 function highlight(json) {
   const parts = json.length > 100000 ? [json] : json.split(/("(?:[^"\\]|\\.)*":?)/);
@@ -137,7 +167,8 @@ const renderOne = ({ state, serializer, valueType, value, note, payload }, view)
   heading(h('span.key', visible(state.key)), visible(programKey(state) ? state.grain : state.type),
     h('button', { type: 'button', onclick: view.refresh }, 'Refresh'),
     action(view, 'History…', () => findHistory(view, state)),
-    action(view, 'Clear…', () => clear(view, state), 'risky')),
+    action(view, 'Clear…', () => clear(view, state), 'risky'),
+    action(view, 'Erase…', () => erase(view, state), 'risky')),
   card(null, facts(
     ['State', visible(state.name)],
     ['Group', groupLink(state.group)],

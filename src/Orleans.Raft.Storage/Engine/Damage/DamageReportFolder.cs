@@ -4,8 +4,8 @@ using System.Text.RegularExpressions;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// The folder <c>damaged</c> of a data directory: reports on damaged replicas, and the files of stores that were given up.
-/// Names begin with the time, and the oldest are deleted, so the folder stays bounded.
+/// The folder <c>damaged</c> of a data directory: reports on damaged replicas, and the files of stores that were given
+/// up. Names begin with the time, and the oldest are deleted, so the folder stays bounded.
 /// </summary>
 /// <param name="paths">The data directory.</param>
 /// <param name="time">Names the entries.</param>
@@ -87,6 +87,24 @@ internal sealed partial class DamageReportFolder(WalPaths paths, TimeProvider ti
         }
 
         return folder;
+    }
+
+    /// <summary>
+    /// Deletes the files of the stores that were taken at least some time ago, and leaves their descriptions.
+    /// </summary>
+    public void DeleteStores(TimeSpan age)
+    {
+        var stores = Directory.Exists(_path) ? Oldest(Directory.GetDirectories(_path, "*-store"), most: 1) : [];
+        foreach (var store in stores)
+        {
+            if (
+                (time.GetUtcNow().UtcDateTime - File.GetLastWriteTimeUtc(Path.Combine(store, Description))).Duration()
+                >= age
+            )
+            {
+                EngineOwnedFiles.DeleteStores(new WalPaths(store));
+            }
+        }
     }
 
     // Those that must go so that one more fits.

@@ -1,18 +1,23 @@
+using System.Globalization;
 using RocksDbSharp;
 
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// The engine's data directory as files. The checks open the files by their names, beside the running stores, so no cache
-/// or open handle of the stores hides what a restart would find.
+/// The engine's data directory as files. The checks open the files by their names, beside the running stores, so no
+/// cache or open handle of the stores hides what a restart would find.
 /// </summary>
 /// <param name="paths">The directory.</param>
 /// <param name="acceptsMissingLocks">Whether it may be changed on a file system without locks.</param>
 /// <param name="time">Names the evidence.</param>
-internal sealed class EngineDirectory(WalPaths paths, bool acceptsMissingLocks, TimeProvider time) : IDataDirectory
+internal sealed class EngineDirectory(WalPaths paths, bool acceptsMissingLocks, TimeProvider time)
+    : IDataDirectory,
+        IRewritableDirectory
 {
     private readonly PhysicalFileSystem _files = PhysicalFileSystem.Instance;
     private readonly DamageReportFolder _evidence = new(paths, time);
+
+    public TimeSpan DeletedDataRetention { get; init; }
 
     public Guid? ReadStoreId()
     {
@@ -62,6 +67,36 @@ internal sealed class EngineDirectory(WalPaths paths, bool acceptsMissingLocks, 
             _files.Delete(paths.Renewing);
         }
     }
+
+    public DateTimeOffset? ReadRewriteTime() =>
+        !IsGone(paths.Rewritten)
+        && DateTimeOffset.TryParse(File.ReadAllText(paths.Rewritten), CultureInfo.InvariantCulture, out var began)
+            ? began
+            : null;
+
+    // A silo whose files were deleted may have the last copy in those that it has open.
+    public async Task RewriteAsync(
+        ILogStore log,
+        IStateStore state,
+        DateTimeOffset began,
+        CancellationToken cancellationToken
+    )
+    {
+        if ((FindMissing() ?? (state as IDamageReporter)?.FindMissing()) is { } missing)
+        {
+            throw new IOException($"The files are not rewritten, because {missing}.");
+        }
+
+        await ((WalLogStore)log).RewriteAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+        await ((RocksStateStore)state).RewriteAsync(cancellationToken).ConfigureAwait(false);
+
+        // A power cut must not bring the old files back. If it takes the time instead, the next rewrite comes early.
+        _files.SyncDirectory(paths.LogDirectory);
+        _files.SyncDirectory(paths.StateDirectory);
+        await File.WriteAllTextAsync(paths.Rewritten, $"{began:O}", cancellationToken).ConfigureAwait(false);
+    }
+
+    public void DeleteSetAsideStores(TimeSpan age) => _evidence.DeleteStores(age);
 
     public string SaveEvidence(string subject, string report) => _evidence.Save(subject, report);
 

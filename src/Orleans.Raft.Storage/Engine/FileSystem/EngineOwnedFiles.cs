@@ -4,9 +4,9 @@ namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// Tells the engine's files from those of others (docs/safety/damage.md#own-files). A data directory may be the
-/// application's only volume, and <c>log</c> and <c>state</c> are common names. So code that deletes or moves files never
-/// takes all that a folder has, but only the names that the engine and RocksDB give. Where another program's file has a
-/// name that they would take, the directory is refused.
+/// application's only volume, and <c>log</c> and <c>state</c> are common names. So code that deletes or moves files
+/// never takes all that a folder has, but only the names that the engine and RocksDB give. Where another program's file
+/// has a name that they would take, the directory is refused.
 /// </summary>
 internal static partial class EngineOwnedFiles
 {
@@ -24,7 +24,9 @@ internal static partial class EngineOwnedFiles
     public static string[] OfState(string folder, string pattern = "*") =>
         Array.FindAll(List(folder, pattern), IsOfState);
 
-    /// <summary>Durably deletes the closed stores of a directory. The directory stays, since it may be a mount point.</summary>
+    /// <summary>
+    /// Durably deletes the closed stores of a directory. The directory stays, since it may be a mount point.
+    /// </summary>
     public static void DeleteStores(WalPaths paths)
     {
         Delete(paths.LogDirectory, OfLog(paths.LogDirectory));
@@ -108,6 +110,7 @@ internal static partial class EngineOwnedFiles
             paths.Identity,
             paths.Identity + ".new",
             paths.Renewing,
+            paths.Rewritten,
             Path.Combine(paths.Directory, Ballast.Name),
             Path.Combine(paths.Directory, Quota.TestName),
         ];

@@ -9,6 +9,9 @@ internal sealed class MoveRequest(Segment from)
     /// <summary>Segment to empty.</summary>
     public Segment From { get; } = from;
 
+    /// <summary>True for a request without entries, which makes the writer go on to the next segment.</summary>
+    public bool BeginsSegment { get; init; }
+
     /// <summary>Which entries.</summary>
     public List<(WalGroup Group, long Index, byte[] Record)> Entries { get; } = [];
 

@@ -13,13 +13,13 @@ internal sealed class SegmentMover(WalLog log, Func<MoveRequest, bool> commit)
     /// <summary>
     /// Empties the oldest segment if the directory is too large for what it holds. True if there may be more to do.
     /// </summary>
-    public bool TryEmptyOldest()
-    {
-        if (log.Segments.FindToEmpty() is not { } segment)
-        {
-            return false;
-        }
+    public bool TryEmptyOldest() => log.Segments.FindToEmpty() is { } segment && TryEmpty(segment);
 
+    /// <summary>
+    /// Empties a segment that is no longer written. False if an entry can't be read, or the store stops.
+    /// </summary>
+    public bool TryEmpty(Segment segment)
+    {
         var request = new MoveRequest(segment);
         foreach (var group in log.GetGroups())
         {

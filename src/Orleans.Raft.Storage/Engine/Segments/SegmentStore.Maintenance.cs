@@ -163,7 +163,10 @@ internal sealed partial class SegmentStore
     /// </summary>
     private long NextSize_NeedsLock(long bytes)
     {
-        var next = Math.Min(segmentBytes, _segments.Count == 0 ? FirstSegmentBytes : _segments[^1].Size * Growth);
+        var next = Math.Min(
+            segmentBytes,
+            _segments.Count == 0 ? FirstSegmentBytes : _segments[^1].Size * (_isRewriting ? 1 : Growth)
+        );
         return bytes <= next ? next : Math.Max(segmentBytes, bytes);
     }
 
@@ -269,7 +272,7 @@ internal sealed partial class SegmentStore
                 _retired.RemoveAt(i);
             }
 
-            files.Recycle(segment, keep: segment.Size == segmentBytes && MayKeepSpare());
+            files.Recycle(segment, keep: !_isRewriting && segment.Size == segmentBytes && MayKeepSpare());
         }
     }
 }

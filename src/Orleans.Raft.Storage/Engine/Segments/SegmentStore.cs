@@ -17,6 +17,7 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
     private readonly Queue<(Segment Segment, List<IndexItem> Items)> _toIndex = new();
     private readonly Stack<List<IndexItem>> _itemLists = new();
     private Segment? _ready;
+    private volatile bool _isRewriting;
 
     // Maintenance only: a segment that exists but is not in the manifest yet, and whether the manifest is out of date.
     private Segment? _unlisted;

@@ -22,7 +22,10 @@ internal sealed class RocksHandles : IDisposable
     private const ulong EventLogBytes = 2 << 20;
 
     // Limited, because opening the database reads the whole manifest into memory.
-    private const ulong ManifestBytes = 4 << 20;
+    public const ulong ManifestBytes = 4 << 20;
+
+    // RocksDB's default: how far a manifest may grow beyond the size with which it began.
+    public const int ManifestGrowthPercent = 500;
     private const nuint ManifestStep = 64 << 10;
 
     // Each compaction of level 0 rewrites the level below it, so twice RocksDB's number of files saves a third of the
@@ -68,6 +71,9 @@ internal sealed class RocksHandles : IDisposable
             .SetBlockBasedTableFactory(table);
 
         Native.Instance.rocksdb_options_set_max_background_jobs(Options.Handle, RocksThreads.Jobs);
+
+        // Below this level, RocksDB's log has the keys at which compactions pause, and it would keep erased ones.
+        Options.SetInfoLogLevel(InfoLogLevel.Warn);
         CompactionRate.Limit(Options, options.StateCompactionBytesPerSecond);
 
         // Otherwise even a small store fills the whole cache over time, with blocks that compactions have replaced.
@@ -155,8 +161,8 @@ internal sealed class RocksHandles : IDisposable
         return table;
     }
 
-    // A level that is smaller than what level 0 brings at once would pass most of it on, a few files at a time, and each
-    // of those rewrites much of the next level. The size of files limits it, since that fits the volume.
+    // A level that is smaller than what level 0 brings at once would pass most of it on, a few files at a time, and
+    // each of those rewrites much of the next level. The size of files limits it, since that fits the volume.
     private static long FirstLevelBytesOf(RaftEngineOptions options) =>
         Math.Clamp(
             options.StateWriteBufferBytes * Level0Compacted,

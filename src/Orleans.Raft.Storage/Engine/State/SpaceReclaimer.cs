@@ -22,6 +22,9 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
     private const int MostFilesInStep = 25;
     private const int LeastFilesInStep = 2;
 
+    // RocksDB's number for a compaction that also rewrites each file of the last level.
+    private const byte ForceLastLevel = 2;
+
     private readonly FullCompactionPolicy _policy = new(leastBytes: options.StateFileBytes / 2);
     private readonly ConcurrentQueue<long> _deleted = new();
     private readonly Stopwatch _clock = Stopwatch.StartNew();
@@ -33,6 +36,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
     private long _reads;
     private bool _isStopped;
     private bool _isWorking;
+    private TaskCompletionSource? _asked;
 
     private long Room => PhysicalFileSystem.Instance.GetRoom(path).Free;
 
@@ -63,12 +67,25 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
         }
     }
 
+    /// <summary>Rewrites all files, as far as there is room. The caller must check which are left.</summary>
+    public Task CompactAllAsync()
+    {
+        lock (_signal)
+        {
+            Monitor.Pulse(_signal);
+            return _isStopped
+                ? Task.CompletedTask
+                : (_asked ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+        }
+    }
+
     /// <summary>Ends the thread, and aborts a running compaction. Call it before the gate is closed.</summary>
     public void Stop()
     {
         lock (_signal)
         {
             _isStopped = true;
+            Interlocked.Exchange(ref _asked, null)?.SetResult();
             Monitor.Pulse(_signal);
             if (_isWorking)
             {
@@ -106,6 +123,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
                     Reclaim(StateKeys.FirstRow(generation), StateKeys.FirstRow(generation + 1));
                 }
 
+                CompactIfAsked();
                 CompactIfDue();
             }
         }
@@ -116,7 +134,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
         lock (_signal)
         {
             _isWorking = false;
-            if (!_isStopped)
+            if (!_isStopped && _asked is null)
             {
                 Monitor.Wait(_signal, options.ReclaimInterval);
             }
@@ -124,6 +142,22 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
             _isWorking = !_isStopped;
             return _isWorking ? gate.Enter() : null;
         }
+    }
+
+    private void CompactIfAsked()
+    {
+        if (Interlocked.Exchange(ref _asked, null) is not { } asked)
+        {
+            return;
+        }
+
+        // A compaction that runs out of room would fail the store's writes.
+        if (Room > options.ReserveBytes / 2 + Math.Min(ReadFiles().Bytes, 2 * _step))
+        {
+            Compact(null, null, rewritesAll: true);
+        }
+
+        asked.SetResult();
     }
 
     private void CompactIfDue()
@@ -206,13 +240,18 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
     }
 
     // Reports no error: RocksDB keeps it, and fails the next write with it. Null keys stand for the whole database.
-    private void Compact(byte[]? first, byte[]? end)
+    private void Compact(byte[]? first, byte[]? end, bool rewritesAll = false)
     {
         var native = Native.Instance;
         var settings = native.rocksdb_compactoptions_create();
 
         // Otherwise it first waits for other compactions, which can't be aborted and never end on a full disk.
         native.rocksdb_compactoptions_set_allow_write_stall(settings, 1);
+        if (rewritesAll)
+        {
+            native.rocksdb_compactoptions_set_bottommost_level_compaction(settings, ForceLastLevel);
+        }
+
         native.rocksdb_compact_range_opt(
             database.Handle,
             settings,

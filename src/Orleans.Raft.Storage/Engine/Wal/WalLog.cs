@@ -130,6 +130,15 @@ internal sealed class WalLog : IDisposable
     /// <param name="queue">Supplies more writes while the first ones are planned; may be null.</param>
     public void Commit(List<PendingWrite> writes, Action<PendingWrite>? finished = null, WriteQueue? queue = null)
     {
+        if (writes[0].Move is { BeginsSegment: true })
+        {
+            _segments.Advance(BatchHeader.Pad(BatchHeader.Size), CarrySize());
+            BeginBatch(0);
+            Flush(BatchFlags.Marker);
+            finished?.Invoke(writes[0]);
+            return;
+        }
+
         // Room is made once for the whole batch, so when room is scarce all writes are taken before planning.
         var takesMore = queue is not null && IsRoomy(queue.MaxBatch);
         while (!takesMore && queue?.TryTakeMore(writes) == true) { }

@@ -41,6 +41,9 @@ internal sealed class WalLogStore : ILogStore
 
     private LogStoreException? _failure;
 
+    // A rewrite that the keeper has yet to begin.
+    private TaskCompletionSource? _rewrite;
+
     // How long a disk that has filled up, or has room again, may go unnoticed.
     private static readonly TimeSpan RoomInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RoomPause = TimeSpan.FromMilliseconds(100);
@@ -136,6 +139,19 @@ internal sealed class WalLogStore : ILogStore
     public IReadOnlyCollection<ReplicaId> GetRemovedReplicas(RaftGroupId group) => _log.GetRemovedReplicas(group);
 
     public long NewGeneration() => _log.NewGeneration();
+
+    /// <summary>Moves the live entries to new segments, and deletes all files that there are now.</summary>
+    /// <exception cref="IOException">There is no room, an entry can't be read, or the store stops.</exception>
+    public async Task RewriteAsync()
+    {
+        var own = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var rewrite = Interlocked.CompareExchange(ref _rewrite, own, null) ?? own;
+        _wakeKeeper.Set();
+        await Task.WhenAny(rewrite.Task, _stopped.Task).ConfigureAwait(false);
+        await (rewrite.Task.IsCompleted ? rewrite.Task : throw new IOException(Failure().Message)).ConfigureAwait(
+            false
+        );
+    }
 
     public LogStoreStatus GetStatus()
     {
@@ -283,6 +299,11 @@ internal sealed class WalLogStore : ILogStore
 
                 _ballast?.Adjust();
                 _freeSpace.Look();
+                if (Interlocked.Exchange(ref _rewrite, null) is { } rewrite)
+                {
+                    Rewrite(rewrite);
+                }
+
                 _log.Segments.IsShrinking = IsQuiet() || _freeSpace.IsShort;
                 if ((!isAsked && !_log.Segments.IsShrinking) || !TryMaintain())
                 {
@@ -300,6 +321,44 @@ internal sealed class WalLogStore : ILogStore
         }
     }
 
+    private void Rewrite(TaskCompletionSource rewrite)
+    {
+        var segments = _log.Segments;
+        try
+        {
+            var firstNew = segments.BeginRewrite();
+            var goesOn = true;
+            while (goesOn && (segments.Oldest.Id < firstNew || segments.HasRetired))
+            {
+                var oldest = segments.Oldest;
+
+                // The next segment is made here, because the writer would wait for room with all writes behind it.
+                goesOn = !_isStopping && !_freeSpace.IsShort && TryMaintain(SegmentHeader.Size);
+                goesOn =
+                    goesOn
+                    && (
+                        segments.LastId < firstNew
+                            ? Move(new(oldest) { BeginsSegment = true })
+                            : oldest.Id >= firstNew || oldest.LiveBytes == 0 || _mover.TryEmpty(oldest)
+                    );
+            }
+
+            if (goesOn)
+            {
+                rewrite.SetResult();
+                return;
+            }
+
+            var reason = _freeSpace.Shortage?.Description
+                ?? (_isStopping ? "the silo stops" : "an entry can't be read");
+            rewrite.SetException(new IOException($"The log of store {Identity} was not rewritten: {reason}."));
+        }
+        finally
+        {
+            segments.EndRewrite();
+        }
+    }
+
     /// <summary>True if the log grows so slowly that spare files and half-empty segments save no work.</summary>
     private bool IsQuiet()
     {
@@ -313,11 +372,11 @@ internal sealed class WalLogStore : ILogStore
     }
 
     /// <summary>False if there is no room for a file; nothing is lost, and the next round tries again.</summary>
-    private bool TryMaintain()
+    private bool TryMaintain(long bytes = 0)
     {
         try
         {
-            _log.Segments.Maintain();
+            _log.Segments.Maintain(bytes);
             if (!_log.Segments.IsAwaited)
             {
                 _freeSpace.OnMade();

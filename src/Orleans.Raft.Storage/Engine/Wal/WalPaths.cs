@@ -9,6 +9,8 @@ internal sealed record WalPaths(string Directory)
 
     public string Renewing => Path.Combine(Directory, "renewing");
 
+    public string Rewritten => Path.Combine(Directory, "rewritten");
+
     public string LogDirectory => Path.Combine(Directory, "log");
 
     public string StateDirectory => Path.Combine(Directory, "state");

@@ -15,7 +15,7 @@ internal sealed class ReminderOrphans(IRaftReminderCatalog catalog, RaftReminder
             ? AsyncEnumerable.Empty<GrainItem>()
             : catalog
                 .ExportAsync(cancellationToken)
-                .Select(entry => new GrainItem(entry.GrainId.Type, token =>
+                .Select(entry => new GrainItem(entry.GrainId, token =>
                     table.RemoveRow(entry.GrainId, entry.ReminderName, entry.ETag!, token)
                 ));
 }

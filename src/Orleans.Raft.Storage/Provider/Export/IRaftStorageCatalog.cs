@@ -76,6 +76,18 @@ public interface IRaftStorageCatalog
         CancellationToken cancellationToken
     );
 
+    /// <summary>
+    /// Reads the next page of a feed that begins with all states, and then has the newest version of each state that
+    /// has changed. If you apply the pages in order, your copy ends with exactly the provider's states. It returns at
+    /// once, also if nothing has changed, and any silo can continue at a cursor.
+    /// </summary>
+    /// <param name="cursor">That of the last page that you have applied; null to begin.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="ArgumentException">The text is no cursor.</exception>
+    /// <exception cref="RaftException">A group could not answer, or an upgrade or a move of states is not finished. The
+    /// cursor stays valid.</exception>
+    Task<RaftChangePage> ChangesAsync(string? cursor, CancellationToken cancellationToken = default);
+
     /// <summary>Reads one stored state without activating its grain; null if there is none.</summary>
     /// <param name="grainId">The grain that owns the state.</param>
     /// <param name="stateName">Name of the state, as in the grain's <c>[PersistentState]</c>.</param>

@@ -3,6 +3,7 @@ using System.Text;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Expiry;
+using Orleans.Raft.Storage.Feed;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Releases;
@@ -38,6 +39,9 @@ internal sealed class RaftStorageCatalog(
 
     /// <summary>Writes records and objects.</summary>
     public required StateImporter Importer { get; init; }
+
+    /// <summary>Reads the changes.</summary>
+    public required FeedReader Feed { get; init; }
 
     /// <summary>Judges the history of the state classes in a backup.</summary>
     public required HistoryChanges History { get; init; }
@@ -113,6 +117,14 @@ internal sealed class RaftStorageCatalog(
 
             progress?.Report(page.Progress);
         }
+    }
+
+    /// <inheritdoc/>
+    public async Task<RaftChangePage> ChangesAsync(string? cursor, CancellationToken cancellationToken)
+    {
+        await router.OwnersAsync(cancellationToken);
+        RequireWhole();
+        return await Feed.ReadAsync(cursor, cancellationToken);
     }
 
     /// <inheritdoc/>

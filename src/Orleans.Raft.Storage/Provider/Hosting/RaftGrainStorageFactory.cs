@@ -6,6 +6,7 @@ using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Erasure;
 using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Metadata;
@@ -119,6 +120,7 @@ internal static class RaftGrainStorageFactory
             Foreign = ForeignOf(services, name, options),
             Importer = services.GetRequiredKeyedService<StateImporter>(name),
             History = new(release, router),
+            Feed = new(router, new(router, serializers), options.ChangeRetention, time),
             Unique = services.GetRequiredKeyedService<UniqueImports>(name),
             Rewriter = new(release, router, services.GetRequiredKeyedService<PayloadGuard>(name), options.MaxStateSize),
             RequireWhole = () => MoveHost.RequireWhole(services, name),
@@ -132,6 +134,17 @@ internal static class RaftGrainStorageFactory
         var (options, router, serializers) = PartsOf(services, name);
         var guard = services.GetRequiredKeyedService<PayloadGuard>(name);
         return new(name, options, (router, serializers, IndexesOf(services, name), guard), services);
+    }
+
+    /// <summary>Creates the provider's part in erasures.</summary>
+    public static ErasedStates CreateErasure(IServiceProvider services, string name)
+    {
+        var options = OptionsOf(services, name);
+        return new(name, services)
+        {
+            KeyRetention = options.Move is null ? TombstonePurger.LongestLifeOf(options.ClearedStateRetention) : null,
+            FeedRetention = TombstonePurger.LongestLifeOf(options.ChangeRetention),
+        };
     }
 
     /// <summary>Creates what reaches the groups for the provider's indexes.</summary>

@@ -57,6 +57,13 @@ public sealed class RaftGrainStorageOptions
     public TimeSpan ClearedStateRetention { get; set; } = TimeSpan.FromMinutes(10);
 
     /// <summary>
+    /// How far a consumer of <c>IRaftStorageCatalog.ChangesAsync</c> may fall behind before it must begin again. The
+    /// groups record changes only while there is a consumer.
+    /// </summary>
+    /// <value>7 days by default. 1 second to 3,650 days.</value>
+    public TimeSpan ChangeRetention { get; set; } = TimeSpan.FromDays(7);
+
+    /// <summary>
     /// Largest serialized state in bytes. The write of a larger one is logged as an error, and fails before anything is
     /// sent. From 80 % of this size on, a warning is logged.
     /// </summary>

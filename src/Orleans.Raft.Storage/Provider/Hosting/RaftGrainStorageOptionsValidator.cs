@@ -123,7 +123,8 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         if (options is { ChangeFeedProvider: null, ChangeFeedStream: not null })
         {
             Refuse(
-                $"{nameof(options.ChangeFeedStream)} is set, and has no effect without {nameof(options.ChangeFeedProvider)}"
+                $"{nameof(options.ChangeFeedStream)} is set, and has no effect without "
+                    + $"{nameof(options.ChangeFeedProvider)}"
             );
         }
 
@@ -135,7 +136,8 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         )
         {
             Refuse(
-                $"{nameof(options.ChangeFeedProvider)} is '{streams}', and this silo has no Raft stream provider of that "
+                $"{nameof(options.ChangeFeedProvider)} is '{streams}', and this silo has no Raft stream "
+                    + "provider of that "
                     + $"name. Call AddRaftStreams(\"{streams}\")"
             );
         }
@@ -154,6 +156,13 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         if (options.ClearedStateRetention is { TotalSeconds: < 1 } retention)
         {
             Refuse($"{nameof(options.ClearedStateRetention)} is {retention}; it must be at least 00:00:01");
+        }
+
+        if (options.ChangeRetention is { TotalSeconds: < 1 } or { TotalDays: > 3650 })
+        {
+            Refuse(
+                $"{nameof(options.ChangeRetention)} is {options.ChangeRetention}; it must be 00:00:01 to 3650.00:00:00"
+            );
         }
 
         var effective = options.RequestTimeout ?? _raft.RequestTimeout;

@@ -9,6 +9,7 @@ using Orleans.Raft;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Erasure;
 using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Moves;
 using Orleans.Raft.Storage.Outbox;
@@ -120,6 +121,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.AddOutboxes();
         services.AddExpiry(name);
         TransactionalStates.AddTo(services);
+        RaftErasures.AddTo(services.AddSingleton(provider => RaftGrainStorageFactory.CreateErasure(provider, name)));
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
             ActivatorUtilities.CreateInstance<TombstonePurger>(provider, name)
         );

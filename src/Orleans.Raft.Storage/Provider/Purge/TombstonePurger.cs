@@ -4,20 +4,24 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Feed;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Proposes the steps that <see cref="Tombstones"/> finds, in the groups of one provider.</summary>
+/// <summary>
+/// Proposes the steps that <see cref="Tombstones"/> finds, and the sweeps of the <see cref="FeedRows"/>, in the groups
+/// of one provider.
+/// </summary>
 internal sealed class TombstonePurger(
     string provider,
     IOptionsMonitor<RaftGrainStorageOptions> options,
     IFeatureHost host,
     IServiceProvider services,
     ILogger<TombstonePurger> logger
-) : WorkQueue(host, logger, RulesFor(options.Get(provider).ClearedStateRetention))
+) : WorkQueue(host, logger, RulesFor(ShorterRetention(options.Get(provider))))
 {
     private static readonly TimeSpan LongestInterval = TimeSpan.FromSeconds(150);
 
@@ -25,6 +29,10 @@ internal sealed class TombstonePurger(
     private readonly RaftGrainStorageOptions _options = options.Get(provider);
 
     private GroupRouter Router => field ??= services.GetRequiredKeyedService<GroupRouter>(_provider);
+
+    /// <summary>How long a row outlives a retention at most: two passes, which each begin with a round.</summary>
+    public static TimeSpan? LongestLifeOf(TimeSpan retention) =>
+        retention.TotalDays > 3650 ? null : 2 * (retention + LongestInterval);
 
     public static WorkRules RulesFor(TimeSpan retention) =>
         new("purge", new TimeSpan(Math.Min(retention.Ticks / 4, LongestInterval.Ticks)))
@@ -36,10 +44,26 @@ internal sealed class TombstonePurger(
             UrgentAfter = TimeSpan.FromHours(1),
         };
 
-    // While a move is declared, grains may have ETags of the other storage, and states may be fetched from there.
-    protected override bool Covers(RaftGroupId group) => group.Name == _provider && _options.Move is null;
+    protected override bool Covers(RaftGroupId group) => group.Name == _provider;
 
-    protected override GroupTask[] CreateTasks(LocalReplica replica) => [new Purge(this, replica)];
+    // While a move is declared, grains may have ETags of the other storage, and states may be fetched from there.
+    protected override GroupTask[] CreateTasks(LocalReplica replica) =>
+        _options.Move is null
+            ? [new Step(StepAsync, replica), new Step(SweepAsync, replica)]
+            : [new Step(SweepAsync, replica)];
+
+    private static TimeSpan ShorterRetention(RaftGrainStorageOptions options) =>
+        new(Math.Min(options.ClearedStateRetention.Ticks, options.ChangeRetention.Ticks));
+
+    private async Task<StepResult> SweepAsync(LocalReplica replica, CancellationToken stopping)
+    {
+        var sweep = FeedRows.SweepOf(Host.Time.GetUtcNow(), _options.ChangeRetention);
+        var group = Host.Groups.GetGroup(_provider, replica.Group.Index);
+        var hasMore =
+            !(await replica.QueryAsync(sweep, stopping)).IsEmpty
+            && !(await group.ProposeAsync(sweep, stopping)).IsEmpty;
+        return hasMore ? new(HasMore: true, Weight: 1) : default;
+    }
 
     private async Task<StepResult> StepAsync(LocalReplica replica, CancellationToken stopping)
     {
@@ -101,9 +125,10 @@ internal sealed class TombstonePurger(
         }
     }
 
-    private sealed class Purge(TombstonePurger purger, LocalReplica replica) : GroupTask(replica)
+    private sealed class Step(Func<LocalReplica, CancellationToken, Task<StepResult>> step, LocalReplica replica)
+        : GroupTask(replica)
     {
         public override Task<StepResult> StepAsync(CancellationToken cancellationToken) =>
-            purger.StepAsync(Replica, cancellationToken);
+            step(Replica, cancellationToken);
     }
 }

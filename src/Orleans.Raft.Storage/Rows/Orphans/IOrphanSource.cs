@@ -16,9 +16,24 @@ internal interface IOrphanSource
 }
 
 /// <summary>Something that is stored for a grain.</summary>
-/// <param name="Type">The grain's type.</param>
+/// <param name="Grain">The grain.</param>
 /// <param name="DeleteAsync">Deletes it. Returns false if it has changed or disappeared since it was read.</param>
-internal sealed record GrainItem(GrainType Type, Func<CancellationToken, Task<bool>> DeleteAsync);
+internal sealed record GrainItem(GrainId Grain, Func<CancellationToken, Task<bool>> DeleteAsync)
+{
+    public GrainType Type => Grain.Type;
+
+    /// <summary>
+    /// Finds the grain whose id a text is, although a type may contain slashes. The default if there is none.
+    /// </summary>
+    public static Func<string, GrainId> ParserOf(IServiceProvider services)
+    {
+        var keys = new Hosting.GrainKeys(services);
+        return text =>
+            keys.Parse(text) is var (type, key) ? GrainId.Create(type, key)
+            : GrainId.TryParse(text, out var grain) ? grain
+            : default;
+    }
+}
 
 /// <summary>A kind of items that make Orleans call their grains, so that orphans among them fail.</summary>
 /// <param name="Name">Its name in the HTTP API.</param>

@@ -31,6 +31,8 @@ internal sealed class FeatureHost(LocalRaft raft, SiloDirectory silos, WorkMonit
 
     public Pacer Pacer => raft.Opened.Pacer;
 
+    public FileRewriter Files => raft.Opened.Compactor.Files;
+
     public bool HasJoined => raft.Opened.Record.Genesis is not null;
 
     public IEnumerable<RaftGroupId> AwaitedGroups =>

@@ -78,20 +78,27 @@ internal sealed partial class Replica
     /// <summary>Cuts the log below what the state store has on disk.</summary>
     /// <param name="keepsTail">Whether slow followers are left some entries. False when there are some that can't be
     /// read.</param>
-    public void PostCompact(bool keepsTail = true) =>
+    public void PostCompact(bool keepsTail = true) => PostAction(() => Compact(long.MaxValue, keepsTail));
+
+    /// <summary>Cuts the log up to an index, as far as the state store has that on disk.</summary>
+    /// <param name="index">The index.</param>
+    /// <param name="sparesLagging">Whether the entries stay that other members lack.</param>
+    public void PostCompactTo(long index, bool sparesLagging) =>
         PostAction(() =>
+            Compact(sparesLagging ? Math.Min(index, _compaction.FindNeeded(_confState)) : index, keepsTail: false)
+        );
+
+    private void Compact(long limit, bool keepsTail)
+    {
+        limit = Math.Min(limit, _tasks?.Sender.FindCutLimit() ?? long.MaxValue);
+        if (_compaction.FindCut(_applied, limit, keepsTail, _confState) is { } cut)
         {
-            if (
-                _compaction.FindCut(_applied, _tasks?.Sender.FindCutLimit() ?? long.MaxValue, keepsTail, _confState) is
-                { } cut
-            )
-            {
-                var append = _appends.Next();
-                append.Batch.CompactTo(_context.Settings.Log, cut);
-                ReplicaEvents.LogCompacted(_context.Logger, Group, Id, Node.Term, cut.Index);
-                Write(append);
-            }
-        });
+            var append = _appends.Next();
+            append.Batch.CompactTo(_context.Settings.Log, cut);
+            ReplicaEvents.LogCompacted(_context.Logger, Group, Id, Node.Term, cut.Index);
+            Write(append);
+        }
+    }
 
     /// <summary>
     /// Cuts the log of a replica that has faulted below what is applied: all that its next start does not need.
@@ -113,8 +120,8 @@ internal sealed partial class Replica
             : AskAsync(() => Promise(command));
 
     /// <summary>
-    /// True while the replica is still bound to skip a command, although the operator's request to skip it was withdrawn.
-    /// The silo has no record of that if its call had timed out before the replica agreed.
+    /// True while the replica is still bound to skip a command, although the operator's request to skip it was
+    /// withdrawn. The silo has no record of that if its call had timed out before the replica agreed.
     /// </summary>
     public bool HasWithdrawnPromise(Catalog catalog) => _skipped.HasWithdrawnPromise(catalog);
 
@@ -132,7 +139,8 @@ internal sealed partial class Replica
             // state nor the commit index on disk shows that, since an answer waits for neither.
             throw Silo.Errors.Refused(
                 $"{Group}: replica {Id} has yet to apply entries up to {mayBeApplied}, and may have applied "
-                    + $"{command.Index} before it restarted. The request is repeated, and can be decided when the group has a leader: "
+                    + $"{command.Index} before it restarted. The request is repeated, and can be decided when "
+                    + "the group has a leader: "
                     + $"where the other replicas have stopped at that entry, restart their silos."
             );
         }

@@ -39,8 +39,8 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
         (!_isHeld || IsOverBudget(Log.FirstIndex - 1))
         && (
             CountSuperfluous(applied) >= entries
-            // Saving a state as a whole costs its size, so the log may grow that large. Entries that are not applied can't
-            // be cut, whatever their size.
+            // Saving a state as a whole costs its size, so the log may grow that large. Entries that are not applied
+            // can't be cut, whatever their size.
             || (
                 Log is ISizedLog log
                 && log.Bytes > Math.Max(context.Silo.MaxLogBytes, state.SavedBytes)
@@ -116,6 +116,9 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
             Save(applied, confState, isApplying, new TaskCompletionSource<bool>());
         }
     }
+
+    /// <inheritdoc cref="LaggingMembers.FindCutLimit" path="/summary"/>
+    public long FindNeeded(ConfState members) => _lagging.FindCutLimit(context, members);
 
     /// <summary>Up to where the log can be cut; null where there is nothing to cut.</summary>
     /// <param name="applied">The applied index.</param>

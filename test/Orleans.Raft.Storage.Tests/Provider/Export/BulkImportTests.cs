@@ -77,6 +77,22 @@ public sealed class BulkImportTests : IDisposable
     }
 
     [Fact]
+    public async Task The_feed_has_each_state_of_a_batch_once()
+    {
+        var page = await Catalog.ChangesAsync(cursor: null);
+        await Catalog.ImportAsync("s", CartsOf("cart", Enumerable.Range(0, 1500)));
+        var changed = new List<GrainId>();
+        while (page.HasMore)
+        {
+            page = await Catalog.ChangesAsync(page.Cursor);
+            changed.AddRange(page.Changes.Select(static one => one.GrainId));
+        }
+
+        Assert.Equal(1500, changed.Count);
+        Assert.Equal(1500, changed.Distinct().Count());
+    }
+
+    [Fact]
     public async Task The_rows_before_a_failure_of_the_source_are_written()
     {
         var rows = CartsOf("cart", [1, 2, 3]).Select(row => row.Item2.Text == "3" ? throw new IOException() : row);

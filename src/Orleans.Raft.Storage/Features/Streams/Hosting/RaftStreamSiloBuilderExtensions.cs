@@ -53,6 +53,10 @@ public static class RaftStreamSiloBuilderExtensions
             AddQueues(services, name, family);
             AddAgents(builder, name);
             services.AddOutboxTarget(name);
+            services.AddSingleton(provider => new EventEraser(
+                provider.GetRequiredKeyedService<StreamQueues>(name),
+                provider.GetRequiredService<Serialization.Serializer>()
+            ));
             OrphanMonitor
                 .AddTo(services)
                 .AddSingleton<IOrphanSource>(provider => new SubscriptionOrphans(provider, name));
@@ -121,7 +125,8 @@ public static class RaftStreamSiloBuilderExtensions
             services.AddSingleton<IOutgoingGrainCallFilter>(static one => one.GetRequiredService<AgentCallFilter>());
             services.AddSummarizedLog<SiloStreamAdapter>(["Name", "Group"]);
 
-            // Otherwise each stream that was ever used would leave a tombstone. First, so that the application can differ.
+            // Otherwise each stream that was ever used would leave a tombstone. First, so that the application can
+            // differ.
             services.Insert(
                 0,
                 ServiceDescriptor.Singleton<IConfigureOptions<RaftGrainStorageOptions>>(
@@ -204,8 +209,10 @@ public static class RaftStreamSiloBuilderExtensions
         return options.MaxEventSize + EnvelopeBytes <= Math.Min(window, message)
             ? new RowFamilyOptions(source, options.Groups, options.ReplicationFactor, options.RequestTimeout)
             : throw new OrleansConfigurationException(
-                $"{source}: {nameof(options.MaxEventSize)} is {options.MaxEventSize}. With {EnvelopeBytes} bytes for its "
-                    + $"envelope it must fit {nameof(RaftOptions)}.{nameof(RaftOptions.LaneWindowBytes)} = {window} and "
+                $"{source}: {nameof(options.MaxEventSize)} is {options.MaxEventSize}. With {EnvelopeBytes} "
+                    + "bytes for its "
+                    + $"envelope it must fit {nameof(RaftOptions)}.{nameof(RaftOptions.LaneWindowBytes)} = "
+                    + $"{window} and "
                     + $"{nameof(SiloMessagingOptions)}.{nameof(SiloMessagingOptions.MaxMessageBodySize)} = {message}."
             );
     }

@@ -31,7 +31,7 @@ internal sealed class SubscriptionOrphans(IServiceProvider services, string prov
             .ReadAllAsync(cancellationToken)
             .SelectMany(OrleansStreaming.SubscriptionsOf)
             .Where(one => one.Stream.ProviderName == provider)
-            .Select(one => new GrainItem(one.Consumer.Type, async token =>
+            .Select(one => new GrainItem(one.Consumer, async token =>
             {
                 await pubSub.UnregisterConsumer(one.SubscriptionId, one.Stream, token);
                 return true;

@@ -15,7 +15,7 @@ internal static class FailedEventExtractor
         var payload = EventPayload.Decode(entry.Payload);
         var first = failure.Id.Place;
         var count = failure.LastPlace - first + 1;
-        return count < payload.Count && TryRead(serializer, payload.Events) is { } events
+        return count < payload.Count && TryRead(serializer, payload.Events) is { Length: > 0 } events
             ? entry with
             {
                 Payload = new EventPayload(
@@ -27,7 +27,8 @@ internal static class FailedEventExtractor
             : entry;
     }
 
-    private static object?[]? TryRead(Serializer serializer, ReadOnlyMemory<byte> events)
+    /// <summary>The events of an entry; null if this silo can't read them.</summary>
+    public static object?[]? TryRead(Serializer serializer, ReadOnlyMemory<byte> events)
     {
         try
         {

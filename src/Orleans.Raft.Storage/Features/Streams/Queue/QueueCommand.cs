@@ -18,32 +18,49 @@ internal enum QueueCommandKind : byte
     /// <summary>Stores the <see cref="FailureList"/> that is its content.</summary>
     Failures = StoredTags.QueueCommands.Failures,
 
-    /// <summary>Skips an event for one subscription, and may keep it as a dead letter (<see cref="DeadLetters"/>).</summary>
+    /// <summary>
+    /// Skips an event for one subscription, and may keep it as a dead letter (<see cref="DeadLetters"/>).
+    /// </summary>
     Skip = StoredTags.QueueCommands.Skip,
 
-    /// <summary>Moves the dead letter whose <see cref="DeliveryId"/> is its content to the queue's end, if there is room.</summary>
+    /// <summary>
+    /// Moves the dead letter whose <see cref="DeliveryId"/> is its content to the queue's end, if there is room.
+    /// </summary>
     Republish = StoredTags.QueueCommands.Republish,
 
     /// <summary>Deletes the dead letter whose <see cref="DeliveryId"/> is its content.</summary>
     DeleteLetter = StoredTags.QueueCommands.DeleteLetter,
 
-    /// <summary>Applies the <see cref="CheckpointChange"/> that is its content, if the checkpoint has its revision.</summary>
+    /// <summary>
+    /// Applies the <see cref="CheckpointChange"/> that is its content, if the checkpoint has its revision.
+    /// </summary>
     ChangeCheckpoint = StoredTags.QueueCommands.ChangeCheckpoint,
 
-    /// <summary>Adds the <see cref="RelayedEvents"/> that are its content, except those that the queue has taken before.</summary>
+    /// <summary>
+    /// Replaces the entry whose number is its argument by its content, which has no events (<see cref="EventEraser"/>).
+    /// </summary>
+    Erase = StoredTags.QueueCommands.Erase,
+
+    /// <summary>
+    /// Adds the <see cref="RelayedEvents"/> that are its content, except those that the queue has taken before.
+    /// </summary>
     Relay = StoredTags.QueueCommands.Relay,
 }
 
-/// <summary>A provider's options, as far as results depend on them. Commands carry them, since silos may differ.</summary>
+/// <summary>
+/// A provider's options, as far as results depend on them. Commands carry them, since silos may differ.
+/// </summary>
 internal readonly record struct QueueLimits(ushort Queues, long MaxBytes, bool MayDrop)
 {
-    /// <summary>Whether the queue may delete behind undelivered entries: from <see cref="FeatureLevels.StuckEvents"/> on.</summary>
+    /// <summary>
+    /// Whether the queue may delete behind undelivered entries: from <see cref="FeatureLevels.StuckEvents"/> on.
+    /// </summary>
     public bool MayHold { get; init; }
 }
 
 /// <summary>
-/// The content of a <see cref="RowCommand"/> for a queue. Little-endian: the number of queues (2), the limit of bytes (8),
-/// flags (1: undelivered entries may be dropped, 2: they may be held), an argument (8), and the rest.
+/// The content of a <see cref="RowCommand"/> for a queue. Little-endian: the number of queues (2), the limit of bytes
+/// (8), flags (1: undelivered entries may be dropped, 2: they may be held), an argument (8), and the rest.
 /// </summary>
 internal readonly record struct QueueCommand(
     QueueCommandKind Kind,

@@ -45,6 +45,9 @@ internal readonly struct QueueKeys(uint hash)
     /// <summary>All rows <see cref="Letter"/>.</summary>
     public KeyRange AllLetters => KeyRange.OfPrefix(RowKey.Create(LetterTable, hash, [0]));
 
+    /// <summary>All rows <see cref="LetterEntry"/>.</summary>
+    public KeyRange AllLetterEntries => KeyRange.OfPrefix(RowKey.Create(LetterEntryTable, hash, [0]));
+
     /// <summary>All rows <see cref="Index"/>, by stream.</summary>
     public KeyRange AllIndexes =>
         new(RowKey.Create(IndexTable, hash, [0]), RowKey.Create(IndexTable, hash, [byte.MaxValue]));
@@ -91,7 +94,9 @@ internal readonly struct QueueKeys(uint hash)
     /// <summary>Of a stream's last entry that was deleted: how many events it had, and its number.</summary>
     public byte[] Deleted(ReadOnlySpan<byte> stream) => RowKey.Create(DeletedTable, hash, stream);
 
-    /// <summary>The reverse of <see cref="Deleted"/>: the stream for a number, so that the oldest can be found.</summary>
+    /// <summary>
+    /// The reverse of <see cref="Deleted"/>: the stream for a number, so that the oldest can be found.
+    /// </summary>
     public byte[] DeletedOrder(long number) => RowKey.Create(DeletedOrderTable, hash, BytesOf(number));
 
     /// <summary>A <see cref="LaggingStreamRow"/>.</summary>

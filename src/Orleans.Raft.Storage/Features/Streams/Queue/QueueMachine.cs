@@ -13,8 +13,8 @@ namespace Orleans.Raft.Storage.Streams;
 /// <para>
 /// Entries are deleted from the front, once the queue's checkpoint says that they are delivered. The front passes
 /// undelivered ones, and leaves them behind (<see cref="LaggingStreamRow"/>). Each stream loses its entries in order,
-/// and the queue remembers the last number that it deleted. That tells a subscriber with an old token whether it has missed
-/// something, or whether its stream was merely silent.
+/// and the queue remembers the last number that it deleted. That tells a subscriber with an old token whether it has
+/// missed something, or whether its stream was merely silent.
 /// </para>
 /// </remarks>
 /// <param name="maxDeletedStreams">For how many streams a queue remembers that number.</param>
@@ -41,6 +41,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
             QueueCommandKind.Checkpoint => queue.TryCheckpoint(decoded.Content),
             QueueCommandKind.ChangeCheckpoint => queue.TryChangeCheckpoint(decoded.Content),
             QueueCommandKind.Expire => queue.TryExpire((long)decoded.Argument),
+            QueueCommandKind.Erase => queue.TryErase((long)decoded.Argument, decoded.Content),
             QueueCommandKind.Failures => queue.TryRecordFailures(decoded.Content),
             QueueCommandKind.Skip => letters.TrySkip(decoded.Content),
             QueueCommandKind.Republish => letters.TryRemove(decoded.Content, entry =>
@@ -143,6 +144,20 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
                 rows.Put(keys.Failures, content.ToArray());
             }
 
+            return true;
+        }
+
+        public bool TryErase(long number, ReadOnlyMemory<byte> content)
+        {
+            var (_, row, entry) = Read(number);
+            if (entry.IsAnnouncement || !entry.Stream.Span.SequenceEqual(QueueEntry.Decode(content).Stream.Span))
+            {
+                return false;
+            }
+
+            rows.Put(row.Key, content.ToArray());
+            _head.Bytes -= row.Value.Length - content.Length;
+            _head.HeldBytes -= number < _head.First ? row.Value.Length - content.Length : 0;
             return true;
         }
 

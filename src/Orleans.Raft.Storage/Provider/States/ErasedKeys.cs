@@ -2,11 +2,10 @@ using System.Buffers.Binary;
 using System.Globalization;
 using System.Security.Cryptography;
 using Orleans.Raft.Storage.Records;
-using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
-/// <summary>The grains that were erased, so that imports leave them out (docs/safety/erasure.md#erased-keys).</summary>
+/// <summary>The grains that were erased, so that imports leave them out (docs/safety/data.md#erased-keys).</summary>
 /// <remarks>
 /// A key may itself be personal data, so only a salted hash of it is kept. Each erasure leaves one record in every
 /// provider, under the reserved grain type that listings skip. The record's key has the salt, the length of the prefix

@@ -1,0 +1,88 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Streams;
+
+namespace Orleans.Raft.Storage.Erasure;
+
+/// <summary>Finds, counts and deletes all that the silo's features store for the grains of an erasure.</summary>
+internal sealed class ErasedItems(IServiceProvider services)
+{
+    public ErasedStates[] Providers => field ??= [.. services.GetServices<ErasedStates>()];
+
+    public EventEraser[] StreamProviders => field ??= [.. services.GetServices<EventEraser>()];
+
+    /// <summary>Counts all but the events.</summary>
+    public async Task<RaftErasedItems[]> CountAsync(ErasureTarget target, CancellationToken cancellationToken)
+    {
+        var found = new List<RaftErasedItems>();
+        foreach (var (kind, items) in SourcesOf(target, cancellationToken))
+        {
+            await foreach (var (type, count) in items.CountBy(static item => item.Type))
+            {
+                found.Add(new(kind, $"{type}", count));
+            }
+        }
+
+        return
+        [
+            .. found.GroupBy(
+                static one => one with { Count = 0 },
+                static (key, same) => key with { Count = same.Sum(static one => one.Count) }
+            ),
+        ];
+    }
+
+    /// <summary>Deletes all but the events, and returns how many items it has found.</summary>
+    public async Task<long> DeleteAsync(ErasureTarget target, CancellationToken cancellationToken)
+    {
+        var found = 0L;
+        foreach (var (_, items) in SourcesOf(target, cancellationToken))
+        {
+            var done = await ImportRun.RunAsync(
+                items,
+                static async (item, token) =>
+                    await item.DeleteAsync(token) ? ImportOutcome.Cleared : ImportOutcome.Kept,
+                progress: null,
+                cancellationToken
+            );
+            found += done.Read;
+        }
+
+        return found;
+    }
+
+    /// <summary>Counts the events, and erases them if it is to.</summary>
+    public async Task<RaftErasedItems[]> VisitEventsAsync(
+        ErasureTarget target,
+        bool erases,
+        CancellationToken cancellationToken
+    )
+    {
+        var found = new List<RaftErasedItems>();
+        foreach (var provider in StreamProviders)
+        {
+            var streams = target.Streams.Where(one => one.Provider == provider.Name).Select(static one => one.Id);
+            var filter = new EventFilter([.. streams], target.Key, target.Covers);
+            found.Add(new("events", provider.Name, await provider.VisitAsync(filter, erases, cancellationToken)));
+        }
+
+        return [.. found.Where(static one => one.Count > 0)];
+    }
+
+    // What activates grains comes first.
+    private IEnumerable<(string Kind, IAsyncEnumerable<GrainItem> Items)> SourcesOf(
+        ErasureTarget target,
+        CancellationToken cancellationToken
+    ) =>
+        services
+            .GetServices<IOrphanSource>()
+            .Select(source => (Kind: source.Kind.Name, Items: source.ReadAsync(cancellationToken)))
+            .Concat(
+                services
+                    .GetServices<IJournalList>()
+                    .Select(list => (Kind: "journals", Items: list.ReadItemsAsync(cancellationToken)))
+            )
+            .Select(source => (source.Kind, source.Items.Where(item => target.Covers(item.Grain))))
+            .Concat(Providers.Select(provider => ("states", provider.ReadAsync(target, cancellationToken))));
+}

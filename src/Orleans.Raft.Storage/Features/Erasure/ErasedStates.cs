@@ -1,0 +1,193 @@
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
+using Orleans.Raft.Storage.Unique;
+using Orleans.Raft.Wire;
+using Orleans.Storage;
+using Orleans.Transactions;
+
+namespace Orleans.Raft.Storage.Erasure;
+
+/// <summary>One grain storage provider's part in an erasure.</summary>
+/// <param name="provider">Its name.</param>
+/// <param name="services">The silo's services.</param>
+internal sealed class ErasedStates(string provider, IServiceProvider services)
+{
+    private const int PageBytes = 64 << 10;
+    private const RaftReadOptions Current = RaftReadOptions.Linearizable;
+
+    // An attempt of the erasure ends after so long, and reports what it waits for.
+    private static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
+
+    private readonly GroupRouter _router = services.GetRequiredKeyedService<GroupRouter>(provider);
+    private readonly GrainKeys _keys = new(services);
+    private readonly TimeProvider _time = SiloTime.Of(services);
+
+    public string Name => provider;
+
+    private IGrainStorage Storage => services.GetRequiredKeyedService<IGrainStorage>(provider);
+
+    /// <summary>For how long its groups keep the key of a cleared state at most; null if that has no limit.</summary>
+    public TimeSpan? KeyRetention { get; init; }
+
+    /// <summary>The same for the feed that consumers pull.</summary>
+    public TimeSpan? FeedRetention { get; init; }
+
+    /// <summary>Throws while a move leaves states in another grain storage.</summary>
+    public void RequireWhole() => MoveHost.RequireWhole(services, provider);
+
+    /// <summary>Makes imports leave the grains out.</summary>
+    public Task RememberAsync(ErasureTarget target, CancellationToken cancellationToken) =>
+        ErasedKeys.AddAsync(_router, target.GrainType, target.Key, cancellationToken);
+
+    /// <summary>The grains' states. Those of Orleans' own grains for subscriptions are left to the streams.</summary>
+    public async IAsyncEnumerable<GrainItem> ReadAsync(
+        ErasureTarget target,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        RequireWhole();
+        var owners = await _router.OwnersAsync(cancellationToken);
+        var range = new StateRange(target.GrainType, target.Key);
+        await foreach (var (group, item) in range.ReadAsync(owners, PageBytes, Current, cancellationToken))
+        {
+            if (
+                RecordKey.TryParse(item.Key.Span, out var grain, out var name)
+                && target.Covers(grain)
+                && !FamilyMetadata.IsMetadata(grain)
+                && grain.Type != ProviderOutbox.Subscriptions
+            )
+            {
+                yield return new(grain, token => ClearAsync(group, item, new(grain, name), token));
+            }
+        }
+    }
+
+    /// <summary>
+    /// Returns when the events that were in the outboxes have reached their queues, where they can be erased, and when
+    /// the unique indexes have given up the grains' values.
+    /// </summary>
+    /// <exception cref="RaftException">That has not happened in time.</exception>
+    public async Task AwaitLeftoversAsync(CancellationToken cancellationToken)
+    {
+        var owners = await _router.OwnersAsync(cancellationToken);
+        var limit = Deadline.After(WaitLimit, _time);
+        foreach (var (group, _) in owners.PartsOf(SlotMap.All))
+        {
+            var pending = await ReadLanesAsync(group, cancellationToken);
+            await ReleaseValuesAsync(group, cancellationToken);
+            while (await FindWaitingAsync(group, pending, cancellationToken) is { } lane)
+            {
+                if (!await limit.TryPauseAsync(Pause, cancellationToken))
+                {
+                    throw new RaftUnavailableException($"The group {group.Id} has events that wait for {lane}.");
+                }
+            }
+        }
+    }
+
+    private static async Task<Dictionary<OutboxLane, (long First, long Next)>> ReadLanesAsync(
+        IRaftGroup group,
+        CancellationToken cancellationToken
+    )
+    {
+        var query = new OutboxMessage(OutboxMessageKind.Lanes, default).Encode();
+        var page = OutboxPage.Decode(group.Id, await group.ReadAsync(query, Current, cancellationToken));
+
+        // A head from before a split does not tell which events are pending.
+        return page.Rows.ToDictionary(
+            static row => OutboxKeys.LaneOf(row.Key.Span),
+            row =>
+            {
+                var head = OutboxHead.Decode(row.Value.ToArray(), page.Slots);
+                return (head.Slots == page.Slots ? head.First : -1, head.Next);
+            }
+        );
+    }
+
+    private static async Task<OutboxLane?> FindWaitingAsync(
+        IRaftGroup group,
+        Dictionary<OutboxLane, (long First, long Next)> pending,
+        CancellationToken cancellationToken
+    ) =>
+        (pending.Count == 0 ? [] : await ReadLanesAsync(group, cancellationToken))
+            .Where(lane => pending.TryGetValue(lane.Key, out var before) && lane.Value.First < before.Next)
+            .Select(static lane => (OutboxLane?)lane.Key)
+            .FirstOrDefault();
+
+    // The reservation of a unique value has the value and the grain's key.
+    private async Task ReleaseValuesAsync(IRaftGroup group, CancellationToken cancellationToken)
+    {
+        var indexes = services.GetRequiredKeyedService<LocalIndexes>(provider).All;
+        foreach (var index in indexes.Where(static one => one.Stored.IsUnique))
+        {
+            var sweep = new ReservationSweep(
+                services.GetRequiredKeyedService<ReservationGroups>(provider),
+                index.Stored
+            );
+            for (var hasMore = true; hasMore; )
+            {
+                var page = await group.ReadAsync(sweep.Query, Current, cancellationToken);
+                hasMore = await sweep.StepAsync(UniqueRows.DecodeAnswer(group.Id, page), cancellationToken);
+            }
+        }
+    }
+
+    // False if the state has changed, or first had to be settled.
+    private async Task<bool> ClearAsync(RaftGroupId group, KeyedRecord item, RaftStateId id, CancellationToken token)
+    {
+        var etag = item.Record.Version.ToString();
+        var grainClass = _keys.ClassOf($"{id.GrainId.Type}");
+        var stored = StoredClass.Of(DeclaredStates.StoredClassOf(grainClass, id.StateName, provider, services));
+        if (stored is not { IsTransactional: true })
+        {
+            return await ClearAsync<int>(id, etag, token);
+        }
+
+        var records = new StateRecords(_router, services.GetRequiredKeyedService<StateSerializers>(provider));
+        var value = stored.Read((await records.ToRecordAsync(group, item, Current, token))!);
+        if (value is null || stored.IsSettled(value))
+        {
+            // The provider keeps the tombstone of this class, whatever its options say.
+            return await ClearAsync<TransactionalStateRecord<object>>(id, etag, token);
+        }
+
+        // Other grains may need the record to learn an outcome (docs/safety/data.md#settled-transactions).
+        var limit = Deadline.After(WaitLimit, _time);
+        do
+        {
+            await services.GetRequiredService<ITransactionSettler>().SettleAsync(id, token);
+            if (await stored.ReadAsync(Storage, id, token) is not { } latest || stored.IsSettled(latest))
+            {
+                return false;
+            }
+        } while (await limit.TryPauseAsync(Pause, token));
+        throw new RaftUnavailableException($"A transaction of a grain of the type '{id.GrainId.Type}' is still open.");
+    }
+
+    // Through the provider, so that the change feed publishes the clear.
+    private async Task<bool> ClearAsync<T>(RaftStateId id, string etag, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Storage.ClearStateAsync(
+                id.StateName,
+                id.GrainId,
+                new GrainState<T> { ETag = etag },
+                cancellationToken
+            );
+            return true;
+        }
+        catch (InconsistentStateException)
+        {
+            return false;
+        }
+    }
+}

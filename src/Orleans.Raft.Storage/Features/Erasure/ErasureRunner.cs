@@ -1,0 +1,233 @@
+using System.Text;
+using Google.Protobuf;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Wire;
+using Step = Orleans.Raft.Wire.ErasureRequest.Types.Step;
+
+namespace Orleans.Raft.Storage.Erasure;
+
+/// <summary>
+/// Carries out the erasures in the catalog, on the silo that leads the control group (docs/safety/data.md#an-erasure).
+/// </summary>
+/// <remarks>
+/// An erasure has two stages. First it <b>deletes</b> in the groups, with ordinary commands, until a search finds
+/// nothing. Then each silo <b>rewrites</b> its files, which drops all that was deleted. Either stage can be repeated
+/// from its beginning, so the catalog only records which one is due, and the next leader continues after a crash.
+/// </remarks>
+internal sealed partial class ErasureRunner(
+    IFeatureHost raft,
+    ErasureStore store,
+    ErasedItems items,
+    ErasurePeers peers,
+    IServiceProvider services,
+    ILogger<ErasureRunner> logger
+) : ILifecycleParticipant<ISiloLifecycle>
+{
+    private const int MaxPasses = 5;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+    private static readonly Backoff Pauses = new(Interval, TimeSpan.FromSeconds(15));
+
+    /// <inheritdoc/>
+    public void Participate(ISiloLifecycle observer)
+    {
+        var work = new BackgroundWork(raft.Time);
+        raft.Peers.Answer(PeerRequest.QuestionOneofCase.Erasure, async request => new PeerAnswer
+        {
+            Erasure = await peers.AnswerAsync(request.Erasure, work.Stopping),
+        });
+        work.RunFrom(observer, nameof(ErasureRunner), ServiceLifecycleStage.Active, () => RunAsync(work.Stopping));
+    }
+
+    private async Task RunAsync(CancellationToken stopping)
+    {
+        var runs = new Dictionary<Guid, (Task Task, CancellationTokenSource Stop)>();
+        await RoundLoop.RunAsync(
+            Interval,
+            raft.Time,
+            FollowAsync,
+            exception => RoundLoop.LogFailed(logger, raft.Silo, "starting an erasure", exception),
+            stopping
+        );
+        await Task.WhenAll(runs.Values.Select(static run => run.Task));
+
+        async Task FollowAsync(CancellationToken _)
+        {
+            var due = raft.LeadsControlGroup
+                ? store.Known.Erasures.Where(static job => job.Completed is null).Select(static job => job.Id).ToList()
+                : [];
+            foreach (var id in runs.Keys.Except(due).ToList())
+            {
+                runs.Remove(id, out var run);
+                await run.Stop.CancelAsync();
+                await run.Task;
+                run.Stop.Dispose();
+            }
+
+            foreach (var id in due.Except(runs.Keys).ToList())
+            {
+                var stop = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+                runs[id] = (Task.Run(() => RepeatAsync(id, stop.Token), CancellationToken.None), stop);
+            }
+        }
+    }
+
+    // Until the run is stopped, which happens once the catalog shows the erasure as completed.
+    private Task RepeatAsync(Guid id, CancellationToken stopping)
+    {
+        var attempts = 0;
+        return RoundLoop.RunAsync(
+            async token =>
+            {
+                await Task.Delay(attempts++ == 0 ? TimeSpan.Zero : Pauses.After(attempts - 2), raft.Time, token);
+                return true;
+            },
+            token => AttemptAsync(id, token),
+            exception => RoundLoop.LogFailed(logger, raft.Silo, "recording an erasure", exception),
+            stopping
+        );
+    }
+
+    private async Task AttemptAsync(Guid id, CancellationToken stopping)
+    {
+        if ((await store.ReadAsync(stopping)).Find(id) is not { Target: { } target } job)
+        {
+            return;
+        }
+
+        try
+        {
+            await (job.Deleted is null ? DeleteAsync(job, target, stopping) : Task.CompletedTask);
+            await RewriteAsync(stopping);
+            var now = raft.Time.GetUtcNow();
+            await store.ChangeAsync(id, one => one with { Target = null, Completed = now, Obstacle = null }, stopping);
+            LogCompleted(id);
+        }
+        catch (Exception exception) when (!stopping.IsCancellationRequested)
+        {
+            // Callers without the right to read keys see this text.
+            var key = Encoding.UTF8.GetString(target.Key);
+            var obstacle =
+                key.Length == 0
+                    ? exception.Message
+                    : exception.Message.Replace($"/{key}", "/…", StringComparison.Ordinal);
+            if (obstacle != job.Obstacle)
+            {
+                LogWaiting(id, obstacle);
+                await store.ChangeAsync(id, one => one with { Obstacle = obstacle }, stopping);
+            }
+        }
+    }
+
+    private async Task DeleteAsync(ErasureJob job, ErasureTarget target, CancellationToken stopping)
+    {
+        await RequireSteadyAsync(stopping);
+        await Task.WhenAll(items.Providers.Select(provider => provider.RememberAsync(target, stopping)));
+        if (job.Found is null)
+        {
+            var found = await items.CountAsync(target, stopping);
+            await store.ChangeAsync(job.Id, one => one with { Found = one.Found ?? found }, stopping);
+        }
+
+        // A grain may write as it deactivates, and may be called again at any time.
+        var deactivate = new ErasureRequest { Step = Step.Deactivate, Key = ByteString.CopyFrom(target.Key) };
+        if (target.Type is not null)
+        {
+            deactivate.Type = ByteString.CopyFrom(target.Type);
+        }
+
+        for (var pass = 1; ; pass++)
+        {
+            await peers.RunAsync(raft.Peers.Running.Union([raft.Silo]), deactivate, stopping);
+            if (await items.DeleteAsync(target, stopping) == 0)
+            {
+                break;
+            }
+
+            if (pass == MaxPasses)
+            {
+                throw new RaftUnavailableException("The grains keep storing new data. Stop the calls to them.");
+            }
+        }
+
+        var groups = await RequireSteadyAsync(stopping);
+        await Task.WhenAll(items.Providers.Select(provider => provider.AwaitLeftoversAsync(stopping)));
+        if (await RequireSteadyAsync(stopping) != groups)
+        {
+            throw new RaftUnavailableException("A group was split meanwhile.");
+        }
+
+        var events = await items.VisitEventsAsync(target, erases: true, stopping);
+        var now = raft.Time.GetUtcNow();
+        await store.ChangeAsync(
+            job.Id,
+            one =>
+                one.Deleted is null
+                    ? one with
+                    {
+                        Found = [.. one.Found!, .. events],
+                        Deleted = now,
+                        Obstacle = null,
+                    }
+                    : one,
+            stopping
+        );
+    }
+
+    // No silo rewrites before all have cut their logs, or a new replica could get the old entries afterwards.
+    private async Task RewriteAsync(CancellationToken stopping)
+    {
+        await RequireSteadyAsync(stopping);
+        var families = services.GetServices<IBackupFamily>().Select(static family => family.Name).ToList();
+        foreach (var step in (Step[])[Step.CatchUp, Step.CutLogs, Step.Rewrite])
+        {
+            var catalog = await raft.ReadCatalogAsync(stopping);
+            var silos = catalog.Silos.Where(silo => MayHaveFiles(catalog, silo)).Select(static silo => silo.Silo);
+            await peers.RunAsync(
+                silos.Union(raft.Peers.Running),
+                new() { Step = step, Families = { families } },
+                stopping
+            );
+        }
+    }
+
+    // A holder keeps its files while it is down, also after its replicas were replaced, until an operator removes it.
+    private static bool MayHaveFiles(Catalog catalog, SiloBinding silo) =>
+        Holders.Includes(silo with { IsRetired = silo is { IsRetired: true, IsGone: false, AwaitsRemoval: false } })
+        || catalog.Placements.Values.Any(placement => placement.IsOn(silo.Silo));
+
+    // Returns the number of groups. During a split, a group has copies that it neither lists nor clears.
+    private async Task<int> RequireSteadyAsync(CancellationToken stopping)
+    {
+        var catalog = await raft.ReadCatalogAsync(stopping);
+        store.RequireOpen();
+        var known = services.GetServices<RaftGroupFamily>().Select(static family => family.Name).ToHashSet();
+        foreach (var family in catalog.Families)
+        {
+            if (!known.Contains(family.Name))
+            {
+                throw new RaftUnavailableException(
+                    $"The groups of '{family.Name}' can't be searched, because the silo {raft.Silo} does not register "
+                        + "them. Register them on all silos, or drop them."
+                );
+            }
+
+            if (family.Unfinished.Any())
+            {
+                throw new RaftUnavailableException($"A group of '{family.Name}' is being split.");
+            }
+        }
+
+        return catalog.Families.Sum(static family => family.Count);
+    }
+
+    [LoggerMessage(1, LogLevel.Information, "The erasure {Id} has completed.")]
+    private partial void LogCompleted(Guid id);
+
+    [LoggerMessage(2, LogLevel.Warning, "The erasure {Id} is waiting, and will be retried. {Obstacle}")]
+    private partial void LogWaiting(Guid id, string obstacle);
+}

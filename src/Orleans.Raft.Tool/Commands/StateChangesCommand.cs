@@ -1,0 +1,69 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using static Orleans.Raft.Tool.RemoteCommands;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary>
+/// <c>orleans-raft state changes</c>: a provider's feed as JSON Lines, with a cursor after each page.
+/// </summary>
+internal sealed class StateChangesCommand
+{
+    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
+
+    private readonly Option<string> _provider = Text("--provider", "The storage provider, if there are several.");
+    private readonly Option<string> _cursor = Text(
+        "--cursor",
+        "The last cursor that was printed. Default: begin with all states."
+    );
+    private readonly Option<bool> _follow = Flag("--follow", "Keep printing changes until you interrupt it.");
+
+    public Command Create(RemoteCommands commands) =>
+        commands.Make(
+            "changes",
+            "Prints all states, and then those that change, as JSON Lines.",
+            [_provider, _cursor, _follow],
+            RunAsync
+        );
+
+    private static IEnumerable<JsonObject> LinesOf(JsonNode page) =>
+        [
+            .. page.Is("isReset") ? [new JsonObject { ["reset"] = true }] : Array.Empty<JsonObject>(),
+            .. page.Items("states").Select(StateCommand.LineOf),
+            .. page.Items("cleared")
+                .Select(static state =>
+                    StateCommand.LineOf(new JsonObject { ["state"] = state.DeepClone(), ["cleared"] = true })
+                ),
+        ];
+
+    private async Task<int> RunAsync(Session session)
+    {
+        var cursor = session.Get(_cursor);
+        var output = session.Terminal.Output;
+        for (string? printed = null; ; printed = cursor)
+        {
+            var page = await session.Client.PostAsync(
+                "states/changes",
+                ("provider", session.Get(_provider)),
+                ("cursor", cursor)
+            );
+            cursor = page.Text("cursor");
+            foreach (var line in LinesOf(page).Concat(cursor == printed ? [] : [new() { ["cursor"] = cursor }]))
+            {
+                await output.WriteAsync($"{line.PrintLine()}\n");
+            }
+
+            session.Terminal.HasResult = true;
+            await output.FlushAsync(session.Interrupted);
+            if (!page.Is("hasMore"))
+            {
+                if (!session.Get(_follow))
+                {
+                    return ExitCode.Done;
+                }
+
+                await Task.Delay(Pause, session.Interrupted);
+            }
+        }
+    }
+}

@@ -1,0 +1,180 @@
+using System.Collections.Concurrent;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json.Nodes;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft.Tool;
+using Orleans.Runtime;
+using Orleans.Streams;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Admin;
+
+/// <summary>Erases grains of silos on disk, and searches every byte of their files.</summary>
+[Trait("Verdict", "Safety")]
+[Trait("Pace", "Light")]
+public sealed class ErasureTests : IDisposable
+{
+    private static readonly RaftIndexBuilder<Basket> Baskets = RaftIndex.For<Basket>(
+        GrainType.Create("basket"),
+        "contents"
+    );
+    private static readonly RaftIndex<Basket> ByItem = Baskets
+        .OnEach("by-item", static basket => basket.Items)
+        .Unique();
+
+    private readonly TemporaryDirectory _directory = new();
+    private readonly string _secret = NewMarker();
+    private readonly string _other = NewMarker();
+
+    public void Dispose() => _directory.Dispose();
+
+    [Fact]
+    public async Task A_tenant_leaves_all_files_once_the_last_silo_is_back_and_stays_out()
+    {
+        await using var scene = new AdminScene(silos: 3, founders: 3, groups: 2, (orleans, silo) =>
+        {
+            orleans.ConfigureRaftBackups(options => options.Directory = Path.Combine(_directory.Path, $"s{silo}"));
+            orleans.AddRaftStreams("events", static streams => streams.Groups = 1);
+            orleans.Services.Configure<RaftGrainStorageOptions>("shop", static storage =>
+            {
+                storage.ChangeFeedProvider = "events";
+                storage.Indexes.Add(ByItem);
+            });
+        });
+        await scene.StartAsync(0, 1, 2);
+        await scene.Silos.BecomeWholeAsync("orleans-streams-events");
+        var basket = scene.Grains.GetGrain<IBasketGrain>("tenant-7/alice");
+        await basket.AddAsync(_secret);
+        await scene.Grains.GetGrain<IBasketGrain>("tenant-7/bob").AddAsync($"{_secret}!");
+        await scene.Grains.GetGrain<IBasketGrain>("tenant-70/eve").AddAsync(_other);
+        await scene
+            .Silos[0]
+            .GetRequiredService<IReminderTable>()
+            .UpsertRow(
+                new()
+                {
+                    GrainId = basket.GetGrainId(),
+                    ReminderName = _secret,
+                    StartAt = new DateTime(2100, 1, 1, 0, 0, 0, DateTimeKind.Utc),
+                    Period = TimeSpan.FromHours(2),
+                }
+            );
+        var streams = scene.Silos[0].GetRequiredKeyedService<IStreamProvider>("events");
+        await streams.GetStream<string>("mail", "alice").OnNextAsync(_secret);
+        var exported = (await scene.ExpectAsync("state export basket")).Output;
+        var cursor = LinesOf(await scene.ExpectAsync("state changes", 0, _secret))[^1].Text("cursor");
+        await scene.ExpectAsync("backup create --name before");
+        Assert.All([0, 1, 2], silo => Assert.NotEmpty(FilesWith(_secret, scene.DirectoryOf(silo))));
+
+        const string Erase = "erase --prefix tenant-7/ --stream events/mail/alice";
+        await scene.ExpectAsync($"{Erase} --dry-run", 0, "1 reminder of basket, 2 states of basket");
+        await scene.ExpectAsync(Erase, 1, "Not confirmed", input: "no\n");
+        await scene.Silos.StopAsync(2);
+        var reports = new Reports();
+        var erasing = scene
+            .Silos[1]
+            .GetRequiredService<IRaftErasures>()
+            .EraseAsync(
+                RaftErasure.OfKeyPrefix("tenant-7/").WithStream("events", StreamId.Create("mail", "alice")),
+                reports
+            );
+        await Until.AsyncTrue(
+            () => Task.FromResult(string.Join('\n', reports)),
+            static all => all.Contains("The silo s3 does not answer", StringComparison.Ordinal)
+        );
+        var joining = scene.ExpectAsync($"{Erase} --yes", 0, "Earlier backups have it until you delete them");
+        await scene.Silos.StartAsync(2);
+        var receipt = await erasing.WaitAsync(TimeSpan.FromSeconds(90));
+        await joining;
+
+        Assert.Equal(
+            ["reminders 1", "states 2", "events 3"],
+            receipt.Deleted.Select(static one => $"{one.Kind} {one.Count}")
+        );
+        Assert.Contains(receipt.Backups, static one => one.Place.StartsWith("before", StringComparison.Ordinal));
+        Assert.All([0, 1, 2], silo => Assert.Empty(FilesWith(_secret, scene.DirectoryOf(silo))));
+        Assert.All([0, 1, 2], silo => Assert.NotEmpty(FilesWith(_other, scene.DirectoryOf(silo))));
+        Assert.Equal(0, await basket.CountAsync());
+        var changes = LinesOf(await scene.ExpectAsync($"state changes --cursor {cursor} --url {scene.Url(2)}"));
+        Assert.Equal(
+            ["tenant-7/alice", "tenant-7/bob"],
+            changes.Where(static one => one.Is("cleared")).Select(static one => one.Text("key")).Order()
+        );
+        await scene.ExpectAsync("state import - --mode replace --yes", 0, "2 erased", input: exported);
+        await scene.ExpectAsync("backup create --name after");
+        await scene.ExpectAsync("state get basket tenant-7/alice --from after", 1);
+        await scene.ExpectAsync("state get basket tenant-70/eve --from after", 0, _other);
+    }
+
+    [Fact]
+    public async Task Cleared_content_leaves_the_files_of_an_idle_silo()
+    {
+        await using var scene = new AdminScene(silos: 1, founders: 1, groups: 2, (orleans, _) =>
+            orleans.Services.Configure<RaftEngineOptions>(static engine =>
+                engine.DeletedDataRetention = TimeSpan.FromSeconds(10)
+            )
+        );
+        await scene.StartAsync(0);
+        await scene.Grains.GetGrain<IBasketGrain>("alice").AddAsync(_secret);
+        await scene.Grains.GetGrain<IBasketGrain>("eve").AddAsync(_other);
+        Assert.NotEmpty(FilesWith(_secret, scene.DirectoryOf(0)));
+        await scene.ExpectAsync("state clear basket alice --yes");
+
+        await Until.AsyncTrue(
+            () => Task.FromResult(string.Join(' ', FilesWith(_secret, scene.DirectoryOf(0)))),
+            static files => files is ""
+        );
+        await scene.Silos.StopAsync(0);
+        Assert.Empty(FilesWith(_secret, scene.DirectoryOf(0)));
+        Assert.NotEmpty(FilesWith(_other, scene.DirectoryOf(0)));
+    }
+
+    private static string NewMarker() => RandomNumberGenerator.GetString("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789", 48);
+
+    private static JsonNode[] LinesOf(ToolRun run) =>
+        [.. run.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(static line => JsonNode.Parse(line)!)];
+
+    // Compression leaves the first occurrence of a random text in each block as it is, or at least parts of it.
+    private static List<string> FilesWith(string marker, string directory)
+    {
+        var parts = Encoding.UTF8.GetBytes(marker).Chunk(12).ToList();
+        while (true)
+        {
+            try
+            {
+                return [.. Directory.GetFiles(directory, "*", SearchOption.AllDirectories).Where(HasPart)];
+            }
+            catch (FileNotFoundException)
+            {
+                // Its content may be in a newer file.
+                Thread.Yield();
+            }
+        }
+
+        bool HasPart(string path)
+        {
+            if (Path.GetFileName(path).Contains("lock", StringComparison.OrdinalIgnoreCase))
+            {
+                return false;
+            }
+
+            using var file = new FileStream(
+                path,
+                FileMode.Open,
+                FileAccess.Read,
+                FileShare.ReadWrite | FileShare.Delete
+            );
+            using var bytes = new MemoryStream();
+            file.CopyTo(bytes);
+            return parts.Exists(part => bytes.GetBuffer().AsSpan().IndexOf(part) >= 0);
+        }
+    }
+
+    private sealed class Reports : ConcurrentQueue<string>, IProgress<string>
+    {
+        public void Report(string value) => Enqueue(value);
+    }
+}
