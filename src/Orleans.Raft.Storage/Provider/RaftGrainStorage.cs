@@ -1,6 +1,5 @@
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Metadata;
-using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
@@ -211,13 +210,13 @@ internal sealed class RaftGrainStorage(
     {
         return Guard?.EventWritesOf<T>(id.GrainId) is not { } events
                 ? Guard?.StoreAsync(id, state, StoreAsync) ?? StoreAsync()
-            : isClear ? events.ClearAsync(StoreWithAsync)
-            : events.WriteAsync(state, StoreWithAsync, isInRaft: true);
+            : isClear ? events.ClearAsync(id, StoreWithAsync)
+            : events.WriteAsync(id, state, StoreWithAsync, isInRaft: true);
 
-        Task StoreWithAsync(StagedEvent[] held) =>
-            held is [] ? StoreAsync()
-            : isClear ? ClearAsync(id, state, Guard!.Attach(id, held), cancellationToken)
-            : WriteAsync(id, state, Guard!.Attach(id, held), cancellationToken);
+        Task StoreWithAsync(IAttachment? held) =>
+            held is null ? StoreAsync()
+            : isClear ? ClearAsync(id, state, held, cancellationToken)
+            : WriteAsync(id, state, held, cancellationToken);
 
         Task StoreAsync() =>
             seams.Attachments.TryStoreAsync(this, id, state, isClear, cancellationToken)

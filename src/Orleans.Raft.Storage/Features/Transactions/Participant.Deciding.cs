@@ -17,16 +17,6 @@ internal sealed partial class Participant<T>
     // A state in use drops its commit records with its next write.
     private static readonly TimeSpan CollectionDelay = 2 * Tick;
 
-    // The transactions that have committed here, and that some participant may not have stored yet.
-    private readonly Dictionary<Guid, CommitRecord> _commits = [];
-
-    // The events of the confirmed transactions that the record still has as prepared.
-    private readonly List<StagedEvent> _confirmedEvents = [];
-
-    // When a write must drop commit records that are no longer needed; null if the record has none.
-    private Deadline? _collection;
-    private bool _isWatching;
-
     /// <inheritdoc/>
     public async Task PrepareAsync(Guid id, AccessCounter accesses, DateTime at, ParticipantId manager)
     {
@@ -176,10 +166,10 @@ internal sealed partial class Participant<T>
     // Call it after each change, and last.
     private void Advance()
     {
-        if (_claimant is { } claimant && _lock.Find(claimant.Id) != claimant)
+        if (_early is { } early && _lock.Find(early.Id) != early)
         {
-            _isDirty |= claimant.HasClaim && !_queue.Contains(claimant);
-            _claimant = null;
+            _isDirty |= early.IsStoredEarly && !_queue.Contains(early);
+            _early = null;
         }
 
         if (_queue is [{ Stage: TransactionStage.Stored } head, ..])
@@ -216,7 +206,7 @@ internal sealed partial class Participant<T>
         _isCareful = false;
         foreach (var one in aborted)
         {
-            _isDirty |= one.MayBeStored || one.HasClaim;
+            _isDirty |= one.MayBeStored || one.IsStoredEarly;
             if ((one == first ? refusal : new(TransactionalStatus.CascadingAbort)) is { } reason)
             {
                 Reject(one, reason);

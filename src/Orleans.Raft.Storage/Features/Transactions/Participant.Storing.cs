@@ -14,22 +14,6 @@ internal sealed partial class Participant<T>
 
     private static readonly Backoff Retries = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromSeconds(1));
 
-    private long _sequence;
-    private DateTime _latest = DateTime.UnixEpoch;
-
-    // Whether the record lacks an outcome that is known here.
-    private bool _isDirty;
-
-    // Whether a write with several changes was refused, so that they must be tried one by one.
-    private bool _isCareful;
-    private bool _isLoaded;
-    private bool _isWorking;
-    private bool _isStopped;
-    private bool _mustWrite;
-    private TaskCompletionSource<bool>? _nextRound;
-    private Exception? _failure;
-    private int _failures;
-
     /// <summary>Reads the record, and takes up the transactions that it has open.</summary>
     public async Task LoadAsync()
     {
@@ -39,7 +23,7 @@ internal sealed partial class Participant<T>
         _latest = clock.Merge(stored.Metadata.TimeStamp);
         foreach (var pending in TransactionalClass<T>.PendingOf(stored).OrderBy(static one => one.TimeStamp))
         {
-            // A claim has not committed, or it would be the committed value.
+            // A change that was stored early has not committed, or it would be the committed value.
             if (ParticipantId.Comparer.Equals(pending.TransactionManager, self))
             {
                 _isDirty = true;
@@ -129,13 +113,13 @@ internal sealed partial class Participant<T>
         }
     }
 
-    // What the next write adds to the record: a claim, or the commits at the head of the queue and then changes to
+    // What the next write adds to the record: an early change, or the commits at the head of the queue and then changes to
     // prepare.
     private IEnumerable<Transaction<T>> NewChanges()
     {
-        if (_queue is [] && _claimant is { Stage: TransactionStage.Queued })
+        if (_queue is [] && _early is { Stage: TransactionStage.Queued })
         {
-            yield return _claimant;
+            yield return _early;
         }
 
         var isAtHead = true;
@@ -197,8 +181,8 @@ internal sealed partial class Participant<T>
         foreach (var one in changes)
         {
             one.Stage = one.IsManagedHere ? TransactionStage.Committing : one.Stage;
-            one.MayBeStored = !one.IsManagedHere && one != _claimant;
-            one.HasClaim |= one == _claimant;
+            one.MayBeStored = !one.IsManagedHere && one != _early;
+            one.IsStoredEarly |= one == _early;
         }
 
         var announced = commits
@@ -215,7 +199,7 @@ internal sealed partial class Participant<T>
             _sequence + commits.Count
         );
         stored.Metadata = new() { TimeStamp = _latest, CommitRecords = new(_commits.Concat(announced)) };
-        foreach (var one in _queue.Append(_claimant).OfType<Transaction<T>>().Where(IsPrepared))
+        foreach (var one in _queue.Append(_early).OfType<Transaction<T>>().Where(IsPrepared))
         {
             stored.PendingStates.Add(
                 PreparedChange.Encode(one, stored.CommittedSequenceId + stored.PendingStates.Count + 1)
@@ -259,7 +243,7 @@ internal sealed partial class Participant<T>
         _isCareful &= _queue is not [];
 
         static bool IsPrepared(Transaction<T> one) =>
-            one.MayBeStored || (one.HasClaim && one.Stage is not TransactionStage.Committing);
+            one.MayBeStored || (one.IsStoredEarly && one.Stage is not TransactionStage.Committing);
     }
 
     // The record is as it was.
@@ -271,7 +255,7 @@ internal sealed partial class Participant<T>
             one.MayBeStored = false;
         }
 
-        if (changes is [var only] && only == _claimant)
+        if (changes is [var only] && only == _early)
         {
             only.Ballot.Refusal = new(TransactionalStatus.CommitFailure, refusal);
             _lock.Release(only.Id);
@@ -311,7 +295,7 @@ internal sealed partial class Participant<T>
         _lock.Break(static _ => true);
         _nextRound?.TrySetResult(false);
         _nextRound = null;
-        _claimant = null;
+        _early = null;
         _collection = null;
         _isLoaded = false;
         _isDirty = false;

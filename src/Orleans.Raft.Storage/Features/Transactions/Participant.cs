@@ -52,11 +52,37 @@ internal sealed partial class Participant<T>(
     private readonly ConditionWaits _waits = new(time);
     private readonly List<Transaction<T>> _queue = [];
 
+    // The transactions that have committed here, and that some participant may not have stored yet.
+    private readonly Dictionary<Guid, CommitRecord> _commits = [];
+
+    // The events of the confirmed transactions that the record still has as prepared.
+    private readonly List<StagedEvent> _confirmedEvents = [];
+
     // Null if the state was never written, or is cleared.
     private T? _committed;
 
     // The holder of the lock, if it has taken unique values or waits for them.
-    private Transaction<T>? _claimant;
+    private Transaction<T>? _early;
+
+    // When a write must drop commit records that are no longer needed; null if the record has none.
+    private Deadline? _collection;
+    private bool _isWatching;
+
+    private long _sequence;
+    private DateTime _latest = DateTime.UnixEpoch;
+
+    // Whether the record lacks an outcome that is known here.
+    private bool _isDirty;
+
+    // Whether a write with several changes was refused, so that they must be tried one by one.
+    private bool _isCareful;
+    private bool _isLoaded;
+    private bool _isWorking;
+    private bool _isStopped;
+    private bool _mustWrite;
+    private TaskCompletionSource<bool>? _nextRound;
+    private Exception? _failure;
+    private int _failures;
 
     public ParticipantId Self => self;
 
@@ -73,7 +99,7 @@ internal sealed partial class Participant<T>(
     /// <summary>Runs a function on a transaction's own copy.</summary>
     public async Task<TResult> UpdateAsync<TResult>(TransactionInfo info, Func<T, TResult> update)
     {
-        var claimant = default(Transaction<T>);
+        var early = default(Transaction<T>);
         var result = await AccessAsync(info, isUpdate: true, own =>
         {
             if (!own.HasChange)
@@ -84,10 +110,10 @@ internal sealed partial class Participant<T>(
 
             var held = own.Value is null ? [] : UniqueValuesOf?.Invoke(own.Value);
             var returned = update(own.Value ??= new());
-            claimant = UniqueValuesOf?.Invoke(own.Value).Except(held!).Any() is true ? own : null;
+            early = UniqueValuesOf?.Invoke(own.Value).Except(held!).Any() is true ? own : null;
             return returned;
         });
-        await (claimant is null ? Task.CompletedTask : ClaimAsync(claimant, info));
+        await (early is null ? Task.CompletedTask : StoreEarlyAsync(early, info));
         return result;
     }
 
@@ -217,11 +243,11 @@ internal sealed partial class Participant<T>(
 
     // Stores a change at once, as one that this participant manages. That write takes its new unique values, so a
     // duplicate fails the update itself.
-    private async Task ClaimAsync(Transaction<T> own, TransactionInfo info)
+    private async Task StoreEarlyAsync(Transaction<T> own, TransactionInfo info)
     {
         own.Manager = self;
         own.Stage = TransactionStage.Queued;
-        _claimant = own;
+        _early = own;
         Advance();
         var isDone = await UntilAsync(() => own.Stage is TransactionStage.Stored || _lock.Find(own.Id) != own);
         if (!isDone || _lock.Find(own.Id) != own)

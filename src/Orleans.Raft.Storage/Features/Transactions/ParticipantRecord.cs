@@ -70,7 +70,7 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
         return WritePrecondition.Parse(_state.ETag).Holds(found) ? found : throw Changed();
     }
 
-    private InconsistentStateException Changed() => new($"Somebody else has changed the state {id}.");
+    private InconsistentStateException Changed() => new($"Another activation or process has changed the state {id}.");
 
     private ProviderOutbox OutboxOf() =>
         OutboxAttachments.OutboxOf(storage)

@@ -10,7 +10,7 @@ internal enum TransactionStage
     /// <summary>It holds the lock.</summary>
     Running,
 
-    /// <summary>Its change waits to be stored. Unless that is for a claim, it has given the lock up.</summary>
+    /// <summary>Its change waits to be stored. Unless it is stored early, it has given the lock up.</summary>
     Queued,
 
     /// <summary>Its change is stored, and it waits for those before it.</summary>
@@ -64,7 +64,7 @@ internal sealed class Transaction<T>(Guid id)
     public bool MayBeStored { get; set; }
 
     /// <summary>Whether the record has had its change before it was prepared, to take unique values.</summary>
-    public bool HasClaim { get; set; }
+    public bool IsStoredEarly { get; set; }
 
     /// <summary>When the other side is reminded of it next.</summary>
     public Deadline NextReminder { get; set; }

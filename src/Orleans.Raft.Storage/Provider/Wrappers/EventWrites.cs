@@ -22,7 +22,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// whether it finds the mark.
 /// </para>
 /// </remarks>
-internal sealed class EventWrites(IGrainContext activation, string clusterId)
+internal sealed class EventWrites(IGrainContext activation, string clusterId, ProviderOutbox? outbox)
 {
     // Of so many activations, the state has the last mark.
     private const int MaxMarks = 4;
@@ -43,17 +43,18 @@ internal sealed class EventWrites(IGrainContext activation, string clusterId)
     public static bool AreOf<T>() => Members<T>.Vector is not null && Members<T>.Version is not null;
 
     /// <summary>Clears a state, with the outbox's events.</summary>
-    public async Task ClearAsync(Func<StagedEvent[], Task> clear)
+    public async Task ClearAsync(RaftStateId id, Func<IAttachment?, Task> clear)
     {
-        await clear(Log?.Take(isClear: true) ?? []);
+        await clear(Attach(id, isClear: true));
         Log?.OnCleared();
     }
 
     /// <summary>Marks a state, and writes it.</summary>
+    /// <param name="id">Its name.</param>
     /// <param name="state">The state.</param>
     /// <param name="write">Writes it, with the outbox's events.</param>
     /// <param name="isInRaft">False if another storage may serve the write.</param>
-    public async Task WriteAsync<T>(IGrainState<T> state, Func<StagedEvent[], Task> write, bool isInRaft)
+    public async Task WriteAsync<T>(RaftStateId id, IGrainState<T> state, Func<IAttachment?, Task> write, bool isInRaft)
     {
         var etag = state.ETag;
         var entries = EntriesOf(state);
@@ -65,7 +66,7 @@ internal sealed class EventWrites(IGrainContext activation, string clusterId)
         );
         try
         {
-            await write(Log?.Take(isClear: false) ?? []);
+            await write(Attach(id, isClear: false));
         }
         catch (Exception exception)
         {
@@ -124,6 +125,11 @@ internal sealed class EventWrites(IGrainContext activation, string clusterId)
             Log?.OnStored();
         }
     }
+
+    private EventOperation? Attach(RaftStateId id, bool isClear) =>
+        Log?.Take(isClear) is [_, ..] events
+            ? outbox!.BeginWrite(id, events, DeliveryContext.IsSet ? WriteOrigin.Delivery : WriteOrigin.Outside)
+            : null;
 
     private static string[] EntriesOf<T>(IGrainState<T> state) =>
         ((string?)Members<T>.Vector!.GetValue(state.State) ?? "").Split(',', StringSplitOptions.RemoveEmptyEntries);

@@ -21,15 +21,11 @@ internal sealed class FailedWriteGuard(IGrainContextAccessor contexts, ProviderO
 
         if (activation.GetComponent<EventWrites>() is not { } writes)
         {
-            activation.SetComponent(writes = new EventWrites(activation, clusterId));
+            activation.SetComponent(writes = new EventWrites(activation, clusterId, outbox));
         }
 
         return writes;
     }
-
-    /// <summary>The attachment for the outbox's events of an event-sourced state.</summary>
-    public IAttachment? Attach(RaftStateId id, StagedEvent[] events) =>
-        outbox!.BeginWrite(id, events, DeliveryContext.IsSet ? WriteOrigin.Delivery : WriteOrigin.Outside);
 
     /// <summary>Waits for a read that the current code has begun.</summary>
     public Task WatchReadAsync(GrainId grain, object state, Task read) =>

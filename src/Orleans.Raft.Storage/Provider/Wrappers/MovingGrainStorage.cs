@@ -100,7 +100,7 @@ internal sealed partial class MovingGrainStorage(RaftGrainStorage raft, Provider
 
     private Task StoreAsync<T>(Call<T> call, CancellationToken cancellationToken) =>
         call.Operation is Operation.Write && Guard?.EventWritesOf<T>(call.Id.GrainId) is { } events
-            ? events.WriteAsync(call.State, _ => RunAsync(call, cancellationToken), isInRaft: false)
+            ? events.WriteAsync(call.Id, call.State, _ => RunAsync(call, cancellationToken), isInRaft: false)
             : Guard?.StoreAsync(call.Id, call.State, () => RunAsync(call, cancellationToken))
                 ?? RunAsync(call, cancellationToken);
 

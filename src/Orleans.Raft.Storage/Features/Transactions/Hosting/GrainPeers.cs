@@ -11,7 +11,7 @@ internal sealed partial class GrainPeers(ParticipantId self, ILogger logger) : I
     private const string CauseKey = "orleans-raft-refusal";
 
     private static readonly TransactionCall<ITransactionManagerExtension> Prepared = new(nameof(Prepared));
-    private static readonly TransactionCall<ITransactionManagerExtension> Ping = new(nameof(Ping));
+    private static readonly TransactionCall<ITransactionManagerExtension> Asking = new("Ping");
     private static readonly TransactionCall<ITransactionalResourceExtension> Preparing = new(nameof(Prepare));
     private static readonly TransactionCall<ITransactionalResourceExtension> Canceling = new(nameof(Cancel));
     private static readonly TransactionCall<ITransactionalResourceExtension> Confirm = new(nameof(Confirm));
@@ -27,7 +27,7 @@ internal sealed partial class GrainPeers(ParticipantId self, ILogger logger) : I
 
     /// <inheritdoc/>
     public void Ask(ParticipantId manager, Guid id, DateTime at) =>
-        TrySendAsync(Ping, manager, [id, at, self]).Ignore();
+        TrySendAsync(Asking, manager, [id, at, self]).Ignore();
 
     /// <inheritdoc/>
     public void Prepare(ParticipantId participant, Guid id, DateTime at, AccessCounter accesses) =>
