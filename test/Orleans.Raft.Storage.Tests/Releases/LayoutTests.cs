@@ -404,7 +404,12 @@ public sealed class LayoutTests
                     + "Up(System.Runtime.Serialization.StreamingContext c) => Owner ??= Cents.ToString();"
             )
         ),
-        new("zero that starts as 30", "+w+", "new() { V = 0 }", "[G] class S { [0] int V {;} = 30; }"),
+        new(
+            "zero that starts as 30",
+            "+w+",
+            "new() { V = 0 }",
+            "[G] class S { [0] int V {;} = 30; }" + Before("new()")
+        ),
         new(
             "comparer",
             "+ww",
