@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
@@ -79,6 +80,7 @@ public static class TransferBank
         }
     }
 
+    [SuppressMessage("Performance", "CA1852", Justification = "The proxy derives from it at run time.")]
     internal class StallingStore : DispatchProxy
     {
         internal ILogStore Inner { get; set; } = null!;

@@ -77,6 +77,22 @@ public sealed partial class StateKindTests
         });
 
     [Fact]
+    public Task A_transaction_that_only_reads_does_the_same() =>
+        AloneAsync(async () =>
+        {
+            var (reader, writer) = (await ActivateAsync("a"), await ActivateAsync("a"));
+            var (reading, writing) = (NewTransaction(), NewTransaction());
+            await writer.UpdateAsync(writing, static _ => 0);
+            await reader.ReadAsync(reading, static _ => 0);
+
+            Assert.Equal(
+                TransactionalStatus.Ok,
+                await reader.CommitReadOnlyAsync(reading.TransactionId, new() { Reads = 1 }, reading.TimeStamp)
+            );
+            Assert.Equal(TransactionalStatus.BrokenLock, await ManageAsync(writer, writing, writer.Self));
+        });
+
+    [Fact]
     public async Task A_manager_that_deactivates_aborts_instead_of_waiting_for_a_vote_that_cannot_reach_it()
     {
         var manager = Joint(Bare, "a");

@@ -216,6 +216,44 @@ public sealed partial class StateKindTests
         Assert.Empty(await grain.ListAsync());
     }
 
+    [Fact]
+    public Task An_event_does_not_bring_back_a_log_whose_clear_had_an_unknown_outcome()
+    {
+        var grain = GrainOf(Test, "view-outbox").AsReference<ISourcedTallyGrain>();
+        return Test.ReplayAsync(
+            "view-outbox/a write 1: UnknownApplied",
+            async () =>
+            {
+                await Assert.ThrowsAsync<OutcomeUnknownException>(() => grain.ClearAsync(2));
+                await grain.AddAsync(3);
+            },
+            async () => Assert.Equal(3, Assert.Single(await grain.ListAsync())),
+            () => grain.AddAsync(1)
+        );
+    }
+
+    [Fact]
+    public async Task A_value_on_which_the_selector_of_an_expiry_fails_is_refused_before_the_commit()
+    {
+        var (first, second) = (Joint(Bare, "a"), Joint("transactional", "b"));
+        await Assert.ThrowsAsync<OrleansTransactionAbortedException>(() => first.AddJointlyAsync(Undated, second));
+        Assert.Empty((await first.ListAsync()).Concat(await second.ListAsync()));
+    }
+
+    [Fact]
+    public async Task A_query_finds_a_state_whose_value_keeps_changing_within_its_range()
+    {
+        var (first, second) = (Joint(Bare, "a"), Joint("transactional", "b"));
+        await Test.SeedStateAsync(second, new Tally { Numbers = [.. new int[Unindexable + 1]] });
+        var changing = Task.WhenAll(Enumerable.Range(0, 60).Select(_ => first.AddJointlyAsync(1, second)));
+        do
+        {
+            Assert.NotEmpty((await Catalog.Query(IndexOf("transactional")).AtLeast(1).ToPageAsync(20)).Items);
+        } while (!changing.IsCompleted);
+
+        await changing;
+    }
+
     private IJointTallyGrain Joint(string type, string key) =>
         Test.Client.GetGrain<IJointTallyGrain>(GrainId.Create(type, key));
 

@@ -25,6 +25,7 @@ public sealed partial class StateKindTests(StateKindTests.Shared shared)
 {
     private const string Provider = "Default";
     private const int Overdue = 99;
+    private const int Undated = 98;
     private const int Unindexable = 7;
 
     private static readonly CancellationToken None = CancellationToken.None;
@@ -348,9 +349,10 @@ public sealed partial class StateKindTests(StateKindTests.Shared shared)
 
     private static RaftExpiry ExpiryOf(string kind) =>
         StateOf(kind)
-            .ExpireAfter(TimeSpan.FromDays(1), static tally =>
-                tally.Numbers.Contains(Overdue) ? DateTimeOffset.UnixEpoch : default(DateTimeOffset?)
-            );
+            .ExpireAfter(TimeSpan.FromDays(1), static tally => tally.Numbers.Contains(Undated)
+                    ? throw new FormatException()
+                : tally.Numbers.Contains(Overdue) ? DateTimeOffset.UnixEpoch
+                : default(DateTimeOffset?));
 
     private static Task<RaftTestCluster> StartAsync(Action<RaftGrainStorageOptions> configure) =>
         RaftTestCluster.StartAsync(1, silo =>

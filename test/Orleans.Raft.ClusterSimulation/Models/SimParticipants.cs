@@ -88,7 +88,10 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
             new(GrainId.Create(State, name), State),
             silo.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage),
             silo.Services.GetRequiredKeyedService<GroupRouter>(SiloServices.Storage)
-        );
+        )
+        {
+            DoWritesShow = _world.Random.Percent(50),
+        };
         var peers = new Peers(this, IdOf(name), silo.Process.Time);
         var participant = new Participant<Trail>(
             IdOf(name),

@@ -303,7 +303,7 @@ internal sealed partial class Participant<T>
     {
         // The calls that wait for a message would keep the activation from ending, and the next one from beginning.
         var isLeaving = IsLeaving?.Invoke() is true;
-        if (_waits.Count > 0)
+        if (_waitsForLock > 0)
         {
             _lock.Break(static holder => holder.Limit.HasPassed);
         }

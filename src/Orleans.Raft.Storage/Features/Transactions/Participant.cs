@@ -67,6 +67,7 @@ internal sealed partial class Participant<T>(
     // When a write must drop commit records that are no longer needed; null if the record has none.
     private Deadline? _collection;
     private bool _isWatching;
+    private int _waitsForLock;
 
     private long _sequence;
     private DateTime _latest = DateTime.UnixEpoch;
@@ -146,7 +147,7 @@ internal sealed partial class Participant<T>(
 
     /// <inheritdoc/>
     public async Task<TransactionalStatus> CommitReadOnlyAsync(Guid id, AccessCounter accesses, DateTime at) =>
-        TryUnlock(id, accesses, at) is not null && await RoundAsync(mustWrite: false)
+        TryUnlock(id, accesses, at) is not null && await RoundAsync(mustWrite: true)
             ? TransactionalStatus.Ok
             : TransactionalStatus.BrokenLock;
 
@@ -204,10 +205,14 @@ internal sealed partial class Participant<T>(
             throw new OrleansTransactionLockUpgradeException(info.Id);
         }
 
+        _waitsForLock++;
+        var isEntered = await UntilAsync(() => _isLoaded && (own = _lock.TryEnter(info, isExclusive)) is not null);
+        _waitsForLock--;
+
         // A writer does not build on restored changes, because an earlier release may have left aborted ones among
         // them.
         if (
-            !await UntilAsync(() => _isLoaded && (own = _lock.TryEnter(info, isExclusive)) is not null)
+            !isEntered
             || !await UntilAsync(() =>
                 _lock.Find(id) != own
                 || own!.HasChange

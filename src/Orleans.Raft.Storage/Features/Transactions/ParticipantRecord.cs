@@ -23,6 +23,9 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
 
     public RaftStateId Id => id;
 
+    /// <summary>Whether a write of the same content would show, in the change feed or in an expiry.</summary>
+    public bool DoWritesShow { get; init; } = true;
+
     public async Task<TransactionalStateRecord<T>> LoadAsync()
     {
         await storage.ReadStateAsync(id.StateName, id.GrainId, _state);
@@ -31,20 +34,25 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
 
     /// <summary>Stores a record, and publishes events with it.</summary>
     public Task WriteAsync(TransactionalStateRecord<T> stored, StagedEvent[] events, WriteOrigin origin) =>
-        StoreAsync(() =>
+        StoreAsync(async () =>
         {
             _state.State = stored;
             var attachment = events is [] ? null : OutboxOf().BeginWrite(id, events, origin);
-            return _direct is null ? storage.WriteStateAsync(id.StateName, id.GrainId, _state)
+            await (
+                _direct is null ? storage.WriteStateAsync(id.StateName, id.GrainId, _state)
                 : TransactionalClass<T>.IsEmpty(stored) ? _direct.ClearAsync(id, _state, attachment, default)
-                : _direct.WriteAsync(id, _state, attachment, default);
+                : _direct.WriteAsync(id, _state, attachment, default)
+            );
+
+            // A clear has put a new object there, which would count as a value.
+            _state.State = stored;
         });
 
     /// <summary>
     /// Gives the record a new version, without a change for the feed, and without renewing its expiry.
     /// </summary>
     public Task RewriteAsync() =>
-        _direct is null
+        _direct is null || !DoWritesShow
             ? WriteAsync(_state.State!, [], default)
             : StoreAsync(async () =>
             {

@@ -16,7 +16,7 @@ internal interface IEventLog
     /// <summary>That clear is stored. Orleans drops the events that are not confirmed.</summary>
     void OnCleared();
 
-    /// <summary>That write is not stored, and repeating it would not help.</summary>
+    /// <summary>That write can never be stored, or that clear may be. No further event may follow.</summary>
     void OnRefused(Exception refusal);
 }
 

@@ -45,7 +45,17 @@ internal sealed class EventWrites(IGrainContext activation, string clusterId, Pr
     /// <summary>Clears a state, with the outbox's events.</summary>
     public async Task ClearAsync(RaftStateId id, Func<IAttachment?, Task> clear)
     {
-        await clear(Attach(id, isClear: true));
+        try
+        {
+            await clear(Attach(id, isClear: true));
+        }
+        catch (Exception exception) when (WriteOutcome.IsUnknown(exception, hasWidenedETag: null))
+        {
+            // Orleans keeps its view, and the next event would write all of it back.
+            Log?.OnRefused(exception);
+            throw;
+        }
+
         Log?.OnCleared();
     }
 

@@ -50,20 +50,12 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
                 return state is null ? [] : declaration.IndexKeysOf(state);
             }
 
-            // A state does not expire while a transaction needs its record.
-            return Lifetime is not null && !Wrapper.IsSettled(state)
-                ? []
-                :
-                [
-                    .. new SortedSet<byte[]>(
-                        Wrapper
-                            .PreparedOf(state)
-                            .Append(Wrapper.ValueOf(state))
-                            .OfType<object>()
-                            .SelectMany(declaration.IndexKeysOf),
-                        IndexKey.Order
-                    ),
-                ];
+            var values = Wrapper.PreparedOf(state).Append(Wrapper.ValueOf(state)).OfType<object>();
+            var indexKeys = new SortedSet<byte[]>(values.SelectMany(declaration.IndexKeysOf), IndexKey.Order);
+
+            // A state does not expire while a transaction needs its record. A selector must fail before the commit,
+            // though.
+            return Lifetime is not null && !Wrapper.IsSettled(state) ? [] : [.. indexKeys];
         }
         catch (Exception exception)
         {
@@ -71,6 +63,11 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
             throw Failed(grainId, $"{exception.GetType().Name}: {exception.Message}", exception);
         }
     }
+
+    /// <summary>The index keys of the committed value in a <see cref="Wrapper"/>.</summary>
+    /// <exception cref="RaftException">A selector threw.</exception>
+    public List<byte[]> CommittedKeysOf(GrainId grainId, object stored) =>
+        [.. new DeclaredIndex(declaration, grainType).IndexKeysOf(grainId, Wrapper!.ValueOf(stored))];
 
     /// <summary>The index keys of a stored state.</summary>
     /// <exception cref="RaftException">As for a state in memory, or the payload cannot be read.</exception>

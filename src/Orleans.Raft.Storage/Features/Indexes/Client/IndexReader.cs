@@ -66,6 +66,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
         async Task<IndexHits> ReadPageAsync(IndexScan scan)
         {
             var hits = new List<IndexHit>();
+            var settled = query.IsTransactional ? new Dictionary<GrainId, RaftStateRecord?>() : null;
             var bytes = 0L;
             var last = ReadOnlyMemory<byte>.Empty;
             var most = Math.Max(size, Platform.Current.Limit(IndexLimits.MaxExamined));
@@ -88,7 +89,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                         payload: default
                     );
                 var entry = new IndexHit(IndexRowKeys.IndexKeyOf(position)[1..], state);
-                if (await SelectAsync(query, local?.Declared, entry, cancellationToken) is { } hit)
+                if (await SelectAsync(query, local?.Declared, entry, settled, cancellationToken) is { } hit)
                 {
                     hits.Add(hit);
                 }
@@ -168,11 +169,45 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             IsTransactional = indexes.Find(query.Index, query.Version)?.Declared.Wrapper is { IsTransactional: true },
         };
 
+    // All entries of a state in one page are judged by the same outcome. If a still later transaction has moved the
+    // state within the range, its first entry stands for the new one, or a busy state would often be missing.
+    private async Task<(IndexHit Hit, object? Stored)> SettleAsync(
+        IndexQuery query,
+        DeclaredIndex index,
+        IndexHit hit,
+        Dictionary<GrainId, RaftStateRecord?> settled,
+        CancellationToken cancellationToken
+    )
+    {
+        var grain = hit.Record.GrainId;
+        var isFirst = !settled.TryGetValue(grain, out var record);
+        if (isFirst)
+        {
+            await groups.SettleAsync(index, hit.Record, cancellationToken);
+            settled[grain] = record = await groups.ReadAsync(new(grain, index.StateName), cancellationToken);
+        }
+
+        var stored = record is null ? null : index.StateOf(record);
+        if (isFirst && stored is not null)
+        {
+            var now = index.CommittedKeysOf(grain, stored);
+            var listed = new SortedSet<byte[]>(index.IndexKeysOf(hit.Record), IndexKey.Order);
+            var ranges = query.Parts ?? [query.IndexKeys];
+            var moved = now.Exists(key => hit.IndexKey.Span.SequenceEqual(key))
+                ? null
+                : now.Find(key => !listed.Contains(key) && Array.Exists(ranges, range => range.Contains(key)));
+            hit = moved is null ? hit : hit with { IndexKey = moved };
+        }
+
+        return (hit with { Record = record ?? hit.Record }, stored);
+    }
+
     // The hit with its state if the query needs that; null if it is to be left out.
     private async ValueTask<IndexHit?> SelectAsync(
         IndexQuery query,
         DeclaredIndex? index,
         IndexHit hit,
+        Dictionary<GrainId, RaftStateRecord?>? settled,
         CancellationToken cancellationToken
     )
     {
@@ -191,10 +226,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                 // A prepared value may have been acknowledged already, or may yet abort.
                 if (wrapper.PreparedOf(state).Any())
                 {
-                    await groups.SettleAsync(index, hit.Record, cancellationToken);
-                    var settled = await groups.ReadAsync(new(hit.Record.GrainId, index.StateName), cancellationToken);
-                    hit = hit with { Record = settled ?? hit.Record };
-                    state = settled is null ? null : index.StateOf(settled);
+                    (hit, state) = await SettleAsync(query, index, hit, settled!, cancellationToken);
                     check ??= static _ => true;
                 }
 

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Orleans.Raft.Storage.States;
 using Orleans.Transactions;
 using Orleans.Transactions.Abstractions;
 
@@ -58,7 +59,9 @@ internal sealed partial class GrainPeers(ParticipantId self, ILogger logger) : I
                 // A serializer's or a selector's own exception may not be one that the manager's silo can read.
                 RequestContext.Set(
                     CauseKey,
-                    cause is RaftException { InnerException: null } ? cause : new RaftException(cause.Message)
+                    cause is RaftException { InnerException: null } ? cause
+                        : WriteOutcome.IsPassing(cause) ? new RaftUnavailableException(cause.Message)
+                        : new RaftException(cause.Message)
                 );
             }
 

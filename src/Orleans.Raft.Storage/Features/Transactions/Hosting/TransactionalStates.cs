@@ -65,16 +65,22 @@ internal sealed class TransactionalStates(IGrainContextAccessor contexts) : ITra
 
         Participant<TState> CreateParticipant()
         {
-            var unique = Array.FindAll(
-                services.GetRequiredKeyedService<LocalIndexes>(provider).Of(activation.GrainId.Type, config.StateName)
-                    ?? [],
-                static index => index.Stored.IsUnique
-            );
+            var indexes = services
+                .GetRequiredKeyedService<LocalIndexes>(provider)
+                .Of(activation.GrainId.Type, config.StateName)
+                ?? [];
+            var unique = Array.FindAll(indexes, static index => index.Stored.IsUnique);
+            var record = new ParticipantRecord<TState>(new(activation.GrainId, config.StateName), storage, router)
+            {
+                DoWritesShow =
+                    OutboxAttachments.OutboxOf(storage)?.Options.ChangeFeedProvider is not null
+                    || Array.Exists(indexes, static index => index.Stored.IsOfWriteTime),
+            };
             var roles = config.SupportedRoles | ParticipantRoles.Ours;
             var self = new ParticipantId(config.StateName, activation.GrainReference, roles);
             var participant = new Participant<TState>(
                 self,
-                new(new(activation.GrainId, config.StateName), storage, router),
+                record,
                 new GrainPeers(self, services.GetSummarizedLog<GrainPeers>()),
                 services.GetRequiredService<IOptions<TransactionalStateOptions>>().Value,
                 SiloTime.Of(services),

@@ -21,6 +21,8 @@ internal sealed class UniqueWrites(
     HolderSearch search
 ) : IWriteCoordinator
 {
+    private static readonly TimeSpan SettleLimit = TimeSpan.FromSeconds(2);
+
     private readonly Dictionary<(GrainType, string), LocalIndex[]> _byState = indexes
         .All.Where(static index => index.Stored.IsUnique)
         .GroupBy(static index => (index.Declared.GrainType, index.Declared.StateName))
@@ -103,9 +105,16 @@ internal sealed class UniqueWrites(
                 var replies = await contest.ReserveAsync(values.Index.Stored, values.Wanted);
                 if (values.Index.Declared.Wrapper is { IsTransactional: true } && Array.Exists(replies, IsHeld))
                 {
-                    await Task.WhenAll(
+                    // A holder may be waiting for this state in the same way. It then keeps its value.
+                    var settling = Task.WhenAll(
                         replies.Where(IsHeld).Select(one => SettleAsync(values.Index, one, cancellationToken))
                     );
+                    settling.Ignore();
+                    if (await settling.CompletesWithinAsync(SettleLimit, groups.Indexes.Budget.Time, cancellationToken))
+                    {
+                        await settling;
+                    }
+
                     replies = await contest.ReserveAsync(values.Index.Stored, values.Wanted);
                 }
 
