@@ -32,7 +32,15 @@ public sealed class OrleansInternalsTests
             .Build();
         var all = host.Services.GetServices<OrleansInternalsDependency>().ToArray();
         Assert.Equal(
-            ["AddRaftStreams", "Expiry", "Overload control", "Raft", "The outbox", "The reminder service"],
+            [
+                "AddRaftStreams",
+                "Event sourcing",
+                "Expiry",
+                "Overload control",
+                "Raft",
+                "The outbox",
+                "The reminder service",
+            ],
             all.Select(static one => one.Feature).Order(StringComparer.Ordinal)
         );
         Assert.Empty(all.SelectMany(one => one.FindDifferences(host.Services)));
