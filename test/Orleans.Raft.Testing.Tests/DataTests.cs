@@ -109,7 +109,7 @@ public sealed class DataTests(SharedCluster shared, ITestOutputHelper output) : 
         Assert.Contains("Basket 'basket' in 'raft'", error.Message, StringComparison.Ordinal);
         await Assert.ThrowsAsync<ArgumentException>(() => _test.SeedStateAsync(Seller, "text", "basket", "raft"));
         await Assert.ThrowsAsync<ArgumentException>(() =>
-            _test.ReadStateAsync<Basket>(_test.Client.GetGrain<IShelfGrain>("s"))
+            _test.ReadStateAsync<string>(_test.Client.GetGrain<IShelfGrain>("s"))
         );
     }
 

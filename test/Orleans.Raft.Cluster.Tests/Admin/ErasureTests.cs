@@ -79,7 +79,8 @@ public sealed class ErasureTests : IDisposable
             .GetRequiredService<IRaftErasures>()
             .EraseAsync(
                 RaftErasure.OfKeyPrefix("tenant-7/").WithStream("events", StreamId.Create("mail", "alice")),
-                reports
+                reports,
+                CancellationToken.None
             );
         await Until.AsyncTrue(
             () => Task.FromResult(string.Join('\n', reports)),

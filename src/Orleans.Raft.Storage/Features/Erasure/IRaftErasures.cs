@@ -36,7 +36,7 @@ public interface IRaftErasures
     /// move of states is not finished.</exception>
     Task<RaftErasureReceipt> EraseAsync(
         RaftErasure erasure,
-        IProgress<string>? progress = null,
-        CancellationToken cancellationToken = default
+        IProgress<string>? progress,
+        CancellationToken cancellationToken
     );
 }

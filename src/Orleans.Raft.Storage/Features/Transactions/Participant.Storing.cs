@@ -113,8 +113,8 @@ internal sealed partial class Participant<T>
         }
     }
 
-    // What the next write adds to the record: an early change, or the commits at the head of the queue and then changes to
-    // prepare.
+    // What the next write adds to the record: an early change, or the commits at the head of the queue and then
+    // changes to prepare.
     private IEnumerable<Transaction<T>> NewChanges()
     {
         if (_queue is [] && _early is { Stage: TransactionStage.Queued })

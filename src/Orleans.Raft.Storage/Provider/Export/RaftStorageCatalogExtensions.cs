@@ -18,6 +18,19 @@ public static class RaftStorageCatalogExtensions
         return catalog.ExportAsync(progress: null, cancellationToken);
     }
 
+    /// <inheritdoc cref="IRaftStorageCatalog.ExportAsync(GrainType?, string, IProgress{RaftExportProgress},
+    /// CancellationToken)" path="/*[not(self::param[@name='progress'])]"/>
+    public static IAsyncEnumerable<RaftStateRecord> ExportAsync(
+        this IRaftStorageCatalog catalog,
+        GrainType? grainType,
+        string? keyPrefix,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(catalog);
+        return catalog.ExportAsync(grainType, keyPrefix, progress: null, cancellationToken);
+    }
+
     /// <inheritdoc cref="IRaftStorageCatalog.ImportAsync{T}(IGrainStorage, string, IAsyncEnumerable{GrainId},
     /// IProgress{RaftImportProgress}, CancellationToken)" path="/*[not(self::param[@name='progress'])]"/>
     public static Task<RaftImportProgress> ImportAsync<T>(

@@ -17,18 +17,15 @@ public sealed class StateFilesTests : IDisposable
     {
         await using var store = RocksStateStore.Open(_directory.Path, Guid.NewGuid(), new RaftEngineOptions());
         var flush = new FlushOptions().SetWaitForFlush(true);
-        string? former = null;
-        while (former is null || File.Exists(former))
-        {
-            // Without rows a flush writes nothing but what it tells.
-            for (var i = 0; i < 1000; i++)
-            {
-                store.Database().Flush(flush);
-            }
+        var before = Directory.GetFiles(_directory.Path, "LOG*").Sum(Length);
 
-            former ??= Directory.GetFiles(_directory.Path, "LOG.old*").FirstOrDefault();
-            Assert.InRange(Directory.GetFiles(_directory.Path, "LOG*").Sum(Length), 0, 5 << 20);
+        // Without rows a flush writes nothing but what it tells.
+        for (var i = 0; i < 1000; i++)
+        {
+            store.Database().Flush(flush);
         }
+
+        Assert.Equal(before, Directory.GetFiles(_directory.Path, "LOG*").Sum(Length));
     }
 
     [Fact]
