@@ -54,8 +54,9 @@ public static class StorageCaller
         {
             return new ProviderAnswer("conflict", state.ETag, null);
         }
-        catch (RaftDuplicateValueException)
+        catch (RaftException refusal) when (refusal.GetType().Name is "RaftDuplicateValueException")
         {
+            // By its name, because earlier releases compile this file too.
             return new ProviderAnswer("duplicate", state.ETag, null);
         }
         catch (RaftException exception) when (!exception.Message.Contains(" bytes: ", StringComparison.Ordinal))
