@@ -104,6 +104,15 @@ internal static class ScaleScenarios
             await silos.StopAsync(6);
             await silos.StartAsync(6);
             await world.WaitAsync(Seconds(3));
+
+            // Only a silo that has something newer is asked, so all seven must have it.
+            await world.UntilAsync("a silo lags behind the catalog", Seconds(30), () =>
+                silos
+                    .Cluster.Active.FirstOrDefault(silo =>
+                        silo != late && silo.Local.Opened.Catalog.Current?.Version != silos.Cluster.Catalog!.Version
+                    )
+                    ?.Machine.Name
+            );
             var (own, version) = (late.Local.Opened, silos.Cluster.Catalog!.Version);
             Assert.True(own.Catalog.Current!.Version < version);
 
