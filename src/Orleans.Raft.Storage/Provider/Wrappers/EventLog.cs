@@ -21,8 +21,8 @@ internal interface IEventLog
 }
 
 /// <summary>
-/// Stands between an event-sourced grain and Orleans' adaptor, which writes its events in the background and repeats a
-/// failed write for ever (docs/safety/states.md#refused-events).
+/// Wraps Orleans' log view adaptor, which writes an event-sourced grain's events in the background and retries a
+/// failed write without limit (docs/safety/states.md#refused-events).
 /// </summary>
 /// <remarks>
 /// After a refusal it drops the unconfirmed events, throws the refusal at all who wait for them, and ends the

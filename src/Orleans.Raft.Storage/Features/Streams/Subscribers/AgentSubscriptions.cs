@@ -74,7 +74,7 @@ internal sealed class AgentSubscriptions(
         }
         catch (Exception) when (subscribers.HasErrors(streamId.StreamId))
         {
-            // The agent would repeat the lookup for ever, and read nothing else. So the class gets a placeholder
+            // A failed lookup is retried without limit, and blocks the queue. So the class gets a placeholder
             // subscription below, whose deliveries fail with the error.
             found = explicitOnes is null
                 ? new HashSet<PubSubSubscriptionState>()
