@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
 using Azure.Data.Tables;
 using Orleans.Configuration;
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 
 namespace Orleans.Raft.Migration;
 

@@ -92,20 +92,25 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"{OnRows} States Indexes Outbox"
         ),
         // Other storages have stored the full name of MoveMarker.
-        new("Moves", $"{Storage}/Features/Moves", $"{Storage}.Moves {Storage}.Provider", $"{OnRows} States Indexes"),
-        new("Releases", $"{Storage}/Features/Releases", $"{Storage}.Releases", $"{OnRows} States Indexes Moves"),
-        new("Feed", $"{Storage}/Features/Feed", $"{Storage}.Feed", $"{OnRows} States Moves"),
+        new(
+            "Migration",
+            $"{Storage}/Features/Migration",
+            $"{Storage}.Migration {Storage}.Provider",
+            $"{OnRows} States Indexes"
+        ),
+        new("Releases", $"{Storage}/Features/Releases", $"{Storage}.Releases", $"{OnRows} States Indexes Migration"),
+        new("Feed", $"{Storage}/Features/Feed", $"{Storage}.Feed", $"{OnRows} States Migration"),
         new(
             "Erasure",
             $"{Storage}/Features/Erasure",
             $"{Storage}.Erasure",
-            $"{OnRows} Engine.Api States Indexes Streams Outbox Moves Unique"
+            $"{OnRows} Engine.Api States Indexes Streams Outbox Migration Unique"
         ),
         new(
             "Provider",
             $"{Storage}/Provider",
             $"{Storage}.Provider",
-            $"{OnRows} EngineHosting States Indexes Unique Outbox Expiry Transactions Moves Releases Erasure Feed"
+            $"{OnRows} EngineHosting States Indexes Unique Outbox Expiry Transactions Migration Releases Erasure Feed"
         ),
         new(
             "StreamHosting",
@@ -144,7 +149,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Orleans.Raft.Admin",
             "Abstractions Wire Replication Cluster Hosting Client Metadata Records Backup Rows Reminders "
                 + "Streams States Indexes Expiry "
-                + $"Internals Moves Provider Clustering Engine.Api Erasure.Api Feed.Api SingleActivation.Api {Hosts}"
+                + $"Internals Migration Provider Clustering Engine.Api Erasure.Api Feed.Api SingleActivation.Api {Hosts}"
         ),
         new(
             "Testing",
@@ -156,10 +161,10 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         ),
         new("Aspire", "Orleans.Raft.Aspire", "Aspire.Hosting Aspire.Hosting.ApplicationModel", "Microsoft.Extensions"),
         new(
-            "Migration",
+            "Listings",
             "Orleans.Raft.Migration",
             "Orleans.Raft.Migration",
-            $"Abstractions Hosting Records Moves Provider {Hosts}"
+            $"Abstractions Hosting Records Migration Provider {Hosts}"
         ),
         new("S3", "Orleans.Raft.Backup.S3", "Orleans.Raft.Backup.S3", $"Abstractions Backup {Hosts}"),
         new("Azure", "Orleans.Raft.Backup.Azure", "Orleans.Raft.Backup.Azure", $"Abstractions Backup {Hosts}"),

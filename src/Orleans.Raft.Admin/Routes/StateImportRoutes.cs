@@ -1,6 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.States;
 
@@ -46,7 +46,7 @@ internal sealed class StateImportRoutes : IAdminRoutes
         var counts = new List<RaftImportProgress>();
         foreach (var own in rows)
         {
-            MoveHost.RequireWhole(services, own.Key);
+            MigrationHost.RequireWhole(services, own.Key);
         }
 
         try

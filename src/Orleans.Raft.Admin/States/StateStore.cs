@@ -3,7 +3,7 @@ using System.Text;
 using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
@@ -92,7 +92,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
     /// <summary>The kinds that have states, of one grain type or of all, in the order of their keys.</summary>
     public async Task<IEnumerable<StateKind>> FindKindsAsync(string? type, CancellationToken cancellationToken)
     {
-        MoveHost.RequireWhole(services, provider);
+        MigrationHost.RequireWhole(services, provider);
 
         // Without the two bytes that give the length of the state name.
         var prefix = type is null ? [] : new StateKind(this, type, "").KeyOf("")[..^2];

@@ -1,7 +1,7 @@
 using System.Collections.Frozen;
 using Orleans.Raft.Storage.Feed;
 using Orleans.Raft.Storage.Indexes;
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
@@ -20,7 +20,7 @@ internal static class StateMachineFactory
         GrainRowLayout.RowKinds,
         IndexRowKeys.RowKinds,
         OutboxKeys.RowKinds,
-        MoveRows.RowKinds,
+        MigrationRows.RowKinds,
         Tombstones.RowKinds,
         FeedRows.RowKinds,
     }
@@ -37,17 +37,17 @@ internal static class StateMachineFactory
         var storedConstants = new StoredGroupConstants(origin);
         var layout = LayoutOf(origin, serviceId);
         var indexes = new IndexRows();
-        var moves = new MoveRows(storedConstants, layout, indexes);
+        var migration = new MigrationRows(storedConstants, layout, indexes);
         var tombstones = new Tombstones(storedConstants, layout);
         var unique = new UniqueCheck(indexes);
         var feed = new FeedRows(storedConstants, origin.Id.Index);
         var writes = new WriteDecider(
             storedConstants,
-            gate: moves,
+            gate: migration,
             checks: [tombstones, unique],
-            effects: [indexes, moves, tombstones, unique, feed]
+            effects: [indexes, migration, tombstones, unique, feed]
         );
-        var states = new StateHandler(storedConstants, layout, gate: moves, writes);
+        var states = new StateHandler(storedConstants, layout, gate: migration, writes);
         return new GrainStateMachine(
             states,
             new()
@@ -62,7 +62,7 @@ internal static class StateMachineFactory
                 [Tags.IndexCommand] = new IndexBuild(storedConstants, layout, indexes),
                 [Tags.IndexRead] = new IndexReadHandler(storedConstants, layout),
                 [Tags.Unique] = new UniqueRows(storedConstants, indexes),
-                [Tags.Move] = moves,
+                [Tags.Migration] = migration,
                 [Tags.Purge] = tombstones,
                 [Tags.Feed] = feed,
                 [Tags.Batch] = new StateBatchCommand(writes),

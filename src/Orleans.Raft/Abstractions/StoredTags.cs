@@ -47,7 +47,7 @@ internal static class StoredTags
         public const byte IndexRead = 92;
         public const byte IndexPage = 93;
         public const byte Unique = 94;
-        public const byte Move = 100;
+        public const byte Migration = 100;
         public const byte Purge = 110;
         public const byte Batch = 120;
         public const byte ImportBatch = 121;
@@ -127,9 +127,9 @@ internal static class StoredTags
         public const byte OutboxEvent = 81;
         public const byte IndexEntry = 91;
         public const byte IndexDefinition = 92;
-        public const byte MoveGate = 100;
+        public const byte MigrationGate = 100;
         public const byte MovePending = 101;
-        public const byte MoveMirrored = 102;
+        public const byte Mirrored = 102;
         public const byte MoveUnlisted = 103;
         public const byte PurgePass = 110;
         public const byte PurgeState = 111;

@@ -25,7 +25,7 @@ public sealed partial class MoveRemedyTests
     [Fact]
     public void Every_command_and_flag_that_a_move_prints_is_followed_here()
     {
-        string[] folders = ["src/Orleans.Raft.Storage/Features/Moves", "src/Orleans.Raft.Migration"];
+        string[] folders = ["src/Orleans.Raft.Storage/Features/Migration", "src/Orleans.Raft.Migration"];
         var printed = folders
             .SelectMany(static one =>
                 Directory.EnumerateFiles(Path.Combine(Programs.Repository, one), "*.cs", SearchOption.AllDirectories)

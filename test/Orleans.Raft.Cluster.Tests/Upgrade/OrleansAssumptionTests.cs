@@ -13,7 +13,7 @@ using Orleans.Raft.Cluster.Tests.Provider;
 using Orleans.Raft.Cluster.Tests.Reminders;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Clustering;
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Reminders;
 using Orleans.Raft.Storage.SingleActivation;

@@ -1,4 +1,4 @@
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Storage;
 

@@ -1,5 +1,5 @@
 using Orleans.Configuration;
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
@@ -268,24 +268,24 @@ internal static class StateMoveScenarios
         await (await moving.AnyAsync()).StartAsync();
         await moving.CatchUpAsync();
 
-        await SetGatesAsync(MoveStage.Closed);
+        await SetGatesAsync(MigrationStage.Closed);
         var twin = grain.Reactivated();
         attempts.Before.Enqueue(static () => Task.CompletedTask);
         attempts.Before.Enqueue(async () =>
         {
-            await SetGatesAsync(MoveStage.Copying);
+            await SetGatesAsync(MigrationStage.Copying);
             await twin.ReadAsync();
         });
         await grain.WriteAsync();
         Assert.Empty(attempts.Before);
         await grain.ReadAsync();
 
-        Task SetGatesAsync(MoveStage stage) =>
+        Task SetGatesAsync(MigrationStage stage) =>
             moving.Cluster.CallAsync(async silo =>
             {
-                var move = MoveHost.Find(silo.Services, SiloServices.Storage)!.Move;
-                var note = await move.ReadMoveStateAsync(default);
-                await move.Groups.SetAsync(MoveGroups.GateOf(note, stage), default);
+                var move = MigrationHost.Find(silo.Services, SiloServices.Storage)!.Migration;
+                var note = await move.ReadMigrationStateAsync(default);
+                await move.Groups.SetAsync(MigrationGroups.GateOf(note, stage), default);
             });
     }
 
@@ -716,7 +716,8 @@ internal static class StateMoveScenarios
 
         bool IsReturning() =>
             moving.Cluster.Active.Any(static silo =>
-                MoveHost.Find(silo.Services, SiloServices.Storage)?.Move.State.Phase is RaftMovePhase.Returning
+                MigrationHost.Find(silo.Services, SiloServices.Storage)?.Migration.State.Phase
+                is RaftMovePhase.Returning
             );
     }
 

@@ -34,11 +34,11 @@ public sealed class ClusterMetadataTests
     [Fact]
     public void Notes_with_unknown_members_compare_by_value()
     {
-        var note = BackupMetadata.Parse(Stored).MoveOf("shop");
-        Assert.Equal(note, BackupMetadata.Parse(Stored).MoveOf("shop"));
+        var note = BackupMetadata.Parse(Stored).MigrationOf("shop");
+        Assert.Equal(note, BackupMetadata.Parse(Stored).MigrationOf("shop"));
         Assert.NotEqual(
             note,
-            BackupMetadata.Parse(Stored.Replace("kept", "other", StringComparison.Ordinal)).MoveOf("shop")
+            BackupMetadata.Parse(Stored.Replace("kept", "other", StringComparison.Ordinal)).MigrationOf("shop")
         );
     }
 }

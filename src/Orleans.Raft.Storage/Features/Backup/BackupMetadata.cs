@@ -65,7 +65,8 @@ internal sealed record BackupMetadata(
 
     /// <summary>Whether another storage has records of a family (docs/safety/moves.md#backups-of-moves).</summary>
     public bool IsElsewhere(IBackupFamily family) =>
-        family.FollowsMoves && (MoveOf(family.Name) is { } move ? !move.IsWhole : family.MoveCall is not null);
+        family.FollowsMigrations
+        && (MigrationOf(family.Name) is { } migration ? !migration.IsWhole : family.MigrationCall is not null);
 
     public RaftBackupOrigin? OriginOf(Guid cluster) => Lineage?.Cluster == cluster ? Lineage.Origin : null;
 

@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Indexes;
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
@@ -41,7 +41,7 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
     public TimeSpan? FeedRetention { get; init; }
 
     /// <summary>Throws while a move leaves states in another grain storage.</summary>
-    public void RequireWhole() => MoveHost.RequireWhole(services, provider);
+    public void RequireWhole() => MigrationHost.RequireWhole(services, provider);
 
     /// <summary>Makes imports leave the grains out.</summary>
     public Task RememberAsync(ErasureTarget target, CancellationToken cancellationToken) =>

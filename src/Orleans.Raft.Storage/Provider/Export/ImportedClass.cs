@@ -1,6 +1,6 @@
 using System.Reflection;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Provider;

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Indexes;
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
 using Orleans.Storage;

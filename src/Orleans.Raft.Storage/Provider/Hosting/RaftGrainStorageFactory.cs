@@ -10,7 +10,7 @@ using Orleans.Raft.Storage.Erasure;
 using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Metadata;
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
@@ -56,15 +56,23 @@ internal static class RaftGrainStorageFactory
 
     /// <summary>Creates the grain storage: the provider, behind its move if it declares one.</summary>
     public static IGrainStorage CreateForGrains(IServiceProvider services, string name) =>
-        MoveHost.Find(services, name) is { } host
-            ? new MovingGrainStorage(Create(services, name), host.Move) { Guard = GuardOf(services, outbox: null) }
+        MigrationHost.Find(services, name) is { } host
+            ? new MigratingGrainStorage(Create(services, name), host.Migration)
+            {
+                Guard = GuardOf(services, outbox: null),
+            }
             : Create(services, name, isGuarded: true);
 
     /// <summary>Creates what the parts of the provider's move share.</summary>
-    public static ProviderMove CreateMove(IServiceProvider services, string name)
+    public static ProviderMigration CreateMigration(IServiceProvider services, string name)
     {
         var (options, router, serializers) = PartsOf(services, name);
-        return new ProviderMove(name, options, (router, serializers, ForeignOf(services, name, options)), services);
+        return new ProviderMigration(
+            name,
+            options,
+            (router, serializers, ForeignOf(services, name, options)),
+            services
+        );
     }
 
     /// <summary>Creates the provider.</summary>
@@ -123,7 +131,7 @@ internal static class RaftGrainStorageFactory
             Feed = new(router, new(router, serializers), options.ChangeRetention, time),
             Unique = services.GetRequiredKeyedService<UniqueImports>(name),
             Rewriter = new(release, router, services.GetRequiredKeyedService<PayloadGuard>(name), options.MaxStateSize),
-            RequireWhole = () => MoveHost.RequireWhole(services, name),
+            RequireWhole = () => MigrationHost.RequireWhole(services, name),
             Expiry = ExpiryOf(services, name, options),
         };
     }

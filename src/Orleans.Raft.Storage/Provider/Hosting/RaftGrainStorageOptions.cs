@@ -1,6 +1,6 @@
 using System.ComponentModel;
 using Orleans.Raft;
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
@@ -12,7 +12,7 @@ namespace Orleans.Configuration;
 public sealed class RaftGrainStorageOptions
     : IStorageProviderSerializerOptions,
         IOutboxOptions,
-        IMoveOptions,
+        IMigrationOptions,
         IReleaseOptions
 {
     /// <summary>The groups of a new provider with a backing storage, unless <see cref="Groups"/> is set.</summary>
@@ -185,7 +185,7 @@ public sealed class RaftGrainStorageOptions
     /// <summary>The declared move; null if there is none.</summary>
     internal RaftMove? Move { get; private set; }
 
-    RaftMove? IMoveOptions.Move => Move;
+    RaftMove? IMigrationOptions.Move => Move;
 
     RaftMove? IReleaseOptions.Move => Move;
 

@@ -67,10 +67,10 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         ValidateBacking();
         ValidateEvents();
         ValidateIndexes();
-        ValidateMove();
+        ValidateMigration();
     }
 
-    private void ValidateMove()
+    private void ValidateMigration()
     {
         if (options.Move is not { } move)
         {

@@ -11,7 +11,7 @@ using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Erasure;
 using Orleans.Raft.Storage.Metadata;
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Releases;
@@ -129,10 +129,10 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.AddIndexes(name);
         services.AddUniqueIndexes(name);
         services.AddBackupFamily(provider => RaftGrainStorageFactory.CreateBackupFamily(provider, name));
-        services.AddKeyedTransient<IMoveOptions>(name, (provider, _) =>
+        services.AddKeyedTransient<IMigrationOptions>(name, (provider, _) =>
             provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name)
         );
-        MoveHost.Add(services, name, RaftGrainStorageFactory.CreateMove);
+        MigrationHost.Add(services, name, RaftGrainStorageFactory.CreateMigration);
         return services.AddGrainStorage(name, RaftGrainStorageFactory.CreateForGrains);
     }
 

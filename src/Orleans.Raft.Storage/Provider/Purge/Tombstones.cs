@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using Google.Protobuf;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Moves;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
@@ -78,7 +78,7 @@ internal sealed class Tombstones(StoredGroupConstants storedConstants, IRowLayou
     {
         var constants = storedConstants.Of(rows);
         var step = Decode(PurgeStep.Parser, command);
-        var gate = MoveGate.Decode(rows.Get([StoredTags.StateRows.MoveGate]));
+        var gate = MigrationGate.Decode(rows.Get([StoredTags.StateRows.MigrationGate]));
         var pass = PassOf(rows.Get(PassKey), gate);
         if (!MayPurge(constants, gate) || !Equals(pass, step.Pass))
         {
@@ -116,7 +116,7 @@ internal sealed class Tombstones(StoredGroupConstants storedConstants, IRowLayou
     private static byte[] FindStep(IStateReader rows, GroupConstants constants, ReadOnlyMemory<byte> bytes)
     {
         var query = Decode(PurgeQuery.Parser, bytes);
-        var gate = MoveGate.Decode(rows.Get([StoredTags.StateRows.MoveGate]));
+        var gate = MigrationGate.Decode(rows.Get([StoredTags.StateRows.MigrationGate]));
         var pass = PassOf(rows.Get(PassKey), gate);
         if (!MayPurge(constants, gate) || (pass is not null && Math.Abs(query.Now - pass.CutoffTime) < query.Retention))
         {
@@ -168,11 +168,11 @@ internal sealed class Tombstones(StoredGroupConstants storedConstants, IRowLayou
     }
 
     // During a move, and among kept copies, a tombstone says that the other storage's version must not be used.
-    private static bool MayPurge(GroupConstants constants, MoveGate gate) =>
-        !constants.Slots.IsEmpty && gate.Stage is MoveStage.Open;
+    private static bool MayPurge(GroupConstants constants, MigrationGate gate) =>
+        !constants.Slots.IsEmpty && gate.Stage is MigrationStage.Open;
 
     // A move copies tombstones without purge rows, so a first pass follows it.
-    private static PurgePass? PassOf(byte[]? row, MoveGate gate) =>
+    private static PurgePass? PassOf(byte[]? row, MigrationGate gate) =>
         row is not null && PurgePass.Parser.ParseFrom(row) is var pass && pass.MoveEpoch == gate.Epoch ? pass : null;
 
     private static byte[] FenceKeyOf(ulong kind) => [StoredTags.StateRows.PurgeFence, .. BytesOf(kind)];

@@ -22,7 +22,7 @@ internal record ClusterMetadata : MetadataObject
 
     /// <summary>The moves of states, by Raft provider; null if there has never been one.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
-    public IReadOnlyDictionary<string, MoveState>? Moves { get; init; }
+    public IReadOnlyDictionary<string, MigrationState>? Moves { get; init; }
 
     public static TMetadata Parse<TMetadata>(string text)
         where TMetadata : ClusterMetadata =>
@@ -39,14 +39,14 @@ internal record ClusterMetadata : MetadataObject
                 : null
         );
 
-    public MoveState? MoveOf(string provider) => Moves?.GetValueOrDefault(provider);
+    public MigrationState? MigrationOf(string provider) => Moves?.GetValueOrDefault(provider);
 
-    public ClusterMetadata WithMove(string provider, MoveState move) =>
+    public ClusterMetadata WithMigration(string provider, MigrationState migration) =>
         this with
         {
-            Moves = new Dictionary<string, MoveState>(Moves ?? new Dictionary<string, MoveState>())
+            Moves = new Dictionary<string, MigrationState>(Moves ?? new Dictionary<string, MigrationState>())
             {
-                [provider] = move,
+                [provider] = migration,
             },
         };
 }

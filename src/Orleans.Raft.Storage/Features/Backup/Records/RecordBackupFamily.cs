@@ -26,10 +26,10 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     public string Kind => kind;
 
     /// <inheritdoc/>
-    public virtual string? MoveCall => null;
+    public virtual string? MigrationCall => null;
 
     /// <inheritdoc/>
-    public virtual bool FollowsMoves => true;
+    public virtual bool FollowsMigrations => true;
 
     /// <inheritdoc/>
     public async Task<(long Records, int Largest)> WriteAsync(

@@ -1,0 +1,556 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Storage.Metadata;
+using Orleans.Raft.Storage.States;
+using Orleans.Serialization.Serializers;
+
+namespace Orleans.Raft.Storage.Migration;
+
+/// <summary>Copies, mirrors and compares single states (docs/safety/moves.md#move-copies).</summary>
+internal sealed partial class StateTransfer(ProviderMigration migration, IActivatorProvider activators)
+{
+    /// <summary>The command that replaces Raft's version of one state.</summary>
+    public const string FetchOne = "orleans-raft move fetch --grain GRAIN --name NAME";
+
+    private readonly StateRecords _records = new(migration.Router, migration.Serializers);
+
+    private string ForeignRow =>
+        $"'{migration.Other.Name}' does not have what the move has last seen there. It has lost a write, another "
+        + "program has "
+        + "written the row, or another state shares it";
+
+    /// <summary>
+    /// Copies a state that a grain uses, if its group needs that. Returns what the group has afterwards.
+    /// </summary>
+    /// <exception cref="RaftException">The state could not be copied.</exception>
+    public async Task<MigratedRecord> EnsureAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
+    {
+        var found = await migration.Groups.ReadAsync(id, cancellationToken);
+        if (found is not { Gate.Stage: MigrationStage.Copying, Record: null })
+        {
+            return found;
+        }
+
+        try
+        {
+            await CopyAsync(id, type, found, MigrationMessageKind.Copy, cancellationToken);
+        }
+        catch (OutcomeUnknownException exception)
+        {
+            // Whether the copy was stored makes no difference to the grain, whose own operation has not been applied.
+            throw new RaftUnavailableException($"State {id} could not be copied: {exception.Message}", exception);
+        }
+
+        return await migration.Groups.ReadAsync(id, cancellationToken);
+    }
+
+    /// <summary>Copies a state of the listing, unless its group has it.</summary>
+    public async Task<MigrationOutcome> CopyListedAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    )
+    {
+        var found = await migration.Groups.ReadAsync(id, cancellationToken);
+        if (found.Record is not { } record)
+        {
+            return await CopyAsync(id, type, found, MigrationMessageKind.CopyListed, cancellationToken);
+        }
+
+        await CountAsListedAsync(found, cancellationToken);
+        return (record.Exists ? MigrationOutcome.Present(record.StateBytes) : MigrationOutcome.Absent) with
+        {
+            HadRecord = true,
+        };
+    }
+
+    /// <summary>
+    /// The same, behind a gate that all groups have got. If this silo's replica has that gate and lacks the state, the
+    /// leader is not asked: a record may arrive after any read, and the group then ignores the copy.
+    /// </summary>
+    public async Task<MigrationOutcome> CopyBehindAsync(
+        MigrationGate gate,
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    ) =>
+        await migration.Groups.PeekAsync(id, cancellationToken) is { Record: null } found && found.Gate == gate
+            ? await CopyAsync(id, type, found, MigrationMessageKind.CopyListed, cancellationToken)
+            : await CopyListedAsync(id, type, cancellationToken);
+
+    /// <summary>Reads a state of the other storage, and checks that Raft could store all of it.</summary>
+    public async Task<MigrationOutcome> RehearseAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    ) =>
+        await type.ReadAsync(migration.Other, id, cancellationToken) is { Exists: true } source
+            ? MigrationOutcome.Present(
+                Serialize(
+                    id,
+                    type,
+                    (await migration.Serializers.ChooseAsync(cancellationToken)).For(type.Type),
+                    source
+                ).Length
+            )
+            : MigrationOutcome.Absent;
+
+    /// <summary>Reads a state of Raft as its class.</summary>
+    public async Task<(object? State, MigrationOutcome Visit)> ReadOwnAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    )
+    {
+        var found = await migration.Groups.ReadAsync(id, cancellationToken);
+        var visit = found.Record is { Exists: true } record
+            ? MigrationOutcome.Present(record.StateBytes)
+            : MigrationOutcome.Absent;
+        return (await DeserializeAsync(type, found, cancellationToken), visit);
+    }
+
+    /// <summary>Checks that Raft has a record of a listed state, on the way out or after a move in.</summary>
+    public Task<MigrationOutcome> RequireKnownAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    ) => SettleUnknownAsync(id, type, clears: false, cancellationToken);
+
+    /// <summary>
+    /// The same, but can clear the state in the other storage instead, and then counts it. That is allowed only on the
+    /// way back to a storage, which may have states that Raft has cleared and forgotten. A storage that has never been
+    /// part of a move may rather have the only copy, and the wrong direction be declared.
+    /// </summary>
+    public async Task<MigrationOutcome> SettleUnknownAsync(
+        RaftStateId id,
+        StateClass type,
+        bool clears,
+        CancellationToken cancellationToken
+    )
+    {
+        // The gate is read after the row, so it shows that the other storage has not served since.
+        if (
+            await type.ReadAsync(migration.Other, id, cancellationToken) is not { Exists: true } row
+            || await migration.Groups.ReadAsync(id, cancellationToken) is not { Record: null } found
+        )
+        {
+            return MigrationOutcome.Uncounted;
+        }
+
+        var isWayBack = await IsWayBackAsync(cancellationToken);
+        if (!clears || !isWayBack || found.Gate.Stage is not (MigrationStage.Open or MigrationStage.Mirroring))
+        {
+            throw new RaftException(
+                $"Only '{migration.Other.Name}' has this state. It was never copied into Raft, or was cleared there. "
+                    + (
+                        isWayBack
+                            ? "If it was cleared, 'orleans-raft move repair --force' clears all such states there too. "
+                            : ""
+                    )
+                    + $"If it is needed, {(isWayBack ? "first " : "")}bring it in with '{FetchOne}'."
+            );
+        }
+
+        if (await type.TryReplaceAsync(migration.Other, id, row, (row.State, false), cancellationToken) is null)
+        {
+            throw new RaftUnavailableException($"It has changed in '{migration.Other.Name}' meanwhile. Try again.");
+        }
+
+        LogCleared(migration.Logger, migration.Provider, id, migration.Other.Name);
+        return MigrationOutcome.Present(0);
+    }
+
+    /// <summary>
+    /// Writes a pending state to the other storage. It stays pending if either storage changes meanwhile.
+    /// </summary>
+    public async Task<MigrationOutcome> MirrorAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    )
+    {
+        // The ETag is read first, so a write with it fails once any later version has been mirrored.
+        var target = await type.ReadAsync(migration.Other, id, cancellationToken);
+        var found = await migration.Groups.ReadAsync(id, cancellationToken);
+        if (found is not { IsPending: true, Record: { } record })
+        {
+            return MigrationOutcome.Uncounted;
+        }
+
+        // The listing may miss a state that is cleared before the copy has ended, and is correct nevertheless.
+        if (!record.Exists && migration.State.Copied is null)
+        {
+            await CountAsListedAsync(found, cancellationToken);
+        }
+
+        if (!found.PendingVersion.Admits(target))
+        {
+            throw Disagreement(ForeignRow);
+        }
+
+        var state = await DeserializeAsync(type, found, cancellationToken) ?? type.CreateEmpty(activators);
+        var reserved = found with
+        {
+            PendingVersion = new(ExpectedVersionKind.Reserved, (ulong)Platform.Current.Random.NextInt64()),
+        };
+        if (
+            found.Gate.IsWatched
+            && !await migration.Groups.TryMarkAsync(found, reserved.PendingVersion, cancellationToken)
+        )
+        {
+            return MigrationOutcome.Pending;
+        }
+
+        if (
+            await migration.Inserts.AdmitAsync(id, type, (target, found), cancellationToken) is not { } inserts
+            || await TryWriteAsync(id, type, (target, inserts), (state, record.Exists), cancellationToken)
+                is not { } written
+        )
+        {
+            // A conflict may come from another writer, which the next round then notices.
+            await (
+                found.Gate.IsWatched
+                    ? migration.Groups.TryMarkAsync(reserved, found.PendingVersion, cancellationToken)
+                    : Task.CompletedTask
+            );
+            return MigrationOutcome.Pending;
+        }
+
+        migration.Monitor.OnMirrored();
+
+        // A storage from which the states came stores what it always has, and the way back must not depend on more.
+        var copy = migration.State.IsOutward ? await type.ReadAsync(migration.Other, id, cancellationToken) : null;
+        if (copy is not null && await FindDifferenceAsync(id, type, found, copy, cancellationToken) is { } difference)
+        {
+            return copy.Exists && copy.ETag != written.ETag
+                ? MigrationOutcome.Pending
+                : throw new RaftException(
+                    $"It was written and read back, and {difference}. Make that storage's serializer store "
+                        + "it, or add it to "
+                        + $"RaftGrainStorageOptions.{nameof(IMigrationOptions.TransientMembers)}."
+                );
+        }
+
+        var version = new MirroredVersion(record.Version, record.Operation, MigrationETags.HashOf(written.ETag))
+        {
+            Inserts = inserts,
+        };
+        byte[] pendingVersions = found.Gate.IsWatched
+            ? [.. reserved.PendingVersion.Encode(), .. ExpectedVersion.Of(written).Encode()]
+            : [];
+        var kind = found.Gate.IsWatched ? MigrationMessageKind.MirroredReservation : MigrationMessageKind.Mirrored;
+        await SendAsync(
+            kind,
+            found,
+            [.. pendingVersions, .. version.Encode(), .. found.Location.Key],
+            cancellationToken
+        );
+        return MigrationOutcome.Present(record.StateBytes);
+    }
+
+    /// <summary>Compares a state that Raft has a record of.</summary>
+    /// <exception cref="RaftException">The storages differ in a way that no pending change explains.</exception>
+    public async Task<MigrationOutcome> CompareAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    ) =>
+        await ExamineAsync(id, type, cancellationToken) switch
+        {
+            (_, { } difference) => throw Disagreement(difference),
+            ({ IsPending: false, Record: { } record }, _) => record.Exists
+                ? MigrationOutcome.Present(record.StateBytes)
+                : MigrationOutcome.Absent,
+            _ => MigrationOutcome.Pending,
+        };
+
+    /// <summary>Lets the mirror write a state that differs, or fails with the objection. Counts only those.</summary>
+    public async Task<MigrationOutcome> RepairAsync(
+        RaftStateId id,
+        StateClass type,
+        string? objection,
+        CancellationToken cancellationToken
+    )
+    {
+        if (await ExamineAsync(id, type, cancellationToken) is not ({ Record: { } record } found, not null))
+        {
+            return MigrationOutcome.Uncounted;
+        }
+
+        await (
+            objection is null
+                ? migration.Groups.OverwriteAsync(found, cancellationToken)
+                : throw new RaftException(objection)
+        );
+        return MigrationOutcome.Present(record.StateBytes);
+    }
+
+    /// <summary>
+    /// Stores the other storage's version of a state, as a grain's write would. Counts it if it was stored.
+    /// </summary>
+    public async Task<MigrationOutcome> FetchAsync(
+        RaftStateId id,
+        StateClass type,
+        bool overwrites,
+        bool clears,
+        CancellationToken cancellationToken
+    )
+    {
+        var found = await migration.Groups.ReadAsync(id, cancellationToken);
+        if (found is { Gate.Stage: MigrationStage.Copying, Record: null })
+        {
+            return await CopyAsync(id, type, found, MigrationMessageKind.CopyListed, cancellationToken);
+        }
+
+        if (found.Record is not null && !overwrites)
+        {
+            return MigrationOutcome.Uncounted;
+        }
+
+        var source = await type.ReadAsync(migration.Other, id, cancellationToken);
+        if (!source.Exists && !(clears && found.Record is { Exists: true }))
+        {
+            return MigrationOutcome.Uncounted;
+        }
+
+        var writer = (await migration.Serializers.ChooseAsync(cancellationToken)).For(type.Type);
+        var expected = found.Record is { } record
+            ? WritePrecondition.Exactly(record.Version)
+            : WritePrecondition.Absent;
+        var operation = OperationIds.Next(writer.SerializerId);
+        var command = source.Exists
+            ? GrainCommand.Write(found.Location, operation, expected, Serialize(id, type, writer, source))
+            : new GrainCommand(GrainCommandKind.Clear, found.Location, operation, expected);
+        var answer = overwrites
+            ? await migration.Router.ProposeAsync(found.Location, migration.Router.Pack(command), cancellationToken)
+            : await migration.Router.ProposeAsync(
+                found.Location,
+                migration.Router.Pack(command).Encode(),
+                cancellationToken
+            );
+        if (answer.Result is GrainResult.Fenced)
+        {
+            throw new RaftException(
+                $"The state may have been cleared and purged in Raft, so it is fetched only by name, with '{FetchOne}'."
+            );
+        }
+
+        if (answer.Result is not (GrainResult.Written or GrainResult.Cleared))
+        {
+            throw new RaftException("The state was not fetched, because its grain has written it meanwhile.");
+        }
+
+        // The row is now known, so the mirror may replace it.
+        if (await migration.Groups.ReadAsync(id, cancellationToken) is var now && !now.PendingVersion.Admits(source))
+        {
+            await migration.Groups.TryMarkAsync(now, ExpectedVersion.Of(source), cancellationToken);
+        }
+
+        return MigrationOutcome.Present(command.Payload.Length);
+    }
+
+    public async Task CountAsListedAsync(MigratedRecord found, CancellationToken cancellationToken)
+    {
+        if (found.IsUnlisted)
+        {
+            var command = new GrainCommand(GrainCommandKind.Clear, found.Location, default, WritePrecondition.Absent);
+            await SendAsync(MigrationMessageKind.CopyListed, found, command.Encode(), cancellationToken);
+        }
+    }
+
+    private static RaftException Disagreement(string difference) =>
+        new(
+            $"The storages disagree: {difference}. '{FetchOne}' takes that storage's version, and "
+                + "'orleans-raft move repair' keeps Raft's."
+        );
+
+    [LoggerMessage(11, LogLevel.Warning, "A repair of the move of '{Name}' has cleared {State} in '{Other}'")]
+    private static partial void LogCleared(ILogger logger, string name, RaftStateId state, string other);
+
+    // A move begins with an epoch above those of the provider's last move, and of the marker that it finds. One that
+    // has kept copies may have been resumed, and the other storage then has the only copy of each state created there.
+    private async Task<bool> IsWayBackAsync(CancellationToken cancellationToken) =>
+        migration.Declared.IsOutward
+        && migration.State switch
+        {
+            { Phase: RaftMovePhase.Moving } now => now is { IsOutward: true, KeepsCopies: false }
+                && now.FirstEpoch > MigrationState.InRaft.GateEpoch + 1,
+            var now => now.Epoch > 0 || (await migration.Other.ReadMarkerAsync(cancellationToken)).Turn > 0,
+        };
+
+    private async Task<NonRaftState?> TryWriteAsync(
+        RaftStateId id,
+        StateClass type,
+        (NonRaftState Row, ulong Inserts) target,
+        (object? State, bool Exists) next,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            // Some storages ignore the clear of an absent state, which would leave the ETag valid for an earlier write.
+            var stored =
+                next.Exists || target.Row.HasETag
+                    ? target.Row
+                    : await type.TryReplaceAsync(
+                        migration.Other,
+                        id,
+                        target.Row,
+                        (next.State, true),
+                        cancellationToken
+                    );
+            return stored is null
+                ? null
+                : await type.TryReplaceAsync(migration.Other, id, stored, next, cancellationToken);
+        }
+        catch (RaftUnavailableException exception) when (!target.Row.HasETag)
+        {
+            migration.Inserts.OnFailed(id, target.Inserts, exception.Message);
+            throw;
+        }
+    }
+
+    // A difference counts only if the mirror cannot have written between the two readings of the group.
+    private async Task<(MigratedRecord Found, string? Difference)> ExamineAsync(
+        RaftStateId id,
+        StateClass type,
+        CancellationToken cancellationToken
+    )
+    {
+        var found = await migration.Groups.ReadAsync(id, cancellationToken);
+        if (
+            found.Record is null
+            || found.PendingVersion.Kind is ExpectedVersionKind.Any or ExpectedVersionKind.Reserved
+        )
+        {
+            return (found, null);
+        }
+
+        // On the way out, two states that share a row may have equal values for now.
+        var other = await type.ReadAsync(migration.Other, id, cancellationToken);
+        var checksETag = found.IsPending || found.Gate is { IsWatched: true, Stage: MigrationStage.Mirroring };
+        var difference = found.IsPending ? null : await FindDifferenceAsync(id, type, found, other, cancellationToken);
+        difference ??= checksETag && !found.Expected.Admits(other) ? ForeignRow : null;
+        if (difference is null)
+        {
+            return (found, null);
+        }
+
+        var now = await migration.Groups.ReadAsync(id, cancellationToken);
+        return (
+            now,
+            (now.Gate, now.Expected, now.Mirrored) == (found.Gate, found.Expected, found.Mirrored) ? difference : null
+        );
+    }
+
+    // The gate was read before the other storage, so no silo can have had a write acknowledged there since.
+    private async Task<MigrationOutcome> CopyAsync(
+        RaftStateId id,
+        StateClass type,
+        MigratedRecord found,
+        MigrationMessageKind kind,
+        CancellationToken cancellationToken
+    )
+    {
+        await migration.Other.RequireOfMigrationAsync(found.Gate.FirstEpoch, cancellationToken);
+        var source = await type.ReadAsync(migration.Other, id, cancellationToken);
+        if (source is { Exists: false, HasETag: false } && kind is MigrationMessageKind.CopyListed)
+        {
+            return MigrationOutcome.Absent;
+        }
+
+        var writer = (await migration.Serializers.ChooseAsync(cancellationToken)).For(type.Type);
+        var operation = MigrationETags.CopyOf(source.ETag, writer.SerializerId);
+        var command = source.Exists
+            ? GrainCommand.Write(
+                found.Location,
+                operation,
+                WritePrecondition.Absent,
+                Serialize(id, type, writer, source)
+            )
+            : new GrainCommand(GrainCommandKind.Clear, found.Location, operation, WritePrecondition.Absent);
+        var answer = await SendAsync(kind, found, migration.Router.Pack(command).Encode(), cancellationToken);
+        return answer.Result is GrainResult.Moved ? MigrationOutcome.Pending
+            : source.Exists ? MigrationOutcome.Present(command.Payload.Length)
+            : MigrationOutcome.Absent;
+    }
+
+    private Task<MigrationAnswer> SendAsync(
+        MigrationMessageKind kind,
+        MigratedRecord found,
+        byte[] body,
+        CancellationToken token
+    ) => migration.Groups.SendAsync(new(kind, found.Location.Slot, found.Gate, body), token);
+
+    private ReadOnlyMemory<byte> Serialize(
+        RaftStateId id,
+        StateClass type,
+        StateSerializer writer,
+        NonRaftState source
+    ) =>
+        type.Serialize(migration.Foreign, writer, id, source.State) is var payload
+        && payload.Length <= migration.Options.MaxStateSize
+            ? payload
+            : throw new RaftException(
+                $"State {id} is {payload.Length} bytes, and '{migration.Provider}' takes up to {migration.Options.MaxStateSize}. "
+                    + $"Raise RaftGrainStorageOptions.{nameof(IMigrationOptions.MaxStateSize)}."
+            );
+
+    private async Task<object?> DeserializeAsync(StateClass type, MigratedRecord found, CancellationToken token) =>
+        found is { Record: { Exists: true } record, Location: var at }
+        && await _records.ToRecordAsync(at.Group.Id, new(at.Key, record), RaftReadOptions.Linearizable, token)
+            is { } state
+            ? type.Deserialize(state)
+            : null;
+
+    // With a new object, since the other storage's serializer may have filled the lazy members of one that it has
+    // written.
+    private async Task<string?> FindDifferenceAsync(
+        RaftStateId id,
+        StateClass type,
+        MigratedRecord found,
+        NonRaftState other,
+        CancellationToken cancellationToken
+    )
+    {
+        if (found.Record is { Exists: true } != other.Exists)
+        {
+            return other.Exists
+                ? $"only '{migration.Other.Name}' has the state"
+                : $"'{migration.Other.Name}' lacks the state";
+        }
+
+        var own = await DeserializeAsync(type, found, cancellationToken);
+
+        // A storage from which the states came need not keep members that it has never stored.
+        if (
+            other.Exists
+            && found.Gate.Stage is MigrationStage.Copying
+            && found.Mirrored?.Version == found.Record?.Version
+            && found.Expected.Admits(other)
+        )
+        {
+            own = migration.Other.Serializer is { } serializer ? type.PassThrough(serializer, own) : other.State;
+        }
+
+        var changed = other.Exists ? Compare(own) : [];
+
+        // Two readings of one row differ if the class initializes a member that the row lacks, as with a new Guid.
+        if (
+            changed.Length > 0
+            && found is { Gate.Stage: MigrationStage.Copying, Record: { } copy }
+            && MigrationETags.IsCopy(copy.Operation)
+        )
+        {
+            var again = await type.ReadAsync(migration.Other, id, cancellationToken);
+            changed =
+                again.ETag == other.ETag && found.Expected.Admits(other)
+                    ? [.. changed.Except(Compare(again.State))]
+                    : changed;
+        }
+
+        return changed is [] ? null : $"'{migration.Other.Name}' has another value of {string.Join(", ", changed)}";
+
+        string[] Compare(object? state) =>
+            [.. StateComparison.FindChanged(state, other.State, migration.Options.TransientMembers).Keys];
+    }
+}

@@ -1,0 +1,85 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Metadata;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Migration;
+
+/// <summary>
+/// A move that the cluster has recorded, on a silo that does not declare it. The silo cannot reach the other storage, and
+/// the groups refuse the states that are there, until the move is declared again or given up.
+/// </summary>
+internal sealed class UndeclaredMigration(string provider, IServiceProvider services)
+{
+    public IEnumerable<Finding> Report()
+    {
+        if (
+            ClusterMetadataStore.Of(services) is { } metadataStore
+            && services.GetRequiredService<IFeatureHost>() is { IsOpen: true } local
+            && metadataStore.Known.MigrationOf(provider)
+                is ({ Phase: not RaftMovePhase.InRaft } or { IsAbandoned: true, IsSettled: false })
+                    and var migrationState
+        )
+        {
+            var text = $"The move of '{provider}' is not declared on {local.Silo}";
+            var remedy = Remedies.MoveUndeclared(provider);
+            yield return migrationState.Phase is RaftMovePhase.Moving
+                ? Finding.Degraded($"{text}, which therefore neither copies nor mirrors states.", remedy)
+                : Finding.Unavailable($"{text}, where calls fail because another storage has the states.", remedy);
+        }
+    }
+
+    /// <summary>Lets Raft serve without the states of the other storage. No state is deleted in either.</summary>
+    /// <exception cref="RaftException">A silo declares the move, or the groups have some of its states.</exception>
+    public async Task AbandonAsync(CancellationToken cancellationToken)
+    {
+        var metadataStore = services.GetRequiredService<ClusterMetadataStore>();
+        var migrationState = (await metadataStore.ReadAsync(cancellationToken)).MigrationOf(provider);
+        if (migrationState is not { IsAbandoned: true })
+        {
+            if (await WhyNotAsync(migrationState) is { } reason)
+            {
+                throw MigrationManagement.Refused(reason);
+            }
+
+            var next = migrationState!.Then(RaftMovePhase.InRaft) with
+            {
+                Epoch = migrationState.GateEpoch + 1,
+                IsAbandoned = true,
+            };
+            migrationState = await ChangeAsync(migrationState, next);
+        }
+
+        var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
+        var groups = new MigrationGroups(new(serviceId, provider, services.GetRequiredService<IRaftGroupFactory>()));
+        await groups.SetAsync(MigrationGroups.GateOf(migrationState, MigrationStage.Open), cancellationToken);
+        await ChangeAsync(migrationState, migrationState with { IsSettled = true });
+
+        async Task<MigrationState> ChangeAsync(MigrationState from, MigrationState to)
+        {
+            var (metadata, _) = await metadataStore.ChangeAsync(
+                all => all.MigrationOf(provider) == from ? all.WithMigration(provider, to) : all,
+                cancellationToken
+            );
+            return metadata.MigrationOf(provider) == to ? to : throw MigrationManagement.Superseded();
+        }
+    }
+
+    private async Task<string?> WhyNotAsync(MigrationState? migrationState) =>
+        migrationState switch
+        {
+            null or { Phase: RaftMovePhase.InRaft } => $"No other storage has the states of '{provider}'.",
+            { HasCopies: true } =>
+                "Raft keeps copies of the states. Declare the move again, and resume it or discard them.",
+            not { Phase: RaftMovePhase.InOther, IsSettled: true } =>
+                "The move is under way. Declare it again, and finish it or go back.",
+            _ => (await new MigrationPeers(provider, services.GetRequiredService<IFeatureHost>().Peers).AskAsync())
+                .Where(static one => !one.IsUndeclared)
+                .Select(static one =>
+                    $"The silo {one.Silo} may still use the other storage. Remove the move from all silos."
+                )
+                .FirstOrDefault(),
+        };
+}
