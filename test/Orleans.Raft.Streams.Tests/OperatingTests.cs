@@ -259,7 +259,7 @@ public sealed class OperatingTests : IAsyncLifetime
 
     [Theory]
     [InlineData(nameof(RaftStreamOptions.Groups), 257)]
-    [InlineData(nameof(RaftStreamOptions.MaxEventSize), 64 << 20)]
+    [InlineData(nameof(RaftStreamOptions.MaxEventSize), 65 << 20)]
     [InlineData(nameof(RaftStreamOptions.MaxQueueBytes), 0L)]
     public async Task An_option_out_of_range_fails_the_start_and_is_named(string option, object value)
     {

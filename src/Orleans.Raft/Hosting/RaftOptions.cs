@@ -248,7 +248,8 @@ public sealed class RaftOptions
     public int MaxEntryBytes { get; set; } = DefaultMaxEntryBytes;
 
     /// <summary>Bytes of entries on their way to one silo, over all groups.</summary>
-    /// <value>16 MiB; at least twice <see cref="MaxEntryBytes"/>.</value>
+    /// <value>16 MiB; at least twice <see cref="MaxEntryBytes"/>. The default grows to fit the largest state or event
+    /// that the silo's providers allow.</value>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public int LaneWindowBytes { get; set; } = DefaultLaneWindowBytes;
 
@@ -340,4 +341,8 @@ public sealed class RaftOptions
     /// </summary>
     /// <value>30 s; 0 to 1 day.</value>
     public TimeSpan ReplacementDelay { get; set; } = DefaultReplacementDelay;
+
+    /// <summary>The window of a silo whose largest command has so many bytes. Only the default grows.</summary>
+    internal int WindowFor(int commandBytes) =>
+        LaneWindowBytes == DefaultLaneWindowBytes ? Math.Max(LaneWindowBytes, commandBytes) : LaneWindowBytes;
 }

@@ -35,6 +35,7 @@ internal static class RaftSettings
             .GetServices<RaftGroupFamily>()
             .ToDictionary(family => family.Name, StringComparer.Ordinal);
         var maxRequestBytes = messaging.MaxMessageBodySize - EnvelopeBytes;
+        var window = options.WindowFor(families.Values.Select(family => family.MaxCommandBytes).DefaultIfEmpty().Max());
         var (usualBytes, leastBytes) = options.InMemory ? (512L << 20, 4L << 20) : (4L << 30, 16L << 20);
         var logger = services.GetSummarizedLog<RaftHost>();
         var voters = services.GetService<ClusteringVoters>();
@@ -58,7 +59,7 @@ internal static class RaftSettings
                 StringComparer.Ordinal
             ),
             Errors = services.GetRequiredService<CallRejections>(),
-            Node = family => Node(options, families.GetValueOrDefault(family)?.Options.ReadMode),
+            Node = family => Node(options, families.GetValueOrDefault(family)?.Options.ReadMode, window),
             TickInterval = options.TickInterval,
             ElectionTicks = options.ElectionTicks,
             RequestTimeout = options.RequestTimeout,
@@ -77,7 +78,7 @@ internal static class RaftSettings
 
             // An entry that fits no message would never get from its leader's log into another one's.
             MaxEntryBytes = Math.Min(options.MaxEntryBytes, maxRequestBytes / 2),
-            WindowBytes = options.LaneWindowBytes,
+            WindowBytes = window,
             Compacts = options.InMemory || FallbackEngine.Find<IStateStoreFactory>(services) is not null,
             CompactionEntries = options.CompactionEntries,
             TailEntries = options.CompactionTailEntries,
@@ -126,7 +127,7 @@ internal static class RaftSettings
             : 0;
 
     /// <summary>Settings of the algorithm for a family; a null read mode means that of the options.</summary>
-    public static RaftConfig Node(RaftOptions options, RaftReadMode? readMode)
+    public static RaftConfig Node(RaftOptions options, RaftReadMode? readMode, int windowBytes)
     {
         var readsByLease = (readMode ?? options.ReadMode) == RaftReadMode.Lease;
         return new()
@@ -137,7 +138,7 @@ internal static class RaftSettings
             HeartbeatTicks = options.HeartbeatTicks,
             MaxSizePerMessage = Math.Min(options.MaxEntryBytes, AppendBytes),
             MaxCommittedSizePerReady = 4L * options.MaxEntryBytes,
-            MaxUncommittedSize = 4L * options.LaneWindowBytes,
+            MaxUncommittedSize = 4L * windowBytes,
             MaxInflightMessages = options.MaxInflightAppends,
             MaxInflightBytes = options.MaxInflightBytes,
             ReadOnlyOption = readsByLease ? ReadOnlyOption.LeaseBased : ReadOnlyOption.Safe,

@@ -1,4 +1,6 @@
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
+using Orleans.Hosting;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Runtime;
 using Orleans.Storage;
@@ -26,6 +28,32 @@ public sealed class LargeStateTests(ProvidersFixture fixture)
         await Assert.ThrowsAsync<RaftException>(() =>
             fixture.Storage("Default").WriteStateAsync("s", GrainId.Create("cart", "larger"), larger)
         );
+    }
+
+    [Fact]
+    public async Task A_raised_size_limit_needs_no_other_option()
+    {
+        await using var silos = new LocalSilos(3);
+        await silos.StartAsync([0, 1, 2], (silo, _) => silo.AddRaft(raft =>
+                {
+                    raft.InMemory = true;
+                    raft.InitialSilos = [.. Enumerable.Range(0, 3).Select(LocalSilos.NameOf)];
+                })
+                .AddRaftGrainStorage("large", storage =>
+                {
+                    storage.Groups = 1;
+                    storage.MaxStateSize = 20 << 20;
+                    storage.Packing = RaftStatePacking.None;
+                }));
+        var grain = GrainId.Create("cart", "raised");
+        var text = Text(3, 19 << 20);
+        await StorageOn(0).WriteStateAsync("s", grain, new GrainState<Cart>(new Cart(text)));
+
+        var read = new GrainState<Cart>();
+        await StorageOn(1).ReadStateAsync("s", grain, read);
+        Assert.Equal(text, read.State!.Text);
+
+        IGrainStorage StorageOn(int silo) => silos[silo].GetRequiredKeyedService<IGrainStorage>("large");
     }
 
     [Fact]

@@ -38,9 +38,13 @@ public sealed class RaftGrainStorageOptionsTests
     [Fact]
     public void A_largest_state_that_does_not_fit_a_channel_or_a_message_of_Orleans_is_refused_with_both_options_and_values()
     {
-        var channel = Refused("raft", options => options.MaxStateSize = 20_000_000);
+        var channel = Refused(
+            "raft",
+            options => options.MaxStateSize = 20_000_000,
+            services => services.Configure<RaftOptions>(raft => raft.LaneWindowBytes = 18_000_000)
+        );
         Assert.Contains("MaxStateSize is 20000000", channel, StringComparison.Ordinal);
-        Assert.Contains("RaftOptions.LaneWindowBytes, which is 16777216", channel, StringComparison.Ordinal);
+        Assert.Contains("RaftOptions.LaneWindowBytes, which is 18000000", channel, StringComparison.Ordinal);
         var message = Refused(
             "raft",
             _ => { },
@@ -48,7 +52,7 @@ public sealed class RaftGrainStorageOptionsTests
         );
         Assert.Contains("MaxStateSize is 4194304", message, StringComparison.Ordinal);
         Assert.Contains("SiloMessagingOptions.MaxMessageBodySize, which is 1000000", message, StringComparison.Ordinal);
-        Validate("raft", options => options.MaxStateSize = 16_000_000);
+        Validate("raft", options => options.MaxStateSize = 64 << 20);
     }
 
     [Fact]

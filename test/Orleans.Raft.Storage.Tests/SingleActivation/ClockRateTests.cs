@@ -30,7 +30,7 @@ public sealed class ClockRateTests
     [Fact]
     public void A_leaders_lease_for_reads_is_over_before_a_follower_may_vote_again()
     {
-        var node = RaftSettings.Node(new RaftOptions(), RaftReadMode.Lease);
+        var node = RaftSettings.Node(new RaftOptions(), RaftReadMode.Lease, RaftOptions.DefaultLaneWindowBytes);
         var lease = node.VotePromise * ((100 - node.ClockDriftPercent) / 100.0);
         Assert.InRange(lease / Slow, node.VotePromise / 2, node.VotePromise / Fast);
     }

@@ -26,6 +26,10 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         .Value;
     private readonly ILogger _logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
 
+    /// <summary>The size of the largest write. Groups are created before the options are validated.</summary>
+    public static int MaxCommandBytes(RaftGrainStorageOptions options) =>
+        Math.Min(options.MaxStateSize, States.PackedBlock.MaxBytes) + EnvelopeBytes;
+
     /// <inheritdoc/>
     public void ValidateConfiguration()
     {
@@ -42,7 +46,7 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         Check(nameof(options.ReplicationFactor), options.ReplicationFactor, 1, 9);
         Check(nameof(options.MaxStateSize), options.MaxStateSize, 1, States.PackedBlock.MaxBytes);
         Check(nameof(options.MaxBackedStateSize), options.MaxBackedStateSize ?? 0, 0, int.MaxValue);
-        Fits(_raft.LaneWindowBytes, $"{nameof(RaftOptions)}.{nameof(RaftOptions.LaneWindowBytes)}");
+        Fits(_raft.WindowFor(MaxCommandBytes(options)), $"{nameof(RaftOptions)}.{nameof(RaftOptions.LaneWindowBytes)}");
         Fits(
             _messaging.MaxMessageBodySize,
             $"{nameof(SiloMessagingOptions)}.{nameof(SiloMessagingOptions.MaxMessageBodySize)}"

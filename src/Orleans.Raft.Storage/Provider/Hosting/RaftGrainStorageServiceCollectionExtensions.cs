@@ -186,6 +186,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
             )
             {
                 Inspect = check.Inspect,
+                MaxCommandBytes = RaftGrainStorageOptionsValidator.MaxCommandBytes(options),
                 Splitting = new FamilySplitting(
                     () => monitor.Get(name).Groups,
                     options.BackingStorageName is null

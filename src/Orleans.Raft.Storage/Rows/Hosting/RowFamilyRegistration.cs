@@ -16,7 +16,11 @@ namespace Orleans.Raft.Storage.Rows;
 /// <param name="Groups">The number of groups, or -1 to leave it to the cluster. Groups split if it is raised.</param>
 /// <param name="ReplicationFactor">The replicas of each group.</param>
 /// <param name="RequestTimeout">Null for <see cref="RaftOptions.RequestTimeout"/>.</param>
-internal sealed record RowFamilyOptions(string Source, int Groups, int ReplicationFactor, TimeSpan? RequestTimeout);
+internal sealed record RowFamilyOptions(string Source, int Groups, int ReplicationFactor, TimeSpan? RequestTimeout)
+{
+    /// <inheritdoc cref="RaftGroupFamily.MaxCommandBytes"/>
+    public int MaxCommandBytes { get; init; }
+}
 
 /// <summary>Registers a <see cref="RowFamily"/>, as a service whose key is its name.</summary>
 internal static partial class RowFamilyRegistration
@@ -77,6 +81,7 @@ internal static partial class RowFamilyRegistration
                 (_, origin) => new SplitMachine(origin, new SlotMachine(origin, machine))
             )
             {
+                MaxCommandBytes = options.MaxCommandBytes,
                 Splitting = new FamilySplitting(() => optionsOf(provider).Groups, machine.WhyNeverSplit)
                 {
                     IsRestoring = () => ClusterMetadataStore.IsRestoring(provider),

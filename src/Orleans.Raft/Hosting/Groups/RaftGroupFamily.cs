@@ -18,6 +18,9 @@ internal sealed record RaftGroupFamily(
     /// <summary>Whether its state machine is the application's, which backups leave out.</summary>
     public bool IsCustom { get; init; }
 
+    /// <summary>The size of its largest command with its envelope, if an option can raise that; otherwise 0.</summary>
+    public int MaxCommandBytes { get; init; }
+
     /// <inheritdoc cref="FamilySettings.Splitting"/>
     public FamilySplitting? Splitting { get; init; }
 

@@ -204,10 +204,14 @@ public static class RaftStreamSiloBuilderExtensions
             0,
             1_000_000
         );
-        var window = services.GetRequiredService<IOptions<RaftOptions>>().Value.LaneWindowBytes;
+        var command = options.MaxEventSize + EnvelopeBytes;
+        var window = services.GetRequiredService<IOptions<RaftOptions>>().Value.WindowFor(command);
         var message = services.GetRequiredService<IOptions<SiloMessagingOptions>>().Value.MaxMessageBodySize;
-        return options.MaxEventSize + EnvelopeBytes <= Math.Min(window, message)
+        return command <= Math.Min(window, message)
             ? new RowFamilyOptions(source, options.Groups, options.ReplicationFactor, options.RequestTimeout)
+            {
+                MaxCommandBytes = command,
+            }
             : throw new OrleansConfigurationException(
                 $"{source}: {nameof(options.MaxEventSize)} is {options.MaxEventSize}. With {EnvelopeBytes} "
                     + "bytes for its "
