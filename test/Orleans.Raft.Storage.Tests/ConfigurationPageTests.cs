@@ -33,7 +33,7 @@ public sealed class ConfigurationPageTests
     [MemberData(nameof(Options))]
     public void The_page_has_every_option_with_its_default_and_no_other(object options)
     {
-        var written = RowsOf(options).Select(cells => $"{cells[1].Trim('`')} = {cells[2].Trim('`')}");
+        var written = RowsOf(options).Select(cells => $"{NameOf(cells)} = {cells[2].Trim('`')}");
         var real = PropertiesOf(options)
             .Select(property => $"{property.Name} = {Text(property.Name, property.GetValue(options))}");
         Assert.Equal(real.Order(StringComparer.Ordinal), written.Order(StringComparer.Ordinal));
@@ -43,10 +43,7 @@ public sealed class ConfigurationPageTests
     [MemberData(nameof(Options))]
     public void The_editor_hides_the_expert_options_and_no_other(object options)
     {
-        var expert = RowsOf(options)
-            .Where(cells => cells[^2] == "Expert")
-            .Concat(Rows(SectionOf(options).SkipWhile(line => line != "### Expert options")))
-            .Select(cells => cells[1].Trim('`'));
+        var expert = ExpertRowsOf(options).Select(NameOf);
         var hidden = PropertiesOf(options)
             .Where(property =>
                 property.GetCustomAttribute<EditorBrowsableAttribute>()?.State is EditorBrowsableState.Never
@@ -55,12 +52,20 @@ public sealed class ConfigurationPageTests
         Assert.Equal(expert.Order(StringComparer.Ordinal), hidden.Order(StringComparer.Ordinal));
     }
 
-    private static IEnumerable<string> SectionOf(object options) =>
-        Page.SkipWhile(line => line != $"## {options.GetType().Name}")
+    private static IEnumerable<string> Section(string title) =>
+        Page.SkipWhile(line => line != $"## {title}")
             .Skip(1)
             .TakeWhile(line => !line.StartsWith("## ", StringComparison.Ordinal));
 
-    private static IEnumerable<string[]> RowsOf(object options) => Rows(SectionOf(options));
+    private static IEnumerable<string[]> RowsOf(object options) =>
+        Rows(Section(options.GetType().Name)).Concat(ExpertRowsOf(options));
+
+    // The expert options of all classes share a section, so each is written with its class.
+    private static IEnumerable<string[]> ExpertRowsOf(object options) =>
+        Rows(Section("Expert options"))
+            .Where(cells => cells[1].StartsWith($"`{options.GetType().Name}.", StringComparison.Ordinal));
+
+    private static string NameOf(string[] cells) => cells[1].Trim('`').Split('.')[^1];
 
     private static IEnumerable<string[]> Rows(IEnumerable<string> lines) =>
         lines

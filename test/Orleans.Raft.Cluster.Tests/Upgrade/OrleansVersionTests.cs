@@ -8,7 +8,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 
 /// <summary>
 /// The packages in an application on other versions of Orleans, and on one whose internals are renamed. The names are
-/// those of the table in docs/upgrades.md, which also says what must happen without each.
+/// those of the table in docs/internals/orleans-internals.md, which says what must happen without each.
 /// </summary>
 [Trait("Pace", "Alone")]
 public sealed partial class OrleansVersionTests(PackagedSilos packages, ITestOutputHelper output)
@@ -134,7 +134,7 @@ public sealed partial class OrleansVersionTests(PackagedSilos packages, ITestOut
         Assert.Matches($"Refused: .*{call} cannot give its guarantees.*Use Orleans {PackagedSilos.Tested}", printed);
 
     private static IEnumerable<(string Name, string Call, bool IsRefused)> ReadTable() =>
-        from line in File.ReadLines(Path.Combine(Programs.Repository, "docs", "upgrades.md"))
+        from line in File.ReadLines(Path.Combine(Programs.Repository, "docs", "internals", "orleans-internals.md"))
         let row = Row().Match(line)
         where row.Success
         from name in Quoted().Matches(row.Groups["names"].Value)
