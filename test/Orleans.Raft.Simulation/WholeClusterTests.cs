@@ -15,19 +15,31 @@ public sealed class WholeClusterTests(ITestOutputHelper output)
     [Trait("Suite", "Slow")]
     public async Task Seeds_keep_every_rule_and_have_the_same_hash_in_other_processes()
     {
-        var first = await HashesAsync("--seeds 9 --hashes");
-        var second = await HashesAsync("--seeds 9 --first 4 --hashes");
-        var replay = await SimulateAsync("--seed 6 --verbose");
+        var first = await HashesAsync("--seeds 4 --hashes");
+        var second = await HashesAsync("--seeds 3 --first 2 --hashes");
+        var replay = await SimulateAsync("--seed 3 --verbose");
 
-        Assert.Equal(9, first.Select(static line => line.Split("hash=")[1]).Distinct().Count());
-        Assert.Equal(first[3..], second[..6]);
-        Assert.Equal(first[5], replay[^1]);
+        Assert.Equal(4, first.Select(static line => line.Split("hash=")[1]).Distinct().Count());
+        Assert.Equal(first[1..], second);
+        Assert.Equal(first[2], replay[^1]);
     }
 
     [Fact]
     [Trait("Suite", "Slow")]
     public async Task The_fixed_scenarios_keep_every_rule() =>
         Assert.NotEmpty(await HashesAsync("--scenarios --hashes --keep-going"));
+
+    [SkippableTheory]
+    [Trait("Suite", "Nightly")]
+    [InlineData("--seeds 8 --first 5")]
+    [InlineData("--seeds 9 --first 4 --scenario BusyVoters")]
+    public async Task Further_seeds_keep_every_rule_and_have_the_same_hash_in_another_process(string arguments)
+    {
+        Skip.IfNot(Nightly.AreWanted, Nightly.WhySkipped);
+        var first = await HashesAsync($"{arguments} --hashes");
+        Assert.NotEmpty(first);
+        Assert.Equal(first, await HashesAsync($"{arguments} --hashes"));
+    }
 
     [Theory]
     [InlineData("", "Give one of")]

@@ -111,7 +111,6 @@ public sealed partial class ConsoleTests
 
     [SkippableTheory]
     [InlineData("s3")]
-    [InlineData("azure")]
     public async Task An_encrypted_backup_in_an_object_store_is_taken_verified_found_by_its_time_and_deleted(
         string kind
     )
@@ -157,6 +156,11 @@ public sealed partial class ConsoleTests
         await browser.TypeAsync("dialog input", "delete" + Enter);
         await WaitAsync(browser, "main", "No running silo has a backup");
     }
+
+    [SkippableFact]
+    [Trait("Suite", "Nightly")]
+    public Task An_encrypted_backup_in_Azure_is_taken_verified_found_by_its_time_and_deleted() =>
+        An_encrypted_backup_in_an_object_store_is_taken_verified_found_by_its_time_and_deleted("azure");
 
     private static async Task SignInAsync(Browser browser, AdminScene scene)
     {

@@ -12,7 +12,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Advice;
 
 /// <summary>An operator who follows the status while two of three silos don't reach each other.</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class CutLinkTests
 {
     private volatile bool _isCut;

@@ -9,7 +9,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Advice;
 
 /// <summary>The data directories are deleted under the running silos (docs/safety/damage.md#missing-files).</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class DeletedFilesTests
 {
     [Theory]

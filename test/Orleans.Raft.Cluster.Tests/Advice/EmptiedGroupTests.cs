@@ -10,7 +10,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Advice;
 
 /// <summary>Groups lose their only replica, and continue empty (docs/safety/history.md#emptied-groups).</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class EmptiedGroupTests
 {
     private static readonly int[] Keys = [.. Enumerable.Range(0, 30)];

@@ -15,7 +15,6 @@ public sealed class OtherMembershipTests
 
     [SkippableTheory]
     [InlineData("redis")]
-    [InlineData("postgresql")]
     public async Task Groups_are_born_go_on_when_a_silo_is_killed_and_come_back_when_all_were(string kind)
     {
         await using var server = await DatabaseServer.StartAsync(kind);
@@ -41,6 +40,11 @@ public sealed class OtherMembershipTests
         Assert.Equal("two", (await DoneAsync(silos[2], "read", null, null)).Text);
         await DoneAsync(silos[2], "write", etag, "three");
     }
+
+    [SkippableFact]
+    [Trait("Suite", "Nightly")]
+    public Task Groups_come_back_with_the_membership_table_in_PostgreSQL() =>
+        Groups_are_born_go_on_when_a_silo_is_killed_and_come_back_when_all_were("postgresql");
 
     // What was not done is asked again, as a caller would.
     private static Task<ProviderAnswer> DoneAsync(ProviderSilo silo, string verb, string? etag, string? text) =>

@@ -13,7 +13,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 /// Directories that were copied, and put back (docs/safety/history.md#openings, #replacement); silos that are configured
 /// differently (docs/safety/history.md#bootstrap).
 /// </summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 [Trait("Verdict", "Safety")]
 public sealed class CopiedDirectoryTests : IDisposable
 {

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 /// <summary>
 /// Five silos with three copies of each group, two of which are lost. The control group is on the founders s1 to s3.
 /// </summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 [Trait("Verdict", "Safety")]
 public sealed class GroupRecoveryTests : IDisposable
 {
@@ -26,8 +26,6 @@ public sealed class GroupRecoveryTests : IDisposable
 
     [Theory]
     [InlineData(0, 1)]
-    [InlineData(0, 2)]
-    [InlineData(1, 2)]
     public async Task After_the_loss_of_any_two_founders_every_group_has_three_copies_again_and_all_its_data(
         int one,
         int other
@@ -57,6 +55,13 @@ public sealed class GroupRecoveryTests : IDisposable
             Assert.NotNull(Assert.Single(checksums.Select(static checksum => checksum.Sha256).Distinct()));
         }
     }
+
+    [Theory]
+    [Trait("Suite", "Nightly")]
+    [InlineData(0, 2)]
+    [InlineData(1, 2)]
+    public Task After_the_loss_of_the_other_pairs_of_founders_every_group_has_all_its_data(int one, int other) =>
+        After_the_loss_of_any_two_founders_every_group_has_three_copies_again_and_all_its_data(one, other);
 
     [Fact]
     public async Task Lost_silos_that_return_together_serve_the_recovered_groups_and_not_their_own_majority()

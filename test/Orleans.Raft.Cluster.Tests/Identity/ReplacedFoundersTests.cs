@@ -8,7 +8,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 /// The way to the groups when nobody is left whom the birth, or the configuration, knows
 /// (docs/safety/liveness.md#finding-groups).
 /// </summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 [Trait("Verdict", "Safety")]
 public sealed class ReplacedFoundersTests : IDisposable
 {

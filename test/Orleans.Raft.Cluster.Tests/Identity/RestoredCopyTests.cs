@@ -15,7 +15,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 /// The directory of s3 is copied while s3 runs, and the copy is put in its place later
 /// (docs/safety/history.md#restored-copies).
 /// </summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 [Trait("Verdict", "Safety")]
 public sealed class RestoredCopyTests : IAsyncLifetime
 {

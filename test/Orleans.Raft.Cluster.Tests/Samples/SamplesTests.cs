@@ -107,7 +107,6 @@ public sealed class SamplesTests : IDisposable
 
     [SkippableTheory]
     [InlineData(false)]
-    [InlineData(true)]
     public async Task A_note_is_read_after_two_of_its_three_rows_in_the_other_store_were_deleted(bool isOnRedis)
     {
         await using var redis = isOnRedis ? await DatabaseServer.StartAsync("redis") : null;
@@ -119,6 +118,11 @@ public sealed class SamplesTests : IDisposable
         Assert.Equal(6, Regex.Count(output, @"(?m)^  \S*orleans-raft-row"));
         Assert.Contains("alice still reads: Buy tea.", output, StringComparison.Ordinal);
     }
+
+    [SkippableFact]
+    [Trait("Suite", "Nightly")]
+    public Task A_note_is_read_after_two_of_its_three_rows_in_Redis_were_deleted() =>
+        A_note_is_read_after_two_of_its_three_rows_in_the_other_store_were_deleted(true);
 
     private string Arguments() => $"\"{_data.Path}\" {SampleRun.FreePorts()}";
 }

@@ -64,6 +64,7 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Suite", "Nightly")]
     public async Task Without_the_lease_calls_begin_on_activations_that_were_replaced()
     {
         await using var silos = new ActivationScene(TimeSpan.Zero);

@@ -24,7 +24,6 @@ public sealed class GoldenVoucherTests(ITestOutputHelper output) : IDisposable
 
     [Theory]
     [InlineData(Release030)]
-    [InlineData(Release060)]
     public async Task The_directories_of_a_release_have_its_index_entries_deadlines_and_dead_letters(string file)
     {
         await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, file), _data.Path);
@@ -37,9 +36,13 @@ public sealed class GoldenVoucherTests(ITestOutputHelper output) : IDisposable
         );
     }
 
+    [Fact]
+    [Trait("Suite", "Nightly")]
+    public Task The_directories_of_the_latest_release_have_its_index_entries_deadlines_and_dead_letters() =>
+        The_directories_of_a_release_have_its_index_entries_deadlines_and_dead_letters(Release060);
+
     [Theory]
     [InlineData(Release030)]
-    [InlineData(Release060)]
     public async Task An_encrypted_chain_of_increments_of_a_release_is_restored(string file)
     {
         await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, file), _data.Path);
@@ -54,6 +57,11 @@ public sealed class GoldenVoucherTests(ITestOutputHelper output) : IDisposable
             await AssertVouchersAsync(silo);
         });
     }
+
+    [Fact]
+    [Trait("Suite", "Nightly")]
+    public Task The_latest_releases_encrypted_chain_of_increments_is_restored() =>
+        An_encrypted_chain_of_increments_of_a_release_is_restored(Release060);
 
     private async Task AssertVouchersAsync(ProviderSilo silo)
     {

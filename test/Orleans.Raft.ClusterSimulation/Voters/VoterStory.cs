@@ -29,7 +29,7 @@ internal sealed class VoterStory
     private VoterList List => SimVoters.ListOf(_listed, _count);
 
     /// <summary>The voters of the membership table alone, without storage.</summary>
-    [Scenario(Seeds = 12)]
+    [Scenario]
     public static Task BusyVoters(World world) => new VoterStory(world).RunAsync();
 
     private async Task RunAsync()

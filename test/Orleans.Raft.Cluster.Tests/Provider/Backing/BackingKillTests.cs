@@ -19,7 +19,6 @@ public sealed class BackingKillTests(ITestOutputHelper output)
 
     [SkippableTheory]
     [InlineData("redis")]
-    [InlineData("postgresql")]
     [InlineData("memory")]
     public async Task After_each_kill_in_mid_apply_every_state_is_one_that_was_acknowledged_or_tried_since(string kind)
     {
@@ -45,4 +44,9 @@ public sealed class BackingKillTests(ITestOutputHelper output)
             possible = silo.Possible;
         }
     }
+
+    [SkippableFact]
+    [Trait("Suite", "Nightly")]
+    public Task After_each_kill_with_PostgreSQL_every_state_was_acknowledged_or_tried_since() =>
+        After_each_kill_in_mid_apply_every_state_is_one_that_was_acknowledged_or_tried_since("postgresql");
 }

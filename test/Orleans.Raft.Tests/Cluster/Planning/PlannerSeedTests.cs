@@ -28,10 +28,14 @@ public sealed class PlannerSeedTests(ITestOutputHelper output)
 
     [Theory]
     [Trait("Suite", "Slow")]
-    [InlineData(101, "")]
     [InlineData(103, "abcde")]
     public void Thirty_silos_with_a_thousand_groups_come_to_rest_at_full_strength(int seed, string zones) =>
         Run(seed, silos: 30, groups: 1000, zones, events: 6);
+
+    [Fact]
+    [Trait("Suite", "Nightly")]
+    public void Thirty_silos_without_zones_come_to_rest_at_full_strength() =>
+        Thirty_silos_with_a_thousand_groups_come_to_rest_at_full_strength(101, "");
 
     private void Run(int seed, int silos, int groups, string zones, int events)
     {
