@@ -58,6 +58,7 @@ public static class RaftServiceCollectionExtensions
         services.AddPortGuard();
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, StartReport>();
         AuditCategory.AddTo(services);
+        OrleansLogs.AddTo(services);
         InterruptedStart.AddTo(services);
         MistypedSettings.AddTo(services);
         services.AddSiloPorts();

@@ -1,5 +1,7 @@
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
+using Orleans.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Tests.Clustering;
 using Xunit;
@@ -50,6 +52,33 @@ public sealed partial class SummarizingLoggerTests : IDisposable
         _logger.Dispose();
         Assert.Equal(3, _lines.Warnings.Count());
         Assert.StartsWith("2 more", _lines.Warnings.Last(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("Orleans.Runtime.CallbackData", 100157, true, 2)]
+    [InlineData("Orleans.Runtime.CallbackData", 100157, false, 100)]
+    [InlineData("Orleans.Raft.Storage.States.RaftGrainStorage", 102203, true, 2)]
+    [InlineData("Orleans.Raft.Storage.States.RaftGrainStorage", 1, true, 100)]
+    [InlineData("Orleans.Runtime.MembershipService.MembershipTableManager", 1, true, 100)]
+    [InlineData("Shop.CartGrain", 1, true, 100)]
+    public void Of_other_categories_only_what_Orleans_repeats_in_an_outage_is_summarized(
+        string category,
+        int id,
+        bool isOutage,
+        int lines
+    )
+    {
+        using (var silo = new ServiceCollection().AddSingleton<ILoggerFactory>(_lines).AddRaft().BuildServiceProvider())
+        {
+            var logger = silo.GetRequiredService<ILoggerFactory>().CreateLogger(category);
+            Exception error = isOutage ? new RaftUnavailableException("No leader.") : new FormatException();
+            for (var call = 0; call < 100; call++)
+            {
+                logger.Log(LogLevel.Error, new(id), call, error, static (number, _) => $"Call {number} has failed.");
+            }
+        }
+
+        Assert.Equal(lines, _lines.Warnings.Count());
     }
 
     [Fact]
