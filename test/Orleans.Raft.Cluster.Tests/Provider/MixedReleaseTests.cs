@@ -1,10 +1,14 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Admin;
 using Orleans.Raft.Cluster.Tests.Advice;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Wire;
 using Orleans.Runtime;
 using Orleans.Storage;
 using Orleans.Transactions;
@@ -173,6 +177,40 @@ public sealed class MixedReleaseTests : ReleaseScene
     }
 
     [Fact]
+    public async Task An_index_is_compared_until_the_last_silo_that_records_no_selector_is_upgraded()
+    {
+        var purses = RaftIndex.For<ClassPurseGrain, PurseClass>("purse");
+        var (cents, euros) = (purses.On("amount", one => one.Cents), purses.On("amount", one => one.Cents / 100));
+        Configure = static silo =>
+            silo.Services.AddSingleton(static services =>
+                RaftSettings.Of(services.GetRequiredService<IOptions<RaftOptions>>().Value, services) with
+                {
+                    FeatureLevel = FeatureLevels.Floor,
+                }
+            );
+        await StartAsync(typeof(UnsampledPurseGrain), [0]);
+        await StartAsync(typeof(ClassPurseGrain), [1], options => options.Indexes.Add(cents));
+        await PayInAsync<PurseClass>(1, key: 9, cents: 0);
+        await Until.AsyncTrue(() => CountAsync(1, cents), static _ => true);
+
+        // The second silo now looks like one of 0.6.0.
+        await new HistoryStore(Silos[0].GetRequiredKeyedService<GroupRouter>(Provider)).ChangeAsync(
+            static history => history with { Selectors = null, Releases = [new("plain", [], ["s1"])] },
+            default
+        );
+        await StartAsync(typeof(ClassPurseGrain), [2], options => options.Indexes.Add(euros));
+        await PayInAsync<PurseClass>(2, key: 9, cents: 0);
+        Assert.Equal(1, await CountAsync(2, euros));
+
+        await PayInAsync<PurseClass>(1);
+        await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => CountAsync(2, euros));
+
+        await Silos.StopAsync(1);
+        await StartAsync(typeof(ClassPurseGrain), [1], options => options.Indexes.Add(euros));
+        Assert.Equal(2, await Until.AsyncTrue(() => CountAsync(2, euros), static _ => true));
+    }
+
+    [Fact]
     public async Task An_index_answers_no_query_while_two_selectors_differ_on_a_state_and_is_then_built_again()
     {
         var purses = RaftIndex.For<ClassPurseGrain, PurseClass>("purse");
@@ -188,18 +226,12 @@ public sealed class MixedReleaseTests : ReleaseScene
         await PayInAsync<PurseClass>(1);
         await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => CountAsync(2, euros));
         await PayInAsync<PurseClass>(2, key: 2);
-        await Until.TrueAsync(
-            async () => await Record.ExceptionAsync(() => CountAsync(1, cents)) is RaftIndexNotReadyException,
-            static () => "the old silo's queries fail"
-        );
+        await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => CountAsync(1, cents));
 
         // No further silo starts, which could notice that the deployment has ended.
         await Silos.StopAsync(1);
         Assert.Equal(2, await Until.AsyncTrue(() => CountAsync(2, euros), static _ => true));
         Assert.Single((await HistoryAsync()).History.Selectors!);
-
-        async Task<long> CountAsync(int silo, RaftIndex<PurseClass> index) =>
-            await Silos[silo].GetRequiredKeyedService<IRaftStorageCatalog>(Provider).Query(index).Equal(0).CountAsync();
     }
 
     [Fact]
@@ -229,15 +261,18 @@ public sealed class MixedReleaseTests : ReleaseScene
         Assert.Equal((4.5m, 8), (converted.PendingStates[0].State.Euros, converted.PendingStates[0].SequenceId));
     }
 
+    private async Task<long> CountAsync(int silo, RaftIndex<PurseClass> index) =>
+        await Silos[silo].GetRequiredKeyedService<IRaftStorageCatalog>(Provider).Query(index).Equal(0).CountAsync();
+
     // As a grain does that is activated on a given silo.
-    private async Task<int> PayInAsync<T>(int silo, long key = 1)
+    private async Task<int> PayInAsync<T>(int silo, long key = 1, int cents = 1)
         where T : IHasCents
     {
         var storage = Silos[silo].GetRequiredKeyedService<IGrainStorage>(Provider);
         var (grain, state) = (PurseOn(silo, key).GetGrainId(), new GrainState<T>());
         await storage.ReadStateAsync("purse", grain, state);
         var purse = state.State!;
-        purse.Cents++;
+        purse.Cents += cents;
         await storage.WriteStateAsync("purse", grain, state);
         return purse.Cents;
     }

@@ -13,12 +13,6 @@ internal sealed record KindMetadata : ClusterMetadata
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public SortedDictionary<string, KindName[]>? StoredKinds { get; init; }
 
-    /// <summary>
-    /// The silos whose selectors differ from those of others, as the provider, the code and the silo.
-    /// </summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
-    public string[]? ChangedSelectors { get; init; }
-
     public bool Has(string provider, KindName kind) => StoredKinds?.GetValueOrDefault(provider)?.Contains(kind) is true;
 
     public KindMetadata With(string provider, IEnumerable<KindName> kinds) =>

@@ -315,7 +315,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
             check.Remarks.ForEach(remark => LogRemark(provider, remark));
         }
 
-        await Check.Selectors.AnnounceAsync(stopping);
+        await Check.Selectors.AnnounceAsync(check.History, stopping);
         Serializers.WriteGate.Open();
         await Check.AnnounceStoredKindsAsync(stopping);
         await Check.Selectors.SettleAsync(stopping);

@@ -1,10 +1,12 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Releases;
 
@@ -20,9 +22,12 @@ namespace Orleans.Raft.Storage.Releases;
 /// </para>
 /// <para>
 /// The old silos write on after that, perhaps a state on which the two differ. So the history keeps both hashes, and
-/// the index is <em>disputed</em>, which the catalog tells all silos. Each query of it first compares again, and fails
-/// if a state differs or there are too many. The first comparison after the other code has stopped ends the dispute,
-/// and has the index built again if need be.
+/// the index is <em>disputed</em>. Each query of it compares again, and fails if a state differs or there are too many.
+/// The first comparison after the other code has stopped ends the dispute, and has the index built again if need be.
+/// </para>
+/// <para>
+/// No silo learns of a dispute late. One that becomes active reads the history before its first query. One that brings
+/// other code stores its hash, and writes no state until each active silo has confirmed the dispute.
 /// </para>
 /// </remarks>
 internal sealed partial class SelectorCheck(string provider, IServiceProvider services)
@@ -35,13 +40,13 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     // The hash of the code that has filled an index whose entries could not be compared. No silo has it.
     private const string Unknown = "unknown";
 
+    // The hash for silos of 0.6.0, which record none.
+    private const string Unrecorded = "unrecorded";
+
     private static readonly TimeSpan QueryLimit = TimeSpan.FromSeconds(5);
 
     private readonly ILogger _logger = services.GetRequiredService<ILogger<ReleaseGuard>>();
-    private readonly ConcurrentDictionary<LocalIndex, Dispute> _disputes = new();
-
-    // The indexes that this silo has found disputed at its start, and whether the other silos must learn of that.
-    private readonly ConcurrentDictionary<LocalIndex, bool> _disputed = new();
+    private readonly ConcurrentDictionary<ulong, Dispute> _disputes = new();
     private readonly HashSet<LocalIndex> _verified = [];
 
     /// <summary>Each index, as its id and the hash of its code.</summary>
@@ -60,11 +65,8 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
 
     private HistoryStore Store => field ??= new(services.GetRequiredKeyedService<GroupRouter>(provider));
 
-    private KindMetadataStore Metadata => field ??= new(Host);
-
-    /// <summary>Whether a history has only other code for one of the indexes.</summary>
-    public bool HasChanged(ReleaseHistory history) =>
-        history.Selectors is { } known && Codes.Values.Except(known).Any(code => OthersThan(code, known) is not []);
+    /// <summary>Whether a history has other code for one of the indexes.</summary>
+    public bool HasChanged(ReleaseHistory history) => ChangedIn(history).Any();
 
     /// <summary>Runs the selectors on the stored states if their code is not recorded.</summary>
     /// <param name="check">Gets the refusals.</param>
@@ -100,12 +102,10 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
             next.Add(code);
         }
 
-        foreach (var (index, code) in Codes)
+        // Until then, a silo of 0.6.0 may write.
+        if (Host.Catalog?.FeatureLevel <= FeatureLevels.Floor)
         {
-            if (OthersThan(code, [.. next]) is [_, ..] others)
-            {
-                _disputed[index] = !others.All(static one => one.EndsWith(Unknown, StringComparison.Ordinal));
-            }
+            next = [.. next.Union(Codes.Keys.Select(static one => $"{one.Id:x16} {Unrecorded}"))];
         }
 
         check.History = next.SequenceEqual(known) ? check.History : check.History with { Selectors = [.. next] };
@@ -114,36 +114,51 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     /// <summary>
     /// Tells the other silos of this one's disputes. Call it after the history is stored, before any write.
     /// </summary>
-    public Task AnnounceAsync(CancellationToken cancellationToken) =>
-        _disputed.Where(static one => one.Value).Select(one => $"{provider} {Codes[one.Key]} {Host.Silo}").ToList()
-            is [_, ..] own
-            ? Metadata.ChangeAsync(
-                one => one with { ChangedSelectors = [.. (one.ChangedSelectors ?? []).Union(own)] },
-                cancellationToken
-            )
-            : Task.CompletedTask;
+    /// <exception cref="RaftUnavailableException">A silo has not confirmed that.</exception>
+    public async Task AnnounceAsync(ReleaseHistory history, CancellationToken cancellationToken)
+    {
+        foreach (var index in ChangedIn(history))
+        {
+            var replies = await TellAsync(index, cancellationToken);
+            if (Array.FindAll(replies, static one => one.Kind is ReplyKind.Failed) is [var silent, ..])
+            {
+                throw new RaftUnavailableException(
+                    $"The silo {silent.Silo} has not confirmed that the selectors of index {index} have "
+                        + $"changed: {silent.Reason}."
+                );
+            }
+        }
+    }
+
+    /// <summary>Another silo is about to write with other code.</summary>
+    public void OnDisputed(ulong index) => _disputes.GetValueOrDefault(index)?.Notice();
 
     /// <summary>Ends the disputes whose other code has stopped.</summary>
     public Task SettleAsync(CancellationToken cancellationToken) =>
-        Task.WhenAll(_disputed.Keys.Select(CompareSoonAsync)).WaitAsync(cancellationToken);
+        Task.WhenAll(Codes.Keys.Select(CompareSoonAsync)).WaitAsync(cancellationToken);
 
-    /// <summary>Completes when a query may read an index.</summary>
+    /// <summary>Completes when a query may read an index, and again when it may return what it has read.</summary>
     /// <exception cref="RaftIndexNotReadyException">Its entries may be those of other selectors.</exception>
     public async ValueTask AdmitAsync(LocalIndex index, CancellationToken cancellationToken)
     {
-        if (!_disputed.ContainsKey(index) && (AnnouncedOf(index) is [] || !Codes.ContainsKey(index)))
+        if (index.Stored.IsOfWriteTime || DisputeOf(index.Id) is not { IsSettled: false } dispute)
         {
             return;
         }
 
         var comparing = CompareSoonAsync(index);
         comparing.Ignore();
+        if (dispute.IsExempt)
+        {
+            return;
+        }
+
         await comparing.CompletesWithinAsync(QueryLimit, Host.Time, cancellationToken);
         cancellationToken.ThrowIfCancellationRequested();
         if ((comparing.IsCompleted ? await comparing : "Its entries are being compared with the states.") is { } reason)
         {
             throw new RaftIndexNotReadyException(
-                $"Index {index} of '{provider}' is not ready, because the code of its selectors has changed. {reason}"
+                $"Index {index} of '{provider}' is not ready, because its selectors may have changed. {reason}"
             );
         }
     }
@@ -158,10 +173,58 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
         + $"builds the index again.{Environment.NewLine}"
         + "  - If it was not, make it depend on nothing but the state, and raise the version too.";
 
-    private string[] AnnouncedOf(LocalIndex index) =>
-        Host.IsOpen && Metadata.Known.ChangedSelectors is { } all
-            ? Array.FindAll(all, one => one.StartsWith($"{provider} {index.Id:x16} ", StringComparison.Ordinal))
-            : [];
+    private static bool Is(string code, string hash) => code.EndsWith(hash, StringComparison.Ordinal);
+
+    private static bool Serves(ClusterMember? member) =>
+        member?.Status is SiloStatus.Active or SiloStatus.ShuttingDown or SiloStatus.Stopping;
+
+    private Dispute DisputeOf(ulong index) => _disputes.GetOrAdd(index, static _ => new());
+
+    private IEnumerable<LocalIndex> ChangedIn(ReleaseHistory history) =>
+        from own in Codes
+        where
+            OthersThan(own.Value, history.Selectors ?? []).Any(static one => !Is(one, Unknown) && !Is(one, Unrecorded))
+        select own.Key;
+
+    private async Task<SiloReply<bool?>[]> TellAsync(LocalIndex index, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Host.Peers.ReadMembersAsync(cancellationToken);
+        }
+        catch (Exception exception) when (exception is not OperationCanceledException)
+        {
+            throw new RaftUnavailableException(
+                $"The cluster's members could not be read: {exception.Message}",
+                exception
+            );
+        }
+
+        var silos =
+            from member in Host.Peers.Members
+            where member.Key != Host.Silo && Serves(member.Value)
+            select member.Key;
+        var request = new PeerRequest
+        {
+            Index = new()
+            {
+                Provider = provider,
+                Id = index.Id,
+                IsDisputed = true,
+            },
+        };
+        return await Host
+            .Peers.AskAllAsync(silos.Order(StringComparer.Ordinal), request, static answer =>
+                answer.HasDeclaresIndex ? answer.DeclaresIndex : default(bool?)
+            )
+            .WaitAsync(cancellationToken);
+    }
+
+    // A silo that has recorded no release may have 0.6.0, as long as the cluster admits that.
+    private bool IsUnrecordedInUse(ReleaseHistory history) =>
+        Host.Catalog is { FeatureLevel: <= FeatureLevels.Floor } catalog
+        && Host.Peers.Running.Concat(catalog.Silos.Where(Holders.Includes).Select(static one => one.Silo))
+            .Any(silo => history.ReleaseOf(silo) is null);
 
     private IEnumerable<string> InUse(ReleaseHistory history) =>
         from other in history.Releases ?? []
@@ -172,7 +235,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     // A comparison must begin after the query that it serves. All that come while one runs share the next.
     private Task<string?> CompareSoonAsync(LocalIndex index)
     {
-        var dispute = _disputes.GetOrAdd(index, static _ => new());
+        var dispute = DisputeOf(index.Id);
         lock (dispute)
         {
             if (!dispute.IsWaiting)
@@ -202,57 +265,52 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
         const string Later = "It answers again when all silos run the same release.";
         var none = CancellationToken.None;
 
-        // A silo announces only what the history has, so the history is read second.
-        var announced = AnnouncedOf(index);
+        // A silo that was not active when it read the history may not be told of the next dispute.
+        var notices = Serves(Host.Peers.Members.GetValueOrDefault(Host.Silo)) ? dispute.Notices : 0;
         var history = (await Store.ReadAsync(RaftReadOptions.Linearizable, none)).History;
         var others = OthersThan(Codes[index], history.Selectors ?? []);
-        if (others.Intersect(InUse(history)).Any())
+        var isUpgrade = others is [var only] && Is(only, Unrecorded);
+        var isUnrecordedInUse = others.Any(static one => Is(one, Unrecorded)) && IsUnrecordedInUse(history);
+        var isInUse = isUnrecordedInUse || others.Intersect(InUse(history)).Any();
+        var (differing, isComplete) =
+            others is [] ? (null, true)
+            : dispute.IsTooLarge ? (null, false)
+            : await FindStaleAsync(index, MaxStatesPerQuery, none);
+        dispute.IsTooLarge = !isComplete;
+
+        // An upgrade seldom changes a selector too, and must not fail the queries of every large index.
+        dispute.Exempted = isUpgrade && !isComplete ? notices : 0;
+        if (isInUse)
         {
-            var (differing, isComplete) = dispute.IsTooLarge
-                ? (null, false)
-                : await FindStaleAsync(index, MaxStatesPerQuery, none);
-            dispute.IsTooLarge = !isComplete;
             return differing is not null ? $"Another release has given grain {differing} other entries. {Later}"
-                : isComplete ? null
+                : isComplete || isUpgrade ? null
                 : $"It has too many states to compare them for each query. {Later}";
         }
 
-        if (others is not [])
-        {
-            if (await FindStaleAsync(index, long.MaxValue, none) is ({ } grain, _))
-            {
-                await services
-                    .GetRequiredKeyedService<IRaftIndexManagement>(provider)
-                    .RebuildAsync(index.Stored.Name, index.Stored.Version, none);
-                LogRebuilding(provider, index.Stored.Name, grain);
-            }
+        differing = isComplete ? differing : (await FindStaleAsync(index, long.MaxValue, none)).Stale;
+        await (others is [] ? Task.CompletedTask : EndAsync(index, others, differing));
+        dispute.Settled = notices;
+        return differing is null ? null : "It is being built again.";
+    }
 
-            await Store.ChangeAsync(
-                now =>
-                    now with
-                    {
-                        Selectors = [.. (now.Selectors ?? []).Union([Codes[index]]).Except(others.Except(InUse(now)))],
-                    },
-                none
-            );
+    private async Task EndAsync(LocalIndex index, string[] others, GrainId? differing)
+    {
+        if (differing is { } grain)
+        {
+            await services
+                .GetRequiredKeyedService<IRaftIndexManagement>(provider)
+                .RebuildAsync(index.Stored.Name, index.Stored.Version, CancellationToken.None);
+            LogRebuilding(provider, index.Stored.Name, grain);
         }
 
-        if (announced is not [])
-        {
-            await Metadata.ChangeAsync(
-                one =>
-                    one with
-                    {
-                        ChangedSelectors = one.ChangedSelectors?.Except(announced).ToArray() is [_, ..] rest
-                            ? rest
-                            : null,
-                    },
-                none
-            );
-        }
-
-        _disputed.TryRemove(index, out _);
-        return null;
+        await Store.ChangeAsync(
+            now =>
+                now with
+                {
+                    Selectors = [.. (now.Selectors ?? []).Union([Codes[index]]).Except(others.Except(InUse(now)))],
+                },
+            CancellationToken.None
+        );
     }
 
     // A state that a selector fails on stops the index's queries by itself, and one that is pending has no entries yet.
@@ -334,11 +392,28 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
 
     private sealed class Dispute
     {
+        private int _notices = 1;
+
+        /// <summary>Counts the reasons to read the history. The start of this silo is the first.</summary>
+        public int Notices => Volatile.Read(ref _notices);
+
+        /// <summary>The count before the last comparison that has left no other code.</summary>
+        public int Settled { get; set; }
+
+        /// <summary>The same for one that has found only silos of 0.6.0, and too many states.</summary>
+        public int Exempted { get; set; }
+
+        public bool IsSettled => Settled == Notices;
+
+        public bool IsExempt => Exempted == Notices;
+
         /// <summary>The comparison that has begun last, or that waits for the running one.</summary>
         public Task<string?> Last { get; set; } = Task.FromResult<string?>(null);
 
         public bool IsWaiting { get; set; }
 
         public bool IsTooLarge { get; set; }
+
+        public void Notice() => Interlocked.Increment(ref _notices);
     }
 }

@@ -129,7 +129,7 @@ internal static class IndexRegistration
                 services
                     .GetRequiredService<IFeatureHost>()
                     .Peers.Answer(PeerRequest.QuestionOneofCase.Index, request =>
-                        Task.FromResult(new PeerAnswer { DeclaresIndex = Declares(request.Index) })
+                        Task.FromResult(Answer(request.Index))
                     );
             }
         }
@@ -137,6 +137,16 @@ internal static class IndexRegistration
         private Task<PeerAnswer> AnswerAsync(PeerRequest request) =>
             services.GetKeyedService<BatchedPageReader>(request.IndexPages.Provider)?.AnswerAsync(request.IndexPages)
             ?? Task.FromResult(new PeerAnswer { Failure = "it does not have the provider" });
+
+        private PeerAnswer Answer(IndexQuestion question)
+        {
+            if (question.IsDisputed)
+            {
+                services.GetKeyedService<Releases.SelectorCheck>(question.Provider)?.OnDisputed(question.Id);
+            }
+
+            return new() { DeclaresIndex = Declares(question) };
+        }
 
         private bool Declares(IndexQuestion question) =>
             services.GetKeyedService<LocalIndexes>(question.Provider)?.All.Any(index => index.Id == question.Id)

@@ -317,7 +317,8 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                     new(groups, owners, index, local, read, only) { Silos = Silos, Builder = Builder }
                 );
 
-                // A restore may have begun during the query.
+                // Other selectors, or a restore, may have begun during the query.
+                await (local is null ? default : CheckSelectors?.Invoke(local, cancellationToken) ?? default);
                 metadataStore?.RequireOpen();
                 _waits.TryRemove(index.Id, out _);
                 Monitor?.OnDone(index);
